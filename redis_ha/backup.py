@@ -2,12 +2,13 @@
 
 import re
 import shlex
-import subprocess
+import shutil
 import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
@@ -18,7 +19,6 @@ from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client
 from redis_ha.errors import (
     CheckFailed,
-    CommandFailed,
     ProviderError,
     RedisHaError,
     Unreachable,
@@ -27,6 +27,7 @@ from redis_ha.errors import (
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.systemd import LOADS_S
 from redis_ha.places import CMD, WORKSPACE
 from redis_ha.proc import Result
 from redis_ha.providers import EXISTING
@@ -226,8 +227,8 @@ def _check_on(node: Node, path: Path) -> Result:
 
 def run_check(node: Node, path: str, program: str = CHECK) -> Result:
     """Run the checker on a file of a node."""
-    command = f"{node.manual_command(program)} {shlex.quote(path)}"
-    return node.run("sh", "-c", command, check=False)
+    command = (program,) if node.is_machine else shlex.split(find_tool(program))
+    return node.run(*command, path, sudo=True, check=False, timeout_s=LOADS_S)
 
 
 def copy(path: Path, node: Node, target: str, *, sudo: bool = False) -> None:
@@ -236,14 +237,11 @@ def copy(path: Path, node: Node, target: str, *, sudo: bool = False) -> None:
     Raises:
         CommandFailed: the node cannot write it.
     """
-    write = f"{'sudo -n ' if sudo and node.is_machine else ''}tee {shlex.quote(target)} >/dev/null"
-    with path.open("rb") as content:
-        result = subprocess.run(
-            node.piped("sh", "-c", write), stdin=content, capture_output=True, check=False
+    with path.open("rb") as file:
+        content = partial(shutil.copyfileobj, file)
+        node.feed(content, "dd", f"of={target}", "bs=1M", "status=none", sudo=sudo).checked(
+            node.name
         )
-    if result.returncode:
-        reason = result.stderr.decode(errors="replace")
-        raise CommandFailed(node.name, ("tee", target), result.returncode, reason)
 
 
 def backups(folder: Path, name: str) -> list[Path]:

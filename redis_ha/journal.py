@@ -123,7 +123,7 @@ class Journal:
             OSError: the entry cannot be written; then nothing must be changed.
         """
         since = datetime.now(UTC).isoformat(timespec="seconds")
-        text = Change(since, kind, node, detail, _command_line()).as_text()
+        text = Change(since, kind, node, detail, command_line()).as_text()
         folder = self.folder / FOLDER
         folder.mkdir(mode=0o700, exist_ok=True)
         path = folder / f"{secrets.token_hex(8)}.json"
@@ -209,7 +209,7 @@ def _is_unlocked(descriptor: int) -> bool:
     return True
 
 
-def _command_line() -> str:
+def command_line() -> str:
     """Return the arguments of the user, without the option that `./inv` adds."""
     arguments = sys.argv[1:]
     return " ".join(arguments[2:] if arguments[:1] == ["--search-root"] else arguments)

@@ -21,6 +21,8 @@ LATE = 124
 
 OnLine = Callable[[str], None]
 """Gets each line of a command's output as soon as it arrives."""
+Input = str | Callable[[IO[bytes]], object]
+"""The standard input of a command: a text, or a function that writes any amount of it."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +57,7 @@ def run(
     check: bool = True,
     timeout_s: float = 600,
     on_line: OnLine | None = None,
-    input_text: str = "",
+    input_text: Input = "",
     shares_input: bool = False,
 ) -> Result:
     """Run a command on this machine and return its output.
@@ -106,14 +108,22 @@ def run(
     return result.checked(where) if check else result
 
 
+def write_input(content: Input, stream: IO[bytes]) -> None:
+    """Write the standard input of a command."""
+    if isinstance(content, str):
+        stream.write(content.encode())
+    else:
+        content(stream)
+
+
 @contextmanager
-def _open_input(text: str) -> Iterator[IO[str] | int]:
-    """Return a text as a file. A write to a pipe would block if the command does not read it."""
-    if not text:
+def _open_input(content: Input) -> Iterator[IO[bytes] | int]:
+    """Return input as a file. A write to a pipe would block if the command does not read it."""
+    if not content:
         yield subprocess.DEVNULL
         return
-    with tempfile.TemporaryFile("w+", encoding="utf-8") as file:
-        file.write(text)
+    with tempfile.TemporaryFile() as file:
+        write_input(content, file)
         file.seek(0)
         yield file
 

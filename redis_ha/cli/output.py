@@ -223,7 +223,11 @@ class Steps:
 
     def add(self, step: Step) -> None:
         """Add a step; any thread may call this."""
+        from redis_ha.nodes import audit
+
         with self._lock:
+            if step.result == "changed":
+                audit.log_change(step.node, step.step)
             self.steps.append(step)
             if step.result == "killed":
                 progress(killed_message(f"{step.node}: {step.step}"))

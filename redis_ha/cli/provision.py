@@ -51,7 +51,7 @@ def provision(
     if change.renamed and not check:
         raise NotApplicable(f"{'; '.join(plan)}: `{CMD} up` does that")
     steps = output.Steps(listed=check)
-    with environment.changing(), _writing(steps, json), steps:
+    with environment.changing(only_here=check), _writing(steps, json), steps:
         if not change.renamed:  # otherwise their files are still under the old names
             apply.provision(
                 environment,

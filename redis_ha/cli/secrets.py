@@ -86,7 +86,7 @@ def import_(environment: Environment, file: str = "", key: str = "", key_command
 
     if not file:
         raise RedisHaError(f"name a file: `{CMD} secrets.import FILE --key FILE`")
-    with environment.changing():
+    with environment.changing(only_here=True):
         names = handover.take_over(environment, Path(file).expanduser(), Key(key, key_command))
     say(f"{environment.folder}: {', '.join(names)}")
 

@@ -1,13 +1,10 @@
 """The users of a drill on the copy of a project: an editor with pages of its own, and a visitor."""
 
-import atexit
 import json
-import subprocess
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache
+from functools import partial
 
-from redis_ha import proc
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -39,10 +36,9 @@ def add_users(environment: Environment, node: Node) -> ProjectUsers:
     Raises:
         RedisHaError: TYPO3 refuses them.
     """
-    _remove_at_end(_command(node, "remove"))
+    environment.at_end[f"users on {node.name}"] = partial(_remove, node)
     password = environment.secrets[roles_typo3.EDITOR]
-    command = _command(node, "add")
-    result = proc.run(*command, input_text=password, timeout_s=TIMEOUT_S, check=False)
+    result = node.feed(password, *_command(node, "add"), sudo=True, timeout_s=TIMEOUT_S)
     try:
         added = json.loads(result.stdout)
     except ValueError:
@@ -52,18 +48,12 @@ def add_users(environment: Environment, node: Node) -> ProjectUsers:
 
 
 def _command(node: Node, action: str) -> tuple[str, ...]:
-    """Return the local command that runs the program with the account of the site."""
+    """Return the command by which root runs the program with the account of the site."""
     program = (services_web.php(node), PROGRAM, web.SITE, action)
-    return node.piped("sudo", "-n", "runuser", "-u", web.ACCOUNT, "--", *program)
+    return ("runuser", "-u", web.ACCOUNT, "--", *program)
 
 
-@cache
-def _remove_at_end(command: tuple[str, ...]) -> None:
-    """Remove the users when this process ends, after all rounds and after an error."""
-    atexit.register(_remove, command)
-
-
-def _remove(command: tuple[str, ...]) -> None:
+def _remove(node: Node) -> None:
     """Run the program that removes the users. If the node is gone, the next drill removes them."""
-    with suppress(subprocess.TimeoutExpired):
-        subprocess.run(command, check=False, capture_output=True, timeout=TIMEOUT_S, input=b"")
+    with suppress(RedisHaError):
+        node.feed("\n", *_command(node, "remove"), sudo=True, timeout_s=TIMEOUT_S)

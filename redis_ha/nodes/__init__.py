@@ -10,13 +10,15 @@ from redis_ha import inventory, roles
 from redis_ha.errors import RedisHaError
 from redis_ha.journal import Journal
 from redis_ha.nodes import start_failure
-from redis_ha.proc import OnLine, Result
+from redis_ha.proc import Input, OnLine, Result
 from redis_ha.roles.process import Processes
 from redis_ha.templates import PROJECT
 
 LOOPBACK = "127.0.0.1"
 FOLLOW_S = 24 * 3600
 """The longest time that `Node.follow` runs a command."""
+TRANSFER_S = 24 * 3600
+"""The longest time for a transfer of files of any size."""
 PREFIX = "redis-ha."
 RUNTIME, PERSISTENT, UPLOADS = "/run", "/var/lib", "/tmp"  # noqa: S108 - file names are random
 STALE_MIN = 60
@@ -134,6 +136,7 @@ class Command:
         timeout_s: after this time the command is ended.
         on_line: receives each line of standard output as soon as it arrives.
         closes_connection: whether the command ends on the node when the connection ends.
+        stdin: its standard input.
     """
 
     argv: tuple[str, ...]
@@ -141,6 +144,7 @@ class Command:
     timeout_s: float = 60
     on_line: OnLine | None = None
     closes_connection: bool = False
+    stdin: Input = ""
 
 
 class Node(Protocol):
@@ -188,6 +192,16 @@ class Node(Protocol):
         """
         result = self.execute(Command(argv, sudo, timeout_s, on_line))
         return result.checked(self.name) if check else result
+
+    def feed(
+        self, stdin: Input, *argv: str, sudo: bool = False, timeout_s: float = TRANSFER_S
+    ) -> Result:
+        """Run a command with standard input; return its result, whatever its exit status.
+
+        Raises:
+            Unreachable: the node does not accept commands.
+        """
+        return self.execute(Command(argv, sudo, timeout_s, stdin=stdin))
 
     def follow(self, *argv: str, on_line: OnLine) -> None:
         """Run a command that does not end by itself, such as `tail -f`.
@@ -274,6 +288,7 @@ class Node(Protocol):
         """Return the local command that connects its standard streams with `argv` on the node.
 
         When the local command ends, for whatever reason, `argv` reads the end of its input.
+        It cannot use sudo, which may ask for a password: `feed` can.
         """
 
     def forwarded(self, address: str, port: int) -> AbstractContextManager[tuple[str, int]]:

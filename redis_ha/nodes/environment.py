@@ -1,7 +1,7 @@
 """An environment: its inventory, provider, state folder, nodes and passwords."""
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,7 @@ from redis_ha.concurrency import cached_once
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Journal
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, audit
 from redis_ha.nodes.accounts import Account, Accounts, Phase, read_phase
 from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
@@ -28,6 +28,7 @@ class Environment:
         planned_phase: the phase for which files are rendered, if it is not the present one.
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
+        at_end: what to do before the connections are closed, by name.
     """
 
     topology: inventory.Inventory
@@ -37,6 +38,9 @@ class Environment:
     planned_phase: Phase | None = field(default=None, kw_only=True)
     planned_tls: TlsPhase | None = field(default=None, kw_only=True)
     accepts_expired: bool = field(default=False, kw_only=True)
+    at_end: dict[str, Callable[[], object]] = field(
+        default_factory=dict, kw_only=True, compare=False
+    )
 
     @property
     def journal(self) -> Journal:
@@ -188,10 +192,27 @@ class Environment:
             )
 
     @contextmanager
-    def changing(self) -> Iterator[None]:
-        """Lock the environment for a command that changes it."""
-        with state.exclusive(self.folder):
+    def changing(self, *, only_here: bool = False) -> Iterator[None]:
+        """Lock the environment for a command that changes it.
+
+        Existing machines have more operators. So they are locked too, and log the command.
+
+        Args:
+            only_here: the command changes nothing on the nodes.
+        """
+        with state.exclusive(self.folder), ExitStack() as stack:
+            if self.choice.name == providers.HOSTS and not only_here:
+                silent = getattr(self.provider, "problems", {})
+                nodes = [node for node in self.nodes.values() if node.name not in silent]
+                stack.enter_context(audit.locked(nodes))
             yield
+
+    def close(self) -> None:
+        """Do what is due at the end, and close all connections."""
+        for action in self.at_end.values():
+            action()
+        for node in self.__dict__.get("nodes", {}).values():
+            node.close()
 
 
 @contextmanager
@@ -207,9 +228,5 @@ def opened(inventory_name: str, provider: str) -> Iterator[Environment]:
     selected = providers.make_provider(choice.name, topology)
     folder = state.folder(topology.name, choice.name)
     state.claim(topology.name, topology.path)
-    environment = Environment(topology, choice, selected, folder)
-    try:
+    with closing(Environment(topology, choice, selected, folder)) as environment:
         yield environment
-    finally:
-        for node in environment.__dict__.get("nodes", {}).values():
-            node.close()

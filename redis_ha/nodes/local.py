@@ -106,6 +106,7 @@ class LocalNode(Node):
             check=False,
             timeout_s=command.timeout_s,
             on_line=command.on_line,
+            input_text=command.stdin,
         )
 
     def _environment(self) -> dict[str, str]:

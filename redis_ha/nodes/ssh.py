@@ -4,12 +4,14 @@ import io
 import os
 import re
 import shlex
+import shutil
 import socket
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from secrets import token_hex
-from typing import IO
+from typing import IO, cast
 
 from fabric import Config, Connection
 from invoke.exceptions import CommandTimedOut, Failure, ResponseNotAccepted
@@ -21,10 +23,11 @@ from redis_ha.concurrency import cached_once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
 from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
-from redis_ha.proc import OnLine, Result
+from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
-from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, connection_errors
+from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, Stream, connection_errors
 from redis_ha.roles.process import Processes
+from redis_ha.text import last_line
 from redis_ha.wait import wait_until
 
 UPLOAD_TIMEOUT_S = 60
@@ -52,6 +55,9 @@ def _decode(output: str) -> str:
 
 PROMPT = f"redis-ha {token_hex(8)}: "
 """The prompt of sudo, which no other output contains."""
+STARTED = f"{token_hex(8)}\n"
+ANNOUNCE = ("sh", "-c", 'printf %s "$0" >&2; exec "$@"', STARTED)
+"""Says that sudo has started a command: from now on the input reaches the command."""
 
 
 class _SudoPassword(StreamWatcher):
@@ -97,6 +103,8 @@ class SshNode(Node):
         self.processes = processes
         self.bind: tuple[str, ...] = (LOOPBACK, host.address)
         self._ssh, self._session = ssh, ssh_login.session(ssh)
+        self._variables = ("env", *host.variables) if host.variables else ()
+        self._is_refused = False
         self.units: Units = SystemdUnits(self, processes)
 
     @cached_once
@@ -116,6 +124,9 @@ class SshNode(Node):
         is_root = command.sudo or has_sudo
         # `timeout` ends the command on the node as well.
         limited = ("timeout", f"{command.timeout_s:g}", *argv)
+        if command.stdin:
+            fed = self._run_with_input(command.stdin, limited, is_root, command.timeout_s + GRACE_S)
+            return replace(fed, argv=command.argv)
         end = partial(self._end, " ".join(limited), sudo=is_root)
         with (
             connection_errors(self.name, self._ssh),
@@ -141,17 +152,55 @@ class SshNode(Node):
                 reason = f"silent for {command.timeout_s:g} s"
                 raise CommandFailed(self.name, command.argv, proc.LATE, reason) from None
             except Failure:
-                raise Unreachable(
-                    f"{self.name}: sudo refuses the password of {self._ssh.user}"
-                ) from None
+                raise self._refusal() from None
         errors = _decode(result.stderr).rpartition(PROMPT)[2]
         return Result(command.argv, result.exited, _decode(result.stdout), errors)
 
     def _sudo(self, password: str | None) -> tuple[str, ...]:
-        """Return the words before a command for root."""
+        """Return the words before a command for root.
+
+        Raises:
+            Unreachable: sudo has refused the password. More attempts could lock the account.
+        """
+        if self._is_refused:
+            raise self._refusal()
         if self._ssh.user == ssh_login.ROOT:
-            return ()
-        return ("sudo", "-S", "-p", PROMPT) if password else SUDO
+            return self._variables
+        return (*(("sudo", "-S", "-p", PROMPT) if password else SUDO), *self._variables)
+
+    def _refusal(self) -> Unreachable:
+        self._is_refused = True
+        return Unreachable(f"{self.name}: sudo refuses the password of {self._ssh.user}")
+
+    def start(self, *argv: str, sudo: bool = False) -> Stream:
+        """Start a command that reads its standard input. The caller closes the stream.
+
+        Raises:
+            Unreachable: the node does not accept commands, or sudo refuses.
+        """
+        with connection_errors(self.name, self._ssh), ExitStack() as on_error:
+            password = self._session.sudo_password if sudo else None
+            words = (*(self._sudo(password) if sudo else ()), *(ANNOUNCE if password else ()))
+            transport = self._session.transport()
+            stream = on_error.enter_context(transport.open_session(timeout=UPLOAD_TIMEOUT_S))
+            stream.settimeout(UPLOAD_TIMEOUT_S)
+            stream.exec_command(shlex.join([*words, *argv]))
+            if password:
+                self._answer_sudo(stream, password)
+            on_error.pop_all()
+        return stream
+
+    def _answer_sudo(self, stream: Stream, password: str) -> None:
+        """Send the password if sudo asks for it, and wait until the command runs."""
+        output = ""
+        while not output.endswith(STARTED):
+            if not (byte := stream.recv_stderr(1)):
+                raise Unreachable(f"{self.name}: {last_line(_decode(output).replace(PROMPT, ''))}")
+            output += byte.decode(BYTES)
+            if output.count(PROMPT) > 1:
+                raise self._refusal()
+            if output.endswith(PROMPT):
+                stream.sendall(f"{password}\n".encode())
 
     def _end(self, command_line: str, *, sudo: bool) -> None:
         """Send SIGTERM to a command of another thread, and to all processes that it has started."""
@@ -182,7 +231,8 @@ class SshNode(Node):
             cleanup.callback(self._remove_upload, folder)
             # -m: file times by the node's clock, as the search for old uploads needs them.
             # -i: read to the end. OpenSSH closes the connection if input arrives after the command.
-            result = self._run_with_input(tar(entries), "tar", "-xmif", "-", "-C", UPLOADS)
+            content = partial(shutil.copyfileobj, tar(entries), length=CHUNK)
+            result = self._run_with_input(content, ("tar", "-xmif", "-", "-C", UPLOADS))
             if not result.ok:
                 raise Unwritable(self.name, UPLOADS, result.stderr)
             yield folder
@@ -196,29 +246,28 @@ class SshNode(Node):
             return
         self.run(*nodes.cleanup_command(folder), sudo=True, check=False)
 
-    def _run_with_input(self, content: IO[bytes], *argv: str) -> Result:
+    def _run_with_input(
+        self,
+        content: Input,
+        argv: tuple[str, ...],
+        sudo: bool = False,
+        timeout_s: float = UPLOAD_TIMEOUT_S,
+    ) -> Result:
         """Run a command with standard input. This needs fewer round trips than SFTP.
 
         Raises:
             Unreachable: the node does not accept commands.
         """
-        with (
-            connection_errors(self.name, self._ssh),
-            self._session.free_channel(),
-            self._session.transport().open_session() as channel,
-        ):
-            channel.settimeout(UPLOAD_TIMEOUT_S)
-            channel.exec_command(shlex.join(argv))
-            # An error means that the command has ended, and its output has the reason.
-            with interrupt.ended_by(channel.close), suppress(OSError):
-                while chunk := content.read(CHUNK):
-                    channel.sendall(chunk)
-                channel.shutdown_write()
-            errors = channel.makefile_stderr("rb").read()
-            status = channel.recv_exit_status()
+        with self._session.free_channel(), self.start(*argv, sudo=sudo) as stream:
+            with interrupt.ended_by(stream.close):
+                _send(content, stream)
+            with connection_errors(self.name, self._ssh):
+                stream.settimeout(timeout_s)
+                outputs = stream.makefile("rb").read(), stream.makefile_stderr("rb").read()
+                status = stream.recv_exit_status()
         if status < 0:  # the connection ended before the command
             raise Unreachable(f"{self.name}: the connection was lost during an upload")
-        return Result(argv, status, "", errors.decode(errors="replace"))
+        return Result(argv, status, *(output.decode(errors="replace") for output in outputs))
 
     def mark(self, name: str, text: str, *, survives_restart: bool) -> None:
         self.run(
@@ -288,6 +337,18 @@ class SshNode(Node):
     def close(self) -> None:
         self.__dict__.pop("_connection", None)
         self._session.close()
+
+
+def _send(content: Input, stream: Stream) -> None:
+    """Send all input of a command, unless it ends before: then its output has the reason."""
+    try:
+        proc.write_input(content, cast("IO[bytes]", stream.makefile("wb", 0)))
+        stream.shutdown_write()
+    except (TimeoutError, EOFError):
+        stream.close()
+    except OSError:
+        if not stream.closed:  # a file of this machine cannot be read
+            raise
 
 
 def _free_port(preferred: int) -> int:

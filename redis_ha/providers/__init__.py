@@ -86,11 +86,16 @@ class LocalHost:
 
 @dataclass(frozen=True)
 class Host:
-    """A node as its provider describes it, with its address and access."""
+    """A node as its provider describes it, with its address and access.
+
+    Args:
+        variables: `NAME=VALUE` for all commands of root.
+    """
 
     spec: inventory.NodeSpec
     address: str
     access: Ssh | LocalHost
+    variables: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

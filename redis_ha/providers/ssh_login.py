@@ -47,6 +47,10 @@ class HostKeyRefused(SSHException):
     """The host key is unknown, or another one is known."""
 
 
+Stream = Channel
+"""The standard streams of a running command."""
+
+
 class Session:
     """An SSH connection, which all commands of a login share."""
 

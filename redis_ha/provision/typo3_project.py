@@ -7,17 +7,16 @@ import gzip
 import json
 import os
 import re
-import subprocess
 import tarfile
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
 from functools import cache
 from hashlib import file_digest, sha256
 from pathlib import Path
-from tempfile import TemporaryFile
+from typing import IO
 
-from redis_ha import interrupt, proc
-from redis_ha.errors import CommandFailed, RedisHaError
+from redis_ha import proc
+from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
@@ -415,20 +414,10 @@ def _send(
         info.mode = 0o640 if is_public else 0o755 if info.isdir() or info.mode & 0o100 else 0o644
         return info
 
-    command = node.piped("sudo", "-n", "tar", "-xi", "--no-overwrite-dir", "-f", "-", "-C", folder)
-    with TemporaryFile("w+") as errors:
-        process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=errors
-        )
-        with process, interrupt.ended_by(process.terminate):
-            try:
-                with tarfile.open(
-                    fileobj=process.stdin, mode="w|", dereference=is_public
-                ) as archive:
-                    for path, name in paths:
-                        archive.add(path, name, filter=owned)
-            except BrokenPipeError:
-                pass  # the output of the command has the reason
-        errors.seek(0)
-        if process.returncode:
-            raise CommandFailed(node.name, ("tar",), process.returncode, errors.read())
+    def write(stream: IO[bytes]) -> None:
+        with tarfile.open(fileobj=stream, mode="w|", dereference=is_public) as archive:
+            for path, name in paths:
+                archive.add(path, name, filter=owned)
+
+    command = ("tar", "-xi", "--no-overwrite-dir", "-f", "-", "-C", folder)
+    node.feed(write, *command, sudo=True).checked(node.name)

@@ -89,9 +89,9 @@ def php_on_node(node: Node, php: Php = Php()) -> Site:
         RedisHaError: as for `local_php`.
         Unreachable: the node does not accept commands.
     """
-    account = ("sudo", "-n", "runuser", "-u", ACCOUNT, "--") if node.is_machine else ()
+    account = ("runuser", "-u", ACCOUNT, "--") if node.is_machine else ()
     words = php.words if php.command != Php.command else (web.php(node),)
-    return _read(f"{node.name}: ", node.piped(*account, *words, "--", node.path(SITE)), php)
+    return _read(f"{node.name}: ", (*account, *words, "--", node.path(SITE)), php, node)
 
 
 def php_over_ssh(location: SshLocation, php: Php = Php()) -> Site:
@@ -159,26 +159,30 @@ def _pack(content: object) -> str:
     return base64.b64encode(json.dumps(content).encode()).decode()
 
 
-def _read(prefix: str, argv: tuple[str, ...], php: Php) -> Site:
+def _read(prefix: str, argv: tuple[str, ...], php: Php, node: Node | None = None) -> Site:
     """Read a site. If variables are missing, read it again to find the options that need them.
 
     Args:
         prefix: the start of error messages.
         argv: the command that runs PHP.
+        node: where root runs the command; None for this machine.
     """
     variables = php.known_variables
-    plain = _run_php(prefix, argv, site_program(variables))
+    plain = _run_php(prefix, argv, site_program(variables), node)
     if not (marks := environment.mark_missing(plain, php.variables)):
         return plain
     try:
-        marked = _run_php(prefix, argv, site_program(variables, marks))
+        marked = _run_php(prefix, argv, site_program(variables, marks), node)
     except RedisHaError:  # the settings fail with a number for some variable
         return plain
     return environment.join_missing(plain, marked)
 
 
-def _run_php(prefix: str, argv: tuple[str, ...], program: str) -> Site:
-    result = proc.run(*argv, input_text=program, check=False, timeout_s=READ_S)
+def _run_php(prefix: str, argv: tuple[str, ...], program: str, node: Node | None) -> Site:
+    if node:
+        result = node.feed(program, *argv, sudo=True, timeout_s=READ_S)
+    else:
+        result = proc.run(*argv, input_text=program, check=False, timeout_s=READ_S)
     return site.read_site(_report(prefix, argv, result))
 
 

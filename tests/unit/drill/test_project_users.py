@@ -1,4 +1,5 @@
 import json
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -14,9 +15,10 @@ def added(command: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Projec
     """Add the users with a shell command in place of the program on the node."""
     environment = builders.folders(folder)
     environment.__dict__["secrets"] = Secrets({name: generate_password() for name in names()})
-    monkeypatch.setattr(project_users, "_command", lambda _, action: ("sh", "-c", command))
-    monkeypatch.setattr(project_users, "_remove_at_end", lambda _: None)
-    return add_users(environment, environment.redis_nodes[0])
+    monkeypatch.setattr(project_users, "_command", lambda _, action: ("sh", "-c", command, action))
+    Path(environment.redis_nodes[0].path("")).mkdir(parents=True, exist_ok=True)
+    with closing(environment):
+        return add_users(environment, environment.redis_nodes[0])
 
 
 def test_users_are_those_that_the_site_reports(
@@ -32,6 +34,7 @@ def test_error_of_the_site_is_one_line(tmp_path: Path, monkeypatch: pytest.Monke
         added("echo trace >&2; echo no such table >&2; exit 1", tmp_path, monkeypatch)
 
 
-def test_users_end_with_the_command(tmp_path: Path) -> None:
-    project_users._remove(("touch", str(tmp_path / "removed")))
-    assert (tmp_path / "removed").exists()
+def test_users_end_with_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(RedisHaError):
+        added(f'echo "$0" >>{tmp_path}/actions', tmp_path, monkeypatch)
+    assert (tmp_path / "actions").read_text().split() == ["add", "remove"]

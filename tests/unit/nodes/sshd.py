@@ -76,14 +76,14 @@ class _Session(paramiko.ServerInterface):
                 thread.start()
             for thread in threads:
                 thread.join()
-        with suppress(OSError):  # the client has gone
+        with suppress(OSError, EOFError):  # the client has gone
             channel.send_exit_status(process.returncode)
             channel.close()
 
 
 def _pass_on(pipe: IO[bytes], send: Callable[[bytes], object]) -> None:
     """Send the output of a command while it runs."""
-    with suppress(OSError):
+    with suppress(OSError, EOFError):
         while text := os.read(pipe.fileno(), 1 << 15):
             send(text)
 

@@ -3,6 +3,7 @@
 import os
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -180,3 +181,28 @@ def test_alias_and_jump_hosts_come_from_the_ssh_configuration(
 def test_inventory_without_addresses_is_refused() -> None:
     with pytest.raises(ProviderError, match="existing machines need an `address`"):
         HostsProvider(inventory.load("default")).hosts()
+
+
+def test_input_follows_the_password_of_sudo(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    machine.accept()
+    monkeypatch.setenv("SECRET", "geheim ß")
+    with closing(node_of(machine.provider(sudo_password="env:SECRET"))) as node:
+        result = node.feed("one\nä", "sh", "-c", "cat; echo problem >&2; exit 3", sudo=True)
+        assert (result.status, result.stdout, result.stderr) == (3, "one\nä", "problem\n")
+        with pytest.raises(FileNotFoundError):
+            node.feed(lambda _: (machine.home / "missing").read_bytes(), "cat", sudo=True)
+
+
+def test_refused_password_is_not_sent_again(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    machine.accept()
+    monkeypatch.setenv("SECRET", "wrong")
+    with closing(node_of(machine.provider(sudo_password="env:SECRET"))) as node:
+        with pytest.raises(Unreachable, match="sudo refuses"):
+            node.feed("text", "cat", sudo=True)
+        program(machine.home / "bin", "sudo", "exit 0")
+        with pytest.raises(Unreachable, match="sudo refuses"):
+            node.run("true", sudo=True)
