@@ -5,6 +5,12 @@
 LISTS=/var/lib/apt/lists/partial
 # dpkg's journal of unfinished changes
 JOURNAL=/var/lib/dpkg/updates
+APT_LOCKS=' /var/(lib/dpkg|lib/apt/lists|cache/apt/archives)/lock'
+DNF_LOCKS=(/var/lib/dnf/rpmdb_lock.pid /var/cache/dnf/{metadata,download}_lock.pid)
+# `hosts.packages` and `hosts.package_wait_s`. They are variables because the script of any role may install packages.
+: "${PACKAGE_FOLDER:=}" "${PACKAGE_WAIT_S:=120}"
+# The options of the package manager that select the source of packages
+SOURCES=()
 
 # package_family - apt or dnf
 package_family() {
@@ -15,6 +21,60 @@ package_family() {
 	else
 		die "this distribution is not supported: it has neither apt-get nor dnf"
 	fi
+}
+
+# use_packages FAMILY - wait until no other package manager runs, and set the options. Their own
+# timeouts are not enough: apt waits for only one of its locks, and dnf waits without a limit.
+use_packages() {
+	local holder deadline=$((SECONDS + PACKAGE_WAIT_S))
+	while holder=$("$1_lock_holder") && [ -n "$holder" ]; do
+		[ "$SECONDS" -lt "$deadline" ] ||
+			die "$holder still holds the package lock after $PACKAGE_WAIT_S s; repeat the command when it has ended"
+		sleep 1
+	done
+	"$1_options"
+}
+
+apt_lock_holder() {
+	local pid name path
+	while read -r pid name path; do
+		if [[ " $path" =~ $APT_LOCKS ]]; then
+			echo "$name (process $pid)"
+			return
+		fi
+	done < <(lslocks --raw --noheadings --output PID,COMMAND,PATH 2>/dev/null)
+}
+
+dnf_lock_holder() {
+	local file pid name
+	for file in "${DNF_LOCKS[@]}"; do
+		if { pid=$(cat "$file") && name=$(cat "/proc/$pid/comm"); } 2>/dev/null; then
+			echo "$name (process $pid)"
+			return
+		fi
+	done
+}
+
+# No hook of apt may ask a question, and needrestart must not restart other services.
+apt_options() {
+	export DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none APT_LISTBUGS_FRONTEND=none
+	export UCF_FORCE_CONFFOLD=1 NEEDRESTART_SUSPEND=1 NEEDRESTART_MODE=l
+	[ -n "$PACKAGE_FOLDER" ] || return 0
+	local files=("$PACKAGE_FOLDER"/*.deb)
+	[ -e "${files[0]}" ] || die "hosts.packages: $PACKAGE_FOLDER has no .deb files; copy them to this machine"
+	SOURCES=(-o Dir::Etc::SourceList=/dev/null -o Dir::Etc::SourceParts=/dev/null "${files[@]/#/--with-source=}")
+}
+
+dnf_options() {
+	[ -n "$PACKAGE_FOLDER" ] || return 0
+	[ -d "$PACKAGE_FOLDER/repodata" ] || die "hosts.packages: $PACKAGE_FOLDER is no repository; createrepo_c makes it one"
+	SOURCES=("--repofrompath=redis-ha,file://${PACKAGE_FOLDER// /%20}" --repo=redis-ha --refresh)
+}
+
+# Changed configuration files are kept.
+apt_get() {
+	apt-get "${SOURCES[@]}" -o "DPkg::Lock::Timeout=$PACKAGE_WAIT_S" \
+		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
 }
 
 # install_packages NAME... - install missing packages; reports the step `packages`
@@ -30,6 +90,7 @@ install_packages() {
 		return
 	fi
 	due packages || return 0
+	use_packages "$family"
 	"${family}_install" "${missing[@]}"
 	report packages changed
 }
@@ -80,6 +141,7 @@ newer_packages() {
 	local family names
 	family=$(package_family)
 	names=$(upgradable "$family" "$@")
+	use_packages "$family"
 	# shellcheck disable=SC2086  # words
 	[ -z "$names" ] || "${family}_newer" $names
 }
@@ -91,6 +153,7 @@ upgrade_packages() {
 	names=$(upgradable "$family" "$@")
 	# shellcheck disable=SC2086  # words
 	if [ -n "$names" ]; then
+		use_packages "$family"
 		before=$("${family}_versions" $names)
 		"${family}_upgrade" $names
 		[ "$before" = "$("${family}_versions" $names)" ] || {
@@ -126,12 +189,16 @@ dnf_installed() {
 # Package lists are used for an hour, because fetching them takes as long as the installation. If the
 # installation fails, they are fetched, and it is tried again.
 apt_install() {
-	local install=(apt-get -qq -o DPkg::Lock::Timeout=120 install --no-install-recommends "$@")
-	export DEBIAN_FRONTEND=noninteractive
+	local install=(apt_get -qq install --no-install-recommends "$@")
 	apt_resume
 	if lists_are_fresh && without_starting silently "${install[@]}"; then return; fi
-	quietly apt-get -qq -o DPkg::Lock::Timeout=120 update
+	apt_update
 	without_starting quietly "${install[@]}"
+}
+
+# apt_update OPTION... - fetch the package lists; a folder has none
+apt_update() {
+	[ -n "$PACKAGE_FOLDER" ] || quietly apt-get -qq "$@" update
 }
 
 # apt_resume - finish an interrupted installation: apt refuses all changes until then
@@ -161,8 +228,8 @@ apt_versions() {
 
 # Fails if a list cannot be fetched, because there may be newer packages.
 apt_newer() {
-	quietly apt-get -qq -o DPkg::Lock::Timeout=120 -o APT::Update::Error-Mode=any update
-	LC_ALL=C apt-get -s --only-upgrade --no-install-recommends --no-remove install "$@" | awk '
+	apt_update -o APT::Update::Error-Mode=any
+	LC_ALL=C apt-get -s "${SOURCES[@]}" --only-upgrade --no-install-recommends --no-remove install "$@" | awk '
 		# Inst NAME [FROM] (TO …; a new package has no FROM. Conf NAME (TO … for an unfinished one
 		$1 == "Inst" { named[$2] = 1 }
 		$1 == "Inst" || ($1 == "Conf" && !($2 in named)) {
@@ -174,18 +241,20 @@ apt_newer() {
 		}'
 }
 
-# Changed configuration files are kept.
 apt_upgrade() {
-	export DEBIAN_FRONTEND=noninteractive
 	apt_resume
-	without_starting quietly apt-get -qq -o DPkg::Lock::Timeout=120 \
-		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold \
-		--only-upgrade --no-install-recommends --no-remove install "$@"
+	without_starting quietly apt_get -qq --only-upgrade --no-install-recommends --no-remove install "$@"
 }
 
 # dnf_stream NAME:STREAM - enable this module stream if the distribution has it
 dnf_stream() {
-	! silently dnf -q module list "$1" || quietly dnf -q -y module enable "$1"
+	use_packages dnf
+	! silently dnf "${SOURCES[@]}" -q module list "$1" || quietly dnf "${SOURCES[@]}" -q -y module enable "$1"
+}
+
+# dnf_offer NAME - print the newest version in the repositories, or nothing
+dnf_offer() {
+	dnf "${SOURCES[@]}" -q -y repoquery --latest-limit=1 --queryformat '%{version}' "$1" || die "failed: dnf repoquery $1"
 }
 
 dnf_knows() {
@@ -199,7 +268,7 @@ dnf_versions() {
 # The exit status of dnf is 100 if there are newer packages
 dnf_newer() {
 	local lines status=0
-	lines=$(dnf -q --refresh check-update "$@" 2>&1) || status=$?
+	lines=$(dnf "${SOURCES[@]}" -q --refresh check-update "$@" 2>&1) || status=$?
 	case $status in
 	0) return ;;
 	100) ;;
@@ -216,11 +285,11 @@ dnf_newer() {
 }
 
 dnf_upgrade() {
-	quietly dnf -q -y upgrade "$@"
+	quietly dnf "${SOURCES[@]}" -q -y upgrade "$@"
 }
 
 dnf_install() {
-	quietly dnf -q -y install "$@"
+	quietly dnf "${SOURCES[@]}" -q -y install "$@"
 }
 
 # without_starting COMMAND... - run it while policy-rc.d keeps Debian from starting new services: they

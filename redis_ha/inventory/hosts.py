@@ -129,6 +129,10 @@ class Hosts:
     allow: Annotated[tuple[DisturbingCommand, ...], *Unique] = ()
     """Commands that disturb clients or delete data, and are allowed here. Each also needs
     `--confirm` with the name of the environment."""
+    packages: Annotated[str, TextPattern(r"^(/[^\x00-\x1f,]*)?$", "an absolute path")] = ""
+    """A folder on each machine with package files, which replaces its repositories."""
+    package_wait_s: Annotated[int, Field(ge=0, le=300)] = 120
+    """The longest wait for another package manager."""
 
 
 PASSWORDS = ("password", "passphrase", "sudo_password")

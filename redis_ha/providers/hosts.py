@@ -32,8 +32,13 @@ class HostsProvider:
         Raises:
             ProviderError: the inventory has no addresses, or the SSH configuration has an error.
         """
+        variables = (  # for provision/common/packages.sh
+            f"PACKAGE_FOLDER={self._settings.packages}",
+            f"PACKAGE_WAIT_S={self._settings.package_wait_s}",
+        )
         return tuple(
-            Host(spec, str(spec.address), self._logins[spec.name]) for spec in self._topology.nodes
+            Host(spec, str(spec.address), self._logins[spec.name], variables)
+            for spec in self._topology.nodes
         )
 
     def running(self) -> frozenset[str]:

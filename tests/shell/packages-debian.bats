@@ -119,7 +119,7 @@ setup() {
 	packages
 	run install_packages redis-server
 	[ "$status" -eq 2 ]
-	[[ ${lines[-1]} == *': failed: apt-get '*' redis-server' ]]
+	[[ ${lines[-1]} == *': failed: apt_get '*' redis-server' ]]
 	[ "${lines[-2]}" = 'line 40' ]
 	[ "${#lines[@]}" -eq 16 ]
 	[ ! -e "$policy" ]
@@ -142,7 +142,7 @@ setup() {
 	run upgrade_packages redis-tools redis-server redis-sentinel
 	[ "$status" -eq 0 ]
 	[ "$output" = ':: packages changed' ]
-	grep -q -- '--force-confold --only-upgrade --no-install-recommends --no-remove install redis-tools redis-server$' "$calls"
+	grep -q -- '--force-confold -qq --only-upgrade --no-install-recommends --no-remove install redis-tools redis-server$' "$calls"
 	grep -q '^policy 101$' "$calls"
 	[ ! -e "$policy" ]
 	run upgrade_packages redis-tools redis-server redis-sentinel
@@ -179,4 +179,28 @@ setup() {
 	run newer_packages redis-server
 	[ "$status" -eq 2 ]
 	[ "${lines[0]}" = 'E: Failed to fetch' ]
+}
+
+@test "Debian: the installation waits for another package manager, which may still start services" {
+	debian
+	packages
+	stub lslocks "[ -e $running/ended ] || echo 7 apt-get $machine/var/lib/apt/lists/lock"
+	stub sleep "[ ! -e $policy ] && touch $running/ended"
+	PACKAGE_WAIT_S=0 run install_packages redis-server
+	[[ $output == *'apt-get (process 7) still holds the package lock'* ]]
+	run install_packages redis-server
+	[ "$output" = ':: packages changed' ]
+	[ -e "$running/ended" ]
+}
+
+@test "Debian: with a folder of packages no lists are fetched, and an empty one is named" {
+	debian
+	packages
+	PACKAGE_FOLDER=$payload
+	run install_packages redis-server
+	[[ $output == *"$payload has no .deb files"* ]]
+	touch "$payload/redis.deb"
+	run install_packages redis-server
+	grep -q -- "--with-source=$payload/redis.deb .* install " "$calls"
+	refute grep -q 'update$' "$calls"
 }

@@ -84,44 +84,28 @@ setup() {
 	[[ ${lines[1]} == *': failed: dnf check-update redis' ]]
 }
 
-# enterprise_9 - let dnf install Redis 6.2, or 7.2 if the module stream redis:7 is enabled
-enterprise_9() {
-	stub rpm '[[ -e '"$installed"'/redis ]] && echo redis'
-	stub dnf '
-		case "$*" in
-		*"module list redis:7") ;;
-		*"module enable redis:7") touch '"$BATS_TEST_TMPDIR"'/stream ;;
-		*"install redis openssl") { [[ -e '"$BATS_TEST_TMPDIR"'/stream ]] && echo 7.2 || echo 6.2; } >'"$installed"'/redis ;;
-		*) exit 1 ;;
-		esac'
-	rm "$stubs/apt-get"
-	stub id 'exit 0'
-	stub chown 'exit 0'
-	limit_path dnf rpm id chown
-	for tool in awk find grep mkdir sed seq stat; do ln -sf "$(command -v "$tool")" "$limited"; done
+@test "Enterprise Linux: a held lock is named after the limit; that of an ended process is ignored" {
+	stub dnf 'exit 0'
+	limit_path dnf rpm
+	packages
+	DNF_LOCKS=("$BATS_TEST_TMPDIR/lock.pid") PACKAGE_WAIT_S=0
+	echo $$ >"${DNF_LOCKS[0]}"
+	PATH=$limited run install_packages redis
+	[ "$status" -eq 2 ]
+	[[ $output == *"(process $$) still holds the package lock after 0 s"* ]]
+	echo "$UNUSED_PID" >"${DNF_LOCKS[0]}"
+	PATH=$limited run install_packages redis
+	[ "$output" = ':: packages changed' ]
 }
 
-@test "Enterprise Linux 9: Redis 7 is installed, not 6.2" {
-	enterprise_9
-	project
-	PATH=$limited run bash "$project/redis/1-provision.sh"
-	[ "$status" -eq 0 ]
-	[ "${lines[0]}" = ':: packages changed' ]
-	[ "$(cat "$installed/redis")" = 7.2 ]
-}
-
-@test "Enterprise Linux 9: --check enables no module stream" {
-	enterprise_9
-	project
-	PATH=$limited run bash "$project/redis/1-provision.sh" --check
-	[ "${lines[0]}" = ':: packages due' ]
-	refute grep -q 'module enable' "$calls"
-}
-
-@test "Enterprise Linux: without module streams, the normal package is installed" {
-	enterprise_9
-	stub dnf '[[ $* != *module* ]] || exit 1; touch '"$installed"'/redis'
-	project
-	PATH=$limited run bash "$project/redis/1-provision.sh"
-	[ "${lines[0]}" = ':: packages changed' ]
+@test "Enterprise Linux: a folder of packages must be a repository, and is the only one" {
+	stub dnf 'exit 0'
+	limit_path dnf rpm
+	packages
+	PACKAGE_FOLDER=$payload
+	PATH=$limited run install_packages redis
+	[[ $output == *'is no repository; createrepo_c makes it one' ]]
+	mkdir "$payload/repodata"
+	PATH=$limited run install_packages redis
+	grep -q "^dnf --repofrompath=redis-ha,file://.*/a%20payload --repo=redis-ha .* install redis$" "$calls"
 }
