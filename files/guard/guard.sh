@@ -142,7 +142,9 @@ read_info() {
 
 # begin_run - for a new Redis process. The clock may be wrong after a boot, so the time may also be negative.
 begin_run() {
-	local away=$((EPOCHSECONDS - ${NOTES[time]:-0}))
+	local now
+	printf -v now '%(%s)T'
+	local away=$((now - ${NOTES[time]:-0}))
 	SYNCED=no RETURNING=no DECIDED=$NEVER PRIORITY=$NEVER
 	if [ "${NOTES[synced]-}" = yes ] && [ "${away#-}" -le "${SETTING[restart_grace_s]}" ]; then RETURNING=yes; fi
 	NOTES[run]=${REDIS[run_id]}
@@ -170,7 +172,8 @@ is_in_sync() { [ "${REDIS[master_link_status]}" = up ] && [ "${REDIS[master_sync
 
 note_data() {
 	[ "${REDIS[master_replid]}" = "${NOTES[history]-}" ] || note_earlier
-	NOTES[time]=$EPOCHSECONDS NOTES[synced]=yes NOTES[role]=${REDIS[role]/slave/replica} NOTES[keys]=${REDIS[keys]}
+	printf -v 'NOTES[time]' '%(%s)T'
+	NOTES[synced]=yes NOTES[role]=${REDIS[role]/slave/replica} NOTES[keys]=${REDIS[keys]}
 	NOTES[history]=${REDIS[master_replid]} NOTES[offset]=${REDIS[master_repl_offset]}
 	NOTES[parent]=${REDIS[master_replid2]} NOTES[parent_offset]=${REDIS[second_repl_offset]}
 }

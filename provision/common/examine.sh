@@ -64,7 +64,7 @@ servers() {
 
 main() {
 	parse "$@"
-	LC_ALL=C printf 'clock %s\n' "$EPOCHSECONDS"
+	echo "clock $(date +%s)"
 	unwritable
 	[ -e "$OURS" ] || servers
 }

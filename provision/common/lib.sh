@@ -26,7 +26,7 @@ due() {
 report_fault_time() {
 	# Other locales may have a decimal comma
 	local LC_ALL=C
-	printf ':: struck %s\n' "$EPOCHREALTIME"
+	printf ':: struck %s\n' "${EPOCHREALTIME:-$(date +%s.%N)}" # bash 4 lacks the variable
 }
 
 # Errors of a disk that is not writable, often far above the last line of a program's output

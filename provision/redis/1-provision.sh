@@ -6,6 +6,8 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/enterprise.sh"
 
 packages() {
 	local family
@@ -17,11 +19,7 @@ packages() {
 	family=$(package_family)
 	case $family in
 	apt) install_packages redis-server redis-sentinel redis-tools openssl ;;
-	dnf)
-		# Without this stream Enterprise Linux 9 installs Redis 6.2, which is too old
-		[ -n "$CHECK" ] || dnf_stream redis:7
-		install_packages redis openssl
-		;;
+	dnf) install_enterprise ;;
 	esac
 }
 

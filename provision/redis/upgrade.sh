@@ -11,7 +11,7 @@ set -euo pipefail
 package_names() {
 	case $(package_family) in
 	apt) echo redis-tools redis-server redis-sentinel ;;
-	dnf) echo redis ;;
+	dnf) if dnf_knows valkey; then echo valkey; else echo redis; fi ;;
 	esac
 }
 

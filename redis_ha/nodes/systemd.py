@@ -63,7 +63,7 @@ class SystemdUnits:
         return self._signal("STOP", units)
 
     def resume(self, unit: str) -> None:
-        command = ("systemctl", "kill", "--kill-whom=main", "--signal=CONT", self._name(unit))
+        command = ("systemctl", "kill", "--signal=CONT", self._name(unit))
         result = self._node.run(*command, sudo=True, check=False)
         if not result.ok and self.is_active(unit):
             result.checked(self._node.name)

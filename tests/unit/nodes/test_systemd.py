@@ -54,7 +54,7 @@ CASES = {
     "hold": [f"{HOLD_DOWN} on redis.service", "removed"],
     "kill": [f"{RUNS_SIGNAL} KILL redis.service", "removed"],
     "pause": [f"{RUNS_SIGNAL} STOP redis.service", "removed"],
-    "resume": ["sudo systemctl kill --kill-whom=main --signal=CONT redis.service"],
+    "resume": ["sudo systemctl kill --signal=CONT redis.service"],
 }
 
 

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# Install the server on Enterprise Linux: Redis 7 or newer, otherwise Valkey. To be sourced; needs role.sh.
+
+PROGRAM_FOLDER=/usr/bin
+
+install_enterprise() {
+	local package
+	package=$(server_package)
+	install_packages "$package" openssl
+	[ "$package" = redis ] || name_valkey_redis
+}
+
+# server_package - print the installed package, or the best one of the repositories
+server_package() {
+	local version
+	if dnf_knows valkey; then
+		echo valkey
+	elif dnf_knows redis || [ -n "$CHECK" ]; then
+		echo redis
+	else
+		# Without this stream Enterprise Linux 9 offers Redis 6.2
+		dnf_stream redis:7
+		version=$(dnf_offer redis) || exit
+		if [[ ${version%%.*} -ge 7 ]]; then
+			echo redis
+		elif [ -n "$(dnf_offer valkey)" ]; then
+			echo valkey
+		else
+			die "the repositories have neither Redis 7 nor Valkey${version:+, only Redis $version}; add one that has, such as EPEL"
+		fi
+	fi
+}
+
+# Give Valkey the programs and units of Redis, so that all other files fit. Its own units stay disabled.
+name_valkey_redis() {
+	local name
+	if [ -e "$UNIT_FOLDER/redis.service" ]; then
+		report valkey ok
+		return
+	fi
+	due valkey || return 0
+	for name in server sentinel cli benchmark check-rdb check-aof; do
+		[ -e "$PROGRAM_FOLDER/redis-$name" ] || quietly ln -sf "valkey-$name" "$PROGRAM_FOLDER/redis-$name"
+	done
+	write_unit redis-sentinel redis-sentinel sentinel
+	write_unit redis-sentinel@ redis-sentinel sentinel-%i
+	write_unit redis redis-server redis # last: an interrupted run starts again
+	quietly systemctl daemon-reload
+	report valkey changed
+}
+
+# write_unit NAME PROGRAM CONFIGURATION
+write_unit() {
+	writing "$UNIT_FOLDER/$1.service" replace_file "$UNIT_FOLDER/$1.service" /dev/fd/3 -m 644 3<<-UNIT
+		[Unit]
+		Description=Valkey as $2
+		After=network-online.target
+		Wants=network-online.target
+
+		[Service]
+		Type=notify
+		ExecStart=$PROGRAM_FOLDER/$2 /etc/redis/$3.conf --supervised systemd --daemonize no
+		User=redis
+		UMask=007
+		Restart=always
+		LimitNOFILE=65535
+
+		[Install]
+		WantedBy=multi-user.target
+	UNIT
+}
