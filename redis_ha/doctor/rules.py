@@ -243,11 +243,13 @@ def loss_of_a_host(settings: Settings) -> Iterator[Finding]:
         return
     hosts = [node.name for node in settings.topology.nodes]
     spread = f"one each on {', '.join(hosts[:ENOUGH])}"
+    if len(hosts) < ENOUGH:
+        spread = "one on each node, and a third on any other machine, such as the web server"
     yield Finding(
         "Sentinels per node",
         Severity.RISKY,
         ", ".join(f"{name} {lost} of {count}" for name, lost in critical.items()),
-        spread if len(hosts) >= ENOUGH else "one each on three nodes",
+        spread,
         f"if one of these nodes is lost, no failover is possible: it needs {settings.needed}",
     )
 

@@ -16,7 +16,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import docker_engine
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed
+from redis_ha.provision import machines, observed
 from redis_ha.tool import Tool, locate
 
 PROJECT_TOOLS = (
@@ -33,6 +33,26 @@ PROJECT_TOOLS = (
     Tool("bats", (), "the session `shell`", "apt-get install bats"),
 )
 SEE_STATUS = f"`{CMD} status` says why"
+_UPGRADE = f"and use `{CMD} upgrade`"
+_ROLLING = f"remove it, and use `{CMD} restart --rolling`"
+AUTOMATIC = {
+    "unattended-upgrades": (
+        "upgrades Redis",
+        f'add "redis" to Unattended-Upgrade::Package-Blacklist, {_UPGRADE}',
+    ),
+    "dnf-automatic": (
+        "upgrades Redis",
+        f"add `excludepkgs = redis* valkey*` to [base] in /etc/dnf/automatic.conf, {_UPGRADE}",
+    ),
+    "automatic reboot": ("restarts the machine", "turn it off, or give each node another time"),
+    "needrestart": (
+        "restarts Redis after upgrades of libraries",
+        "add `$nrconf{override_rc}{qr(^redis)} = 0;` to /etc/needrestart/conf.d/redis.conf",
+    ),
+    "scheduled restart": ("restarts Redis", _ROLLING),
+    "scheduled upgrade": ("upgrades Redis", f"exclude Redis there, {_UPGRADE}"),
+}
+"""What the programs of provision/hosts/automatic.sh do, and the fix."""
 
 
 def examine_tools() -> tuple[Tool, ...]:
@@ -175,6 +195,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
             *_process_findings(environment),
             *_limit_findings(snapshot),
             *_role_findings(environment),
+            *_automatic_restarts(environment),
         ]
         findings["run time"] = differences.node_differences(
             snapshot, {setting.name for setting in changed}
@@ -208,6 +229,16 @@ def _process_findings(environment: Environment) -> list[Finding]:
         for process in processes.read_processes(environment)
         if process.problem
     ]
+
+
+def _automatic_restarts(environment: Environment) -> Iterator[Finding]:
+    """Yield the programs that upgrade or restart Redis on existing machines by themselves."""
+    if not machines.are_existing(environment):
+        return
+    for (kind, source), nodes in machines.automatic_restarts(environment).items():
+        action, better = AUTOMATIC[kind]
+        why = f"it {action} without a switchover, possibly on all nodes at once"
+        yield Finding(kind, Severity.RISKY, f"{source} on {', '.join(nodes)}", better, why)
 
 
 def _role_findings(environment: Environment) -> Iterator[Finding]:

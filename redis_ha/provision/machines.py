@@ -1,25 +1,28 @@
 """Existing machines: check them before the first change, and take the services down."""
 
+import re
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from redis_ha.cluster import query
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
+from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaError, Unwritable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
+from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import HOSTS, Log, make_provider
 from redis_ha.provision import inventory_changes, plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.templates import scripts
+from redis_ha.text import last_line, printable
 
 if TYPE_CHECKING:
     from redis_ha.providers.hosts import HostsProvider
 
 EXAMINE = "provision/common/examine.sh"
+AUTOMATIC = "provision/hosts/automatic.sh"
 TAKE_DOWN = "provision/common/take-down.sh"
 CLOCK_S = 60
 """Packages and certificates are refused if a clock is far behind."""
@@ -93,8 +96,13 @@ def _examine(node: Node) -> RedisHaError | None:
     ports = ",".join(str(process.port) for process in servers) or "-"
     units = ",".join(unit for process in servers for unit in process.units) or "-"
     start_s = time.time()
-    with uploaded(node, EXAMINE) as script:
-        output = script.run("--ports", ports, "--units", units).stdout
+    try:
+        with uploaded(node, EXAMINE) as script:
+            output = script.run("--ports", ports, "--units", units).stdout
+    except CommandFailed as error:
+        return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
+    except Unwritable as error:  # without its advice: `up` adds one for all machines
+        return CheckFailed(str(error).partition("; ")[0])
     facts = [line.split(" ", 3) for line in output.splitlines()]
     for fact in facts:
         match fact:
@@ -124,6 +132,20 @@ def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
         f"changed. `{CMD} doctor --sentinels {node.address}` examines it. To go on, {port}take "
         "another machine, or remove that Redis"
     )
+
+
+def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[str]]:
+    """Return the nodes on which a program upgrades or restarts Redis, by its kind and source."""
+    script = (PROJECT / AUTOMATIC).read_text(encoding="utf-8")
+    results = run_each(
+        environment.server_nodes, lambda node: node.feed(script, "bash", sudo=True, timeout_s=60)
+    )
+    found: dict[tuple[str, str], list[str]] = {}
+    for name, result in results.items():
+        output = "" if isinstance(result, RedisHaError) else result.stdout
+        for kind, source in re.findall(r"^:: (.+?): (.+)", output, re.MULTILINE):
+            found.setdefault((kind, printable(source)), []).append(name)
+    return found
 
 
 def take_down(environment: Environment, how: str, log: Log) -> None:
