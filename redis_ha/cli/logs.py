@@ -1,20 +1,28 @@
-"""Tasks that show logs and Sentinel events."""
+"""Tasks that show logs, Sentinel events and the log of changes."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import asdict
 from itertools import chain
 from typing import TYPE_CHECKING
 
 from redis_ha import roles
 from redis_ha.cli.options import Option, whole
-from redis_ha.cli.output import OUT, note, print_json, print_line
-from redis_ha.cli.task import Options, TaskGroup, existing_set, role_tasks, server_task
-from redis_ha.errors import NotApplicable
+from redis_ha.cli.output import OUT, coloured, note, print_json, print_line, say, show, table
+from redis_ha.cli.task import (
+    Options,
+    TaskGroup,
+    environment_task,
+    existing_set,
+    role_tasks,
+    server_task,
+)
+from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from redis_ha.cluster.logs import LogSource, SentinelEvent
     from redis_ha.errors import RedisHaError
@@ -123,3 +131,42 @@ def _running_sources(environment: Environment, role: str) -> list[LogSource]:
 
 def _report_missing(source: str, error: RedisHaError) -> None:
     note(f"no log of {source}: {error}")
+
+
+@environment_task(TaskGroup.INSPECT, help={"json": "print the records instead"})
+def audit(environment: Environment, json: bool = False) -> None:
+    """Show who has changed existing machines, and when.
+
+    Exit status 1 if the log of a machine cannot be read.
+    """
+    from redis_ha.nodes import audit as change_log
+    from redis_ha.providers import HOSTS
+
+    if environment.choice.name != HOSTS:
+        raise NotApplicable(f"only existing machines log their changes: `--provider {HOSTS}`")
+    entries, errors = change_log.read(list(environment.nodes.values()))
+    rows = [
+        (
+            entry.time[:19].replace("T", " "),
+            entry.operator,
+            coloured(entry.result),
+            "\n".join([entry.command, *_change_lines(entry.changes)]),
+        )
+        for entry in entries
+    ]
+    if json:
+        print_json([asdict(entry) for entry in entries])
+    elif rows:
+        show(table("", ("=time (UTC)", "operator", "result", "command and changes"), rows))
+    elif not errors:
+        say("no command has changed these machines")
+    if errors:
+        raise CheckFailed("; ".join(map(str, errors)))
+
+
+def _change_lines(changes: Mapping[str, list[str]]) -> list[str]:
+    """Return a line for each group of nodes with the same changes."""
+    nodes: dict[str, list[str]] = {}
+    for node, steps in changes.items():
+        nodes.setdefault(", ".join(sorted(set(steps))), []).append(node)
+    return [f"  {', '.join(names)}: {steps}" for steps, names in nodes.items() if steps]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,16 +13,19 @@ from redis_ha.cli import options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
 from redis_ha.cli.task import Options, TaskGroup, environment_task, role_tasks
-from redis_ha.errors import CheckFailed, NotApplicable
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
+    from redis_ha.provision.saved_plan import SavedPlan
     from redis_ha.roles.role import Role
 
 ALL = "all"
 OPTIONS: Options = {
     "check": "only show what would change, in order",
+    "save": Option("with --check: write the plan to this file", None, "none", "PLAN"),
+    "plan": Option("apply a saved plan; stop if anything has changed since", None, "none", "PLAN"),
     "in_place": "restart the master where it is, without a switchover",
     "json": Option(
         "write the record of the steps to this file (- for stdout)", None, "none", "FILE"
@@ -36,34 +40,45 @@ def provision(
     role: str,
     *,
     check: bool = False,
+    save: str = "",
+    plan: str = "",
     in_place: bool = False,
     json: str = "",
     yes: bool = False,
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
-    from redis_ha.provision import apply
+    from redis_ha.provision import apply, saved_plan
 
+    approved = _approved_plan(plan, save, check=check, in_place=in_place)
+    in_place = approved.in_place if approved else in_place
     selected = _selected_roles(environment, role)
     change = providers.change_of(environment.provider)
     environment.require_up()
-    plan = list(change.lines)
-    if change.renamed and not check:
-        raise NotApplicable(f"{'; '.join(plan)}: `{CMD} up` does that")
+    lines = list(change.lines)
+    if change.renamed and (save or plan or not check):
+        raise NotApplicable(f"{'; '.join(lines)}: `{CMD} up` does that")
     steps = output.Steps(listed=check)
+    make_plan = partial(saved_plan.make, environment, selected, in_place=in_place)
     with environment.changing(only_here=check), _writing(steps, json), steps:
-        if not change.renamed:  # otherwise their files are still under the old names
+        if approved:
+            approved.require_same(make_plan(lambda _: None))
+        if save:
+            made = make_plan(steps.add)
+            made.write(Path(save).expanduser())
+            lines += [*made.steps, f"plan: {save}"]
+        elif not change.renamed:  # otherwise their files are still under the old names
             apply.provision(
                 environment,
                 selected,
                 steps.add,
-                plan.append if check else output.progress,
+                lines.append if check else output.progress,
                 is_check=check,
                 in_place=in_place,
                 confirm=output.confirm(yes=yes),
             )
     if json != "-":
-        for line in [*plan, steps.summary]:
+        for line in [*lines, steps.summary]:
             say(line)
 
 
@@ -73,6 +88,18 @@ Installs packages and files, and starts services; changes only what differs.
 Settings that Redis can change at runtime need no restart. Before a master
 restarts, another node takes over.
 """
+
+
+def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> SavedPlan | None:
+    """Return the plan of `--plan`; refuse options that contradict each other."""
+    from redis_ha.provision.saved_plan import SavedPlan
+
+    if save and not check:
+        raise RedisHaError("--save writes the plan of a check: add --check")
+    approved = SavedPlan.read(Path(plan).expanduser()) if plan else None
+    if approved and in_place and not approved.in_place:
+        raise RedisHaError(f"{plan} was saved without --in-place: leave it out")
+    return approved
 
 
 def _selected_roles(environment: Environment, role: str) -> list[Role]:

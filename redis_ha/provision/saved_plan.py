@@ -1,0 +1,142 @@
+"""A plan of `provision` in a file, for a change request."""
+
+import hashlib
+import json
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Self
+
+from pydantic import BaseModel, TypeAdapter, ValidationError
+
+from redis_ha import __version__, state
+from redis_ha.cluster import query
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.inventory.hosts import Hosts
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.provision import apply, files, observed, users
+from redis_ha.provision.scripts import OnStep, Step
+from redis_ha.roles.role import Role
+
+SAVE = f"`{CMD} provision --check --save PLAN`"
+STAGE = re.compile(r"\d+\. ")
+"""The start of a line about a stage. Other lines may describe clients, which come and go."""
+NAMED = 4
+"""The number of differences that a message names."""
+
+
+class SavedPlan(BaseModel):
+    """What `provision` will do. It contains no passwords.
+
+    Args:
+        steps: the output of the check.
+        changes: the differences that it removes, by node and file.
+        basis: everything else that it depends on, by name.
+    """
+
+    environment: str
+    in_place: bool
+    steps: list[str]
+    changes: dict[str, list[str]]
+    basis: dict[str, str]
+
+    @classmethod
+    def read(cls, path: Path) -> Self:
+        """Read a file.
+
+        Raises:
+            RedisHaError: it is no plan.
+        """
+        try:
+            return cls.model_validate(json.loads(path.read_bytes()))
+        except (ValidationError, ValueError):
+            raise RedisHaError(f"{path} is no complete plan; {SAVE} writes one") from None
+
+    def write(self, path: Path) -> None:
+        """Write a file."""
+        path.parent.mkdir(parents=True, exist_ok=True)
+        state.write_private(path, f"{self.model_dump_json(indent=2)}\n")
+
+    def require_same(self, present: "SavedPlan") -> None:
+        """Check that a new plan equals this one.
+
+        Raises:
+            CheckFailed: it does not.
+        """
+        if self.environment != present.environment:
+            raise CheckFailed(f"the plan is for {self.environment}, not for {present.environment}")
+        old, new = self._facts(), present._facts()
+        if names := [name for name in old | new if old.get(name) != new.get(name)]:
+            more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
+            raise CheckFailed(
+                f"not as in the plan: {', '.join(names[:NAMED])}{more}; nothing was changed, and "
+                f"{SAVE} writes a new one"
+            )
+
+    def _facts(self) -> dict[str, object]:
+        names = [*self.basis, *self.changes]
+        facts = {name: (self.basis.get(name), self.changes.get(name)) for name in names}
+        return {**facts, "the steps": list(filter(STAGE.match, self.steps))}
+
+
+def make(
+    environment: Environment, roles: Sequence[Role], on_step: OnStep, *, in_place: bool
+) -> SavedPlan:
+    """Return what `provision` would do now. Nothing is changed."""
+    lines: list[str] = []
+    due: set[str] = set()
+
+    def add(step: Step) -> None:
+        on_step(step)
+        if step.result == "due":
+            due.add(f"{step.node}: {step.step}")
+
+    apply.provision(environment, roles, add, lines.append, is_check=True, in_place=in_place)
+    plan = SavedPlan(
+        environment=f"{environment.topology.name} ({environment.choice.name})",
+        in_place=in_place,
+        steps=list(map(environment.secrets.masked, lines)),
+        changes={},
+        basis={
+            "the version of redis-ha": __version__,
+            "the roles": ", ".join(role.name for role in roles),
+            "the inventory": _digest(*_inventory_texts(environment)),
+        },
+    )
+    _add_nodes(plan, environment.accepting_expired(), roles)
+    plan.basis["the due steps"] = ", ".join(sorted(due))
+    return plan
+
+
+def _add_nodes(plan: SavedPlan, environment: Environment, roles: Sequence[Role]) -> None:
+    """Add the master, the files and the settings of running servers to a plan."""
+    snapshot, masked = query.read_snapshot(environment), environment.secrets.masked
+    wanted = users.as_wanted(environment)
+    master = plan.basis["the master"] = observed.current_master(wanted, snapshot)
+    found = for_each(
+        wanted.nodes.values(), lambda node: files.read_files(wanted, node, master, roles)
+    )
+    for node, node_files in found.items():
+        for file in node_files:
+            name = f"{node}:{file.path}"
+            if file.differences:
+                plan.changes[name] = list(map(masked, file.differences))
+            if file.differs or file.unmanaged:
+                plan.basis[name] = _digest(*map(masked, (file.text, *sorted(file.unmanaged))))
+    for drift in observed.runtime_drift(wanted, snapshot):
+        name = f"the running {drift.process} of {drift.node}"
+        plan.changes.setdefault(name, []).append(masked(str(drift.difference)))
+
+
+def _inventory_texts(environment: Environment) -> Iterator[str]:
+    """Yield all nodes and tables, without the login: a colleague may apply the plan."""
+    topology = environment.topology
+    for part in (*topology.nodes, *topology.tables.values()):
+        if not isinstance(part, Hosts):
+            yield TypeAdapter(type(part)).dump_json(part).decode()
+
+
+def _digest(*texts: str) -> str:
+    return hashlib.sha256("\0".join(texts).encode()).hexdigest()[:16]
