@@ -30,6 +30,8 @@ jobs:
           - drill(local)
           - drill(docker)
           - firewalld(docker)
+          - obstacles(docker)
+          - two_machines(docker)
           - killed_everywhere(local)
           - killed_everywhere(docker)
           - proxy_long(local)
@@ -93,6 +95,25 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: ./inv --version
       - run: .venv/bin/nox -s "write_and_read(local)"
+
+  systems:
+    name: existing machines with ${{ matrix.image }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ["debian:bookworm-slim", "ubuntu:24.04", "almalinux:8", "almalinux:9", "almalinux:10"]
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - run: ./inv --version
+      - run: .venv/bin/nox -s "hosts(docker)"
+        env:
+          REDIS_HA_BASE_IMAGE: ${{ matrix.image }}
 
   machines:
     name: nox -s ${{ matrix.session }}

@@ -35,7 +35,7 @@ main() {
 	install -m 600 -o "$NAME" -g "$NAME" "$KEY" "/home/$NAME/.ssh/authorized_keys"
 	if [ -n "$FROM" ]; then
 		printf 'AllowUsers ops %s@%s\n' "$NAME" "$FROM" >/etc/ssh/sshd_config.d/20-from.conf
-		quietly systemctl reload ssh
+		quietly systemctl reload sshd
 	fi
 }
 

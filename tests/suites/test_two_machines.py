@@ -1,0 +1,56 @@
+"""The loss of one of two Redis nodes: the advice of `doctor`, and a drill before and after it."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.contract.inv import Inv
+
+pytestmark = pytest.mark.timeout(900)
+INVENTORY = """
+extends = "two-nodes"
+without = ["web1"]
+nodes = [{nodes}]
+[docker]
+subnet = "10.221.0.0/16"
+"""
+TWO_EACH = '{name = "redis1", roles = ["redis"]}'
+ONE_EACH = """
+{name = "redis1", roles = ["redis"], sentinels = [26379]},
+{name = "redis2", sentinels = [26379]},
+{name = "third", host = 42, roles = [], sentinels = [26379]},
+"""
+
+
+@pytest.fixture(scope="module")
+def inv(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Inv]:
+    path: Path = tmp_path_factory.mktemp("inventory") / "two-machines.toml"
+    inv = Inv(path, request.config.getoption("--provider"))
+    yield inv
+    inv("down", "--purge")
+
+
+def advice_and_drill(inv: Inv, nodes: str) -> tuple[list[str], Any]:
+    """Apply an inventory; return what `doctor` advises, and a round without the master's node."""
+    inv.inventory.write_text(INVENTORY.format(nodes=nodes))
+    up = inv("up")
+    assert up.status == 0, up.err
+    findings = inv("doctor", "--json").record
+    drill = inv("failover", "host", "--load", "0.2", "--json", "-")
+    assert drill.status == 0, drill.err
+    (round_,) = drill.record["rounds"]
+    return [item["mend"] for item in findings if item["name"] == "Sentinels per node"], round_
+
+
+def test_two_sentinels_each_promote_nobody(inv: Inv) -> None:
+    (advice,), round_ = advice_and_drill(inv, TWO_EACH)
+    assert "such as the web server" in advice
+    assert round_["new_master"] == round_["old_master"]
+
+
+def test_third_sentinel_lets_the_replica_take_over(inv: Inv) -> None:
+    advice, round_ = advice_and_drill(inv, ONE_EACH)
+    assert advice == []
+    assert round_["new_master"] != round_["old_master"]
