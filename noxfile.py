@@ -280,6 +280,15 @@ SUITES = {
         (DOCKER,),
         _own("hosts"),
     ),
+    "obstacles": Suite(
+        "Test existing machines that are full, read-only, locked or without repositories. Nightly.",
+        (NIGHTLY_DOCKER,),
+        _own("hosts"),
+    ),
+    "two_machines": Suite(
+        "Test the loss of one of two Redis nodes, without and with a third Sentinel. Nightly.",
+        (NIGHTLY_DOCKER,),
+    ),
     "sessions": Suite(
         "Test PHP sessions on two web nodes during failovers.", OWN, _own("sessions")
     ),

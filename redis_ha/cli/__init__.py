@@ -64,7 +64,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     yield from (environment.init, environment.up, environment.down, status.status, doctor.doctor)
     yield from (environment.switchover, environment.restart, environment.upgrade)
     yield from (environment.heal, environment.reset_master, environment.hosts)
-    yield from (backup.backup, backup.restore)
+    yield from (backup.backup, backup.restore, logs.audit)
     yield from (logs.events, memory.memory, provision.diff, provision.render, ports.ports)
     yield from (environment.shell, environment.run, drill.failover, drill.drill)
     yield from (drill.sentinel, drill.write_and_read, drill.benchmark, report.judge)
