@@ -227,7 +227,8 @@ def _check_on(node: Node, path: Path) -> Result:
 
 def run_check(node: Node, path: str, program: str = CHECK) -> Result:
     """Run the checker on a file of a node."""
-    command = (program,) if node.is_machine else shlex.split(find_tool(program))
+    on_machine = (node.processes.program(program),)
+    command = on_machine if node.is_machine else shlex.split(find_tool(program))
     return node.run(*command, path, sudo=True, check=False, timeout_s=LOADS_S)
 
 

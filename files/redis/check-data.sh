@@ -8,14 +8,24 @@
 # Redis is down, Sentinel promotes a replica.
 set -euo pipefail
 
+# lines FILE - print it with the files that it includes
+lines() {
+	local name value path
+	while read -r name value || [ -n "$name" ]; do
+		printf '%s %s\n' "$name" "$value"
+		[ "${name,,}" = include ] || continue
+		for path in ${value//\"/}; do [ ! -r "$path" ] || lines "$path"; done
+	done <"$1"
+}
+
 # directive NAME DEFAULT - print its value; the last line in CONFIG counts
 directive() {
 	local value
-	value=$(sed -nE "s/^[[:space:]]*$1[[:space:]]+\"?([^\"]*[^\"[:space:]])\"?[[:space:]]*\$/\1/Ip" "$CONFIG" | tail -n 1)
+	value=$(sed -nE "s/^[[:space:]]*$1[[:space:]]+\"?([^\"]*[^\"[:space:]])\"?[[:space:]]*\$/\1/Ip" <<<"$CONFIG" | tail -n 1)
 	printf '%s\n' "${value:-$2}"
 }
 
-is_replica() { grep -qiE '^[[:space:]]*(replicaof|slaveof)[[:space:]]+[^[:space:]]+[[:space:]]+[0-9]' "$CONFIG"; }
+is_replica() { grep -qiE '^[[:space:]]*(replicaof|slaveof)[[:space:]]+[^[:space:]]+[[:space:]]+[0-9]' <<<"$CONFIG"; }
 
 # noted NAME - print a value of the notes
 noted() { [ ! -r "$NOTES" ] || sed -nE "s/(^|.* )$1=([^ ]*).*/\2/p" "$NOTES"; }
@@ -37,7 +47,7 @@ data_file() {
 
 main() {
 	local file keys
-	CONFIG=$1 NOTES=$2
+	CONFIG=$(lines "$1") NOTES=$2
 	shift 2
 	file=$(data_file)
 	keys=$(noted keys)

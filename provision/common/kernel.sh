@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Give Redis the kernel settings and the open files that it asks for, now and at each boot; reports the
 # step `kernel`. Settings that are right stay as they are.
-# usage: kernel.sh [--check] [--root FOLDER]
+# usage: kernel.sh [--check] [--root FOLDER] [--unit UNIT]
 # A container cannot change the kernel: there it prints what the host needs.
 set -euo pipefail
 
@@ -14,7 +14,6 @@ SYSCTL=/etc/sysctl.d/60-redis-ha.conf
 HUGE_PAGES=/sys/kernel/mm/transparent_hugepage/enabled
 TMPFILES=/etc/tmpfiles.d/redis-ha.conf
 UNIT=redis.service
-LIMITS=/etc/systemd/system/$UNIT.d/20-redis-ha-limits.conf
 # maxclients is 10000, and Redis needs 32 more
 OPEN_FILES=10032
 # Redis asks for a queue of 511 connections
@@ -28,10 +27,15 @@ parse() {
 			ROOT=${2:?}
 			shift
 			;;
+		--unit)
+			UNIT=${2:?}
+			shift
+			;;
 		*) die "unknown option: $1" ;;
 		esac
 		shift
 	done
+	LIMITS=/etc/systemd/system/$UNIT.d/20-redis-ha-limits.conf
 }
 
 is_container() { systemd-detect-virt --quiet --container; }

@@ -1,20 +1,14 @@
 #!/usr/bin/env bash
 # Save the data of a stopped Redis that will become a replica and replace them. The date is added to their names.
-# usage: keep-data.sh [--root FOLDER]; prints where the data are, or why they are not saved
+# usage: keep-data.sh [OPTION of place.sh]...; prints where the data are, or why they are not saved
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
-
-ROOT=
-DATA=/var/lib/redis
+. "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
 parse() {
 	while [ $# -gt 0 ]; do
-		case $1 in
-		--root) ROOT=${2:?} ;;
-		*) die "unknown option: $1" ;;
-		esac
+		parse_place "$@"
 		shift 2
 	done
 }

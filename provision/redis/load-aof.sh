@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
 # Let a stopped Redis load append-only files from elsewhere at its next start.
-# usage: load-aof.sh --from NAME --manifest PATH --folder NAME --file NAME [--root FOLDER]
+# usage: load-aof.sh --from NAME --manifest PATH --folder NAME --file NAME [OPTION of place.sh]...
 #   --from NAME  a folder in the data folder with the files; it becomes the append-only folder
 #   --manifest PATH  the lines that name these files
 #   --folder NAME, --file NAME  the settings `appenddirname` and `appendfilename`
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
-ROOT=
-DATA=/var/lib/redis
 FROM=
 MANIFEST=
 FOLDER=
@@ -19,12 +17,11 @@ FILE=
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--root) ROOT=${2:?} ;;
 		--from) FROM=${2:?} ;;
 		--manifest) MANIFEST=${2:?} ;;
 		--folder) FOLDER=${2:?} ;;
 		--file) FILE=${2:?} ;;
-		*) die "unknown option: $1" ;;
+		*) parse_place "$@" ;;
 		esac
 		shift 2
 	done
@@ -36,7 +33,7 @@ main() {
 	parse "$@"
 	cd "$ROOT$DATA"
 	writing "$ROOT$DATA/$FROM" cp "$MANIFEST" "$FROM/$FILE.manifest"
-	[ -n "$ROOT" ] || chown -R redis:redis "$FROM"
+	[ -n "$ROOT" ] || chown -R "$OWNER" "$FROM"
 	# The old folder has no data
 	rm -rf "$FOLDER"
 	writing "$ROOT$DATA/$FOLDER" mv -T "$FROM" "$FOLDER"

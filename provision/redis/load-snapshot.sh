@@ -1,27 +1,27 @@
 #!/usr/bin/env bash
 # Let a stopped Redis load a snapshot at its next start: it would ignore the snapshot if appendonly is on.
-# usage: load-snapshot.sh --snapshot NAME --folder NAME --file NAME [--root FOLDER]
+# usage: load-snapshot.sh --snapshot NAME --folder NAME --file NAME [--dump NAME] [OPTION of place.sh]...
 #   --snapshot NAME  an RDB file in the data folder; it is not changed
 #   --folder NAME, --file NAME  the settings `appenddirname` and `appendfilename`
+#   --dump NAME  the setting `dbfilename`, if appendonly is off
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
-ROOT=
-DATA=/var/lib/redis
 SNAPSHOT=
 FOLDER=
 FILE=
+DUMP=
 
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--root) ROOT=${2:?} ;;
 		--snapshot) SNAPSHOT=${2:?} ;;
+		--dump) DUMP=${2:?} ;;
 		--folder) FOLDER=${2:?} ;;
 		--file) FILE=${2:?} ;;
-		*) die "unknown option: $1" ;;
+		*) parse_place "$@" ;;
 		esac
 		shift 2
 	done
@@ -33,13 +33,17 @@ create_aof() {
 	mkdir -m 700 "$1" &&
 		cp "$SNAPSHOT" "$1/$FILE.1.base.rdb" &&
 		echo "file $FILE.1.base.rdb seq 1 type b" >"$1/$FILE.manifest" &&
-		{ [ -n "$ROOT" ] || chown -R redis:redis "$1"; }
+		{ [ -n "$ROOT" ] || chown -R "$OWNER" "$1"; }
 }
 
 main() {
 	local new
 	parse "$@"
 	cd "$ROOT$DATA"
+	if [ -n "$DUMP" ]; then
+		writing "$ROOT$DATA/$DUMP" replace_file "$DUMP" "$SNAPSHOT" -m 600 -o "${OWNER%:*}" -g "${OWNER#*:}"
+		return
+	fi
 	new=$FOLDER.new
 	# An interrupted run may have left it
 	rm -rf "$new"

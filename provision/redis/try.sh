@@ -1,17 +1,15 @@
 #!/usr/bin/env bash
 # Test configuration files: start a server with each file, isolated from the cluster.
-# usage: try.sh [--redis FILE] [--sentinel FILE]... [--root FOLDER]
+# usage: try.sh [--redis FILE] [--sentinel FILE]... [OPTION of place.sh]...
 #   --redis FILE, --sentinel FILE  a configuration file of Redis, or of a Sentinel
-#   --root FOLDER  the node is a folder: the server runs as the current user
 # The server runs as Redis's user in an empty folder, without a port, and is killed afterwards. Redis is started as
 # a replica, because every node may become one. Its master does not exist, so it copies no data. If a server refuses
 # its file, its error is printed, and the exit status is 2. If no server is installed yet, nothing is tested.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
-ROOT=
 # The tests: redis or sentinel, a space, and the file
 TRIALS=()
 # The start timeout in tenths of a second
@@ -30,8 +28,7 @@ parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
 		--redis | --sentinel) TRIALS+=("${1#--} ${2:?}") ;;
-		--root) ROOT=${2:?} ;;
-		*) die "unknown option: $1" ;;
+		*) parse_place "$@" ;;
 		esac
 		shift 2
 	done
@@ -48,7 +45,7 @@ try() {
 	esac
 	if grep -q '^tls-port' "$2"; then options+=(--tls-port 0); fi
 	cp "$2" "$FOLDER/server.conf"
-	[ -n "$ROOT" ] || chown -R redis:redis "$FOLDER"
+	[ -n "$ROOT" ] || chown -R "$OWNER" "$FOLDER"
 	# The log may be read before the server has started
 	: >"$FOLDER.log"
 	(cd "$FOLDER" && exec "${AS[@]}" "$(server_program)" "$FOLDER/server.conf" "${options[@]}") \
@@ -103,7 +100,7 @@ main() {
 	local trial
 	parse "$@"
 	have redis-server || have valkey-server || return 0
-	[ -n "$ROOT" ] || AS=(setpriv --reuid=redis --regid=redis --init-groups --)
+	[ -n "$ROOT" ] || AS=(setpriv --reuid="${OWNER%:*}" --regid="${OWNER#*:}" --init-groups --)
 	trap tidy EXIT
 	umask 077
 	for trial in "${TRIALS[@]}"; do

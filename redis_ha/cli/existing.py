@@ -14,18 +14,20 @@ from redis_ha.cli.output import note
 from redis_ha.cli.task import masked
 from redis_ha.cluster import existing
 from redis_ha.errors import RedisHaError
-from redis_ha.nodes.environment import Environment
 from redis_ha.secrets import Secrets
 
 ROLES = ("redis", "sentinel")
 
 
 @contextmanager
-def opened(servers: Mapping[str, Any]) -> Iterator[Environment]:
+def opened(
+    servers: Mapping[str, Any], tls_fix: str = existing.ADD_TLS
+) -> Iterator[existing.ExistingSet]:
     """Find existing servers.
 
     Args:
         servers: the values of `options.SERVERS`.
+        tls_fix: what to do if they speak TLS unexpectedly.
     """
     if not servers["sentinels"]:
         given = [f"--{name.replace('_', '-')}" for name, value in servers.items() if value]
@@ -35,7 +37,7 @@ def opened(servers: Mapping[str, Any]) -> Iterator[Environment]:
             note(f"master {environment.topology.name}, existing servers: nothing is changed")
             yield environment
     except RedisHaError as error:
-        error.args = (existing.by_hand(str(error)),)
+        error.args = (existing.by_hand(str(error)).replace(existing.ADD_TLS, tls_fix),)
         raise
 
 

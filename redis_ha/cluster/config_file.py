@@ -10,6 +10,7 @@ import re
 import shlex
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import reduce
 from itertools import chain
 
 from redis_ha.nodes.accounts import hashed
@@ -50,7 +51,9 @@ line, the priority, which the guard changes, and settings of the drill `crash`."
 
 MANAGED = "# Managed by redis-ha"
 """Starts a line in every rendered file."""
-ADOPTED = "# Directives of the inventory: "
+PARTIAL = "# Adopted by redis-ha"
+"""Starts the rendered settings of an adopted server. They are only a part of its file."""
+INVENTORY = "# Directives of the inventory: "
 """Starts the list of these directives. One that leaves the inventory leaves the file as well."""
 SOMETIMES = frozenset(
     [
@@ -69,6 +72,8 @@ LIMIT_DEFAULTS = {
 """By client class (config.c). A rewrite may add them."""
 KINDS = {"slave": "replica"}
 """Other names of client classes."""
+SAVE = ("save",)
+REPLICA_OF = ("replicaof",)
 LETTERS = ("notify-keyspace-events",)
 IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload"])
 SAME_RULES = {"allkeys": "~*", "allchannels": "&*", "allcommands": "+@all"}
@@ -128,6 +133,22 @@ SENTINEL_DEFAULTS = {
 }
 """Sentinel omits these settings from a rewrite at these values (sentinel.c)."""
 
+REDIS_DEFAULTS = {
+    "databases": "16",
+    "min-replicas-to-write": "0",
+    "min-replicas-max-lag": "10",
+    "maxmemory": "0",
+    "maxmemory-policy": "noeviction",
+    "maxclients": "10000",
+    "appendonly": "no",
+    "appendfsync": "everysec",
+    "save": "3600 1 300 100 60 10000",
+    "dbfilename": "dump.rdb",
+    "appenddirname": "appendonlydir",
+    "appendfilename": "appendonly.aof",
+}
+"""The settings of Redis that `adopt` writes to an inventory, with their defaults (config.c)."""
+
 TLS_DEFAULTS = {"tls-port": "0", "tls-replication": "no", "tls-auth-clients": "yes"}
 """A server keeps the lines of these settings after TLS was turned off (config.c)."""
 TLS_DIRECTIVES = (*TLS_DEFAULTS, "tls-cert-file", "tls-key-file", "tls-ca-cert-file")
@@ -181,18 +202,28 @@ def parse_config(text: str) -> dict[Key, Values]:
     for line in text.splitlines():
         for key, values in _parse_line(line):
             config[key] = (*config.get(key, ()), values)
+    if SAVE in config:
+        config[SAVE] = (reduce(_add_save_points, config[SAVE]),)
     return config
+
+
+def _add_save_points(points: tuple[str, ...], more: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the value of `save` after one more line: lines add up, and `""` removes all."""
+    return (*filter(None, points), *more) if any(more) else more
 
 
 def from_inventory(text: str) -> frozenset[str]:
     """Return the directives of a rendered file that come from its inventory."""
-    lists = [line.removeprefix(ADOPTED) for line in text.splitlines() if line.startswith(ADOPTED)]
+    lines = text.splitlines()
+    lists = [line.removeprefix(INVENTORY) for line in lines if line.startswith(INVENTORY)]
     return frozenset(NAMES.get(name, name) for names in lists for name in names.split(", "))
 
 
 def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     """Return the settings of `current` that differ from `expected`, sorted by key."""
     new, old = parse_config(expected), parse_config(current)
+    if expected.startswith(PARTIAL):
+        old = _in_effect(old, {*new, REPLICA_OF})
     ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
     return [
         SettingDiff(key, new.get(key), old.get(key))
@@ -200,6 +231,14 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
         if key[:2] not in LEARNED and key not in ignored
         if not _same_value(key, new.get(key), old.get(key))
     ]
+
+
+def _in_effect(config: Mapping[Key, Values], keys: Collection[Key]) -> dict[Key, Values]:
+    """Return some settings as a server reads them: the last line counts, or else the default."""
+    defaults: dict[Key, Values] = {
+        (name,): (tuple(value.split()),) for name, value in REDIS_DEFAULTS.items()
+    }
+    return {key: values[-1:] for key, values in {**defaults, **config}.items() if key in keys}
 
 
 def differences_beside_users(expected: str, current: str) -> list[SettingDiff]:
@@ -396,6 +435,8 @@ def merge_config(
         saved_lines: unmanaged lines that the file may have lost, or never had.
     """
     before = current or ""
+    if expected.startswith(PARTIAL):
+        return _edit_config(expected, before, initial_state)
     old_lines = _unmanaged_lines(expected, before)
     lines = _with_lines(old_lines, saved_lines)
     is_same = from_inventory(expected) == from_inventory(before) and lines == old_lines
@@ -409,6 +450,23 @@ def merge_config(
     above = _config_text(line for line, is_above in lines if is_above)
     below = _config_text(line for line, is_above in lines if not is_above)
     return above + expected + (_config_text(state) or initial_state) + below
+
+
+def _edit_config(expected: str, current: str, initial_state: str) -> str:
+    """Return the file of an adopted server, with new lines in place of those that differ."""
+    keys = {difference.key for difference in setting_differences(expected, current)}
+    if not keys:
+        return current
+    lines = expected.splitlines()
+    if _has_moved(expected, current):  # the new master is still listed as a replica
+        replicas = list(filter(_is_replica, initial_state.splitlines()))
+        lines += replicas
+        keys |= parse_config(_config_text(replicas)).keys()
+    new = _lines_by_key(line for line in lines if read_line(line) in keys)
+    edited: list[str] = []
+    for line in current.splitlines():
+        edited += new.pop(key, []) if (key := read_line(line)) in keys else [line]
+    return _config_text([*edited, *chain.from_iterable(new.values())])
 
 
 def config_lines(expected: str, current: str, saved_lines: Sequence[str] = ()) -> tuple[str, ...]:

@@ -114,17 +114,19 @@ class DataFile:
         name: its path below the data folder.
         written_s: the last change of its content, in seconds since the epoch.
         put_s: the last time that it was changed, renamed or copied there.
+        is_loaded: it is the snapshot of a Redis without an append-only file.
     """
 
     name: str
     size: int
     written_s: float
     put_s: float
+    is_loaded: bool = False
 
     @property
     def is_snapshot(self) -> bool:
         """Say whether a Redis with an append-only file ignores this file."""
-        return self.name.endswith(".rdb") and "/" not in self.name
+        return self.name.endswith(".rdb") and "/" not in self.name and not self.is_loaded
 
 
 @dataclass(frozen=True)
@@ -173,16 +175,20 @@ class NodeData:
 def read_data(environment: Environment, snapshot: Snapshot) -> list[NodeData]:
     """Return the data of each node that takes commands."""
     states = {state.name: state for state in snapshot.nodes}
-    results = run_each(environment.redis_nodes, lambda node: _read_node(node, states[node.name]))
+    nodes, dump = environment.redis_nodes, environment.topology.redis.dump
+    results = run_each(nodes, lambda node: _read_node(node, states[node.name], dump))
     return [data for data in results.values() if not isinstance(data, RedisHaError)]
 
 
-def _read_node(node: Node, state: RedisState) -> NodeData:
+def _read_node(node: Node, state: RedisState, dump: str | None) -> NodeData:
     path = node.path(NOTES)
     note = ReplicationNote.read(node.read(path)[path] or "")
     if state.info:
         return NodeData(state.name, running_note(state.info, note), is_running=True)
-    return stopped_data(state.name, note, _data_files(node))
+    files = _data_files(node)
+    if dump:
+        files = [replace(file, is_loaded=True) for file in files if file.name == dump]
+    return stopped_data(state.name, note, files)
 
 
 def running_note(info: Mapping[str, Any], note: ReplicationNote | None) -> ReplicationNote:

@@ -401,6 +401,7 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
     )
 
 
+ADD_TLS = "add --tls or --ca FILE"
 BY_HAND = {
     f"`{CMD} provision` gives it all rights again": "ACL SETUSER there gives it them",
     f"`{CMD} provision` sets it": "set the right one there",
@@ -414,7 +415,7 @@ BY_HAND = {
     f" of this environment; {CONFIG_HINT}": "",
     HINTS["NOPERM"].fix: "log in as a user who has it (--user, --sentinel-user)",
     HINTS["DENIED"].fix: "set a password there, or run this command on that machine",
-    f"{HINTS[TLS].text}; {HINTS[TLS].fix}": "speaks TLS; add --tls or --ca FILE",
+    f"{HINTS[TLS].text}; {HINTS[TLS].fix}": f"speaks TLS; {ADD_TLS}",
 }
 """What this tool does on its own nodes, and what an operator does on existing servers."""
 _TWICE = re.compile(r"(\S+) \((\1(?::\d+)?)\)")

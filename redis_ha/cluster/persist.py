@@ -182,6 +182,8 @@ def rewrite_config(client: redis.Redis, differing: ConfigDrift, node: Node) -> N
         Unwritable: it cannot write its file.
         redis.RedisError: it does not answer, or refuses.
     """
+    # A change of this one would end the append-only file, or begin a new one.
+    differing = {name: values for name, values in differing.items() if name != "appendonly"}
     pipeline = client.pipeline(transaction=bool(differing))
     for name, (file_value, _) in differing.items():
         send(pipeline, "CONFIG", "SET", name, file_value)
@@ -300,7 +302,7 @@ def _report_deleted(server: ServerConfig, log: Log) -> None:
 
 
 def _save_redis(server: ServerConfig, log: Log) -> Iterator[str]:
-    if config_file.MANAGED not in server.file.text:
+    if config_file.MANAGED not in server.file.text and not server.process.adopted:
         return  # the file of a distribution, which is replaced as a whole
     acl_path = config_file.parse_config(server.file.text).get(("aclfile",), (("",),))[-1]
     if " ".join(acl_path) != server.settings.get("aclfile", ""):

@@ -13,8 +13,9 @@ from redis_ha.errors import RedisHaError, UnsupportedVersion
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
+from redis_ha.roles.adopted import Adopted, is_adopted
 from redis_ha.roles.process import Process
-from redis_ha.roles.redis import ACCOUNT, FOLDER, NAME, NEWER_DUMP
+from redis_ha.roles.redis import NAME, NEWER_DUMP
 from redis_ha.version import Version
 from redis_ha.wait import poll
 
@@ -290,8 +291,13 @@ def promotion_problems(environment: Environment, snapshot: Snapshot) -> list[str
     return [f"no replica may take over without a sync; {newest_data}: `{CMD} up` ends the wait"]
 
 
-AS_REDIS = ("setpriv", f"--reuid={ACCOUNT}", f"--regid={ACCOUNT}", "--init-groups", "--")
 OWNER_FIX = f"`{CMD} provision` gives them back to Redis"
+
+
+def as_redis(node: Node) -> tuple[str, ...]:
+    """Return the words before a command for the account of a machine's servers."""
+    owner = node.servers.adopted or Adopted()
+    return ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups", "--")
 
 
 def unwritable_files(environment: Environment) -> dict[str, tuple[str, ...]]:
@@ -310,18 +316,21 @@ def unwritable_on(node: Node) -> tuple[str, ...]:
     Raises:
         Unreachable: the node does not take commands.
     """
-    files = (process.config for process in node.servers)
-    paths = {node.path(path): path for path in (FOLDER, *files)}
+    files = [process.config for process in node.servers]
+    folders = (file.rpartition("/")[0] for file in files)
+    paths = {node.path(path): path for path in (*folders, *files)}
     find = ("find", *paths, "-maxdepth", "0", "!", "-writable")
-    command = (*AS_REDIS, *find) if node.is_machine else find
+    command = (*as_redis(node), *find) if node.is_machine else find
     output = node.run(*command, sudo=node.is_machine, check=False).stdout
     return tuple(paths[path] for path in output.splitlines() if path in paths)
 
 
 def write_problems(environment: Environment) -> list[str]:
     """Return the same as sentences."""
+    account = environment.topology.table(Adopted).account
+    fix = f"`chown {account}` repairs that" if is_adopted(environment.topology) else OWNER_FIX
     return [
         f"{name}: Redis or Sentinel cannot write {', '.join(paths)}, so a restart undoes the next "
-        f"failover; {OWNER_FIX}"
+        f"failover; {fix}"
         for name, paths in unwritable_files(environment).items()
     ]

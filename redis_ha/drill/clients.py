@@ -12,6 +12,7 @@ from redis_ha.cluster import client as cluster_client
 from redis_ha.cluster.client import connect, send
 from redis_ha.cluster.sentinel import SentinelClient
 from redis_ha.drill.history import NO_MASTER
+from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import client_context
 from redis_ha.roles.users import APP
@@ -32,6 +33,7 @@ class ClientSettings:
         user: its ACL user, empty for `default`.
         trusted: the CAs for TLS as PEM, empty without TLS.
         may_be_plain: with TLS, also use servers without it.
+        sentinel_user: its user in the Sentinels, if that is another one.
     """
 
     nodes: dict[str, str]
@@ -43,23 +45,25 @@ class ClientSettings:
     user: str = ""
     trusted: str = ""
     may_be_plain: bool = False
+    sentinel_user: str | None = None
 
     def connect(self, address: str, timeout_s: float = TIMEOUT_S) -> redis.Redis:
         """Return a client for the Redis at an address; it connects at its first command."""
-        return self._connect(address, self.port, self.redis_password, timeout_s)
+        return self._connect(address, self.port, Account(self.user, self.redis_password), timeout_s)
 
     def connect_sentinel(self, address: str, port: int) -> redis.Redis:
         """Return a client for a Sentinel."""
-        return self._connect(address, port, self.sentinel_password, TIMEOUT_S)
+        user = self.user if self.sentinel_user is None else self.sentinel_user
+        return self._connect(address, port, Account(user, self.sentinel_password), TIMEOUT_S)
 
-    def _connect(self, address: str, port: int, password: str, timeout_s: float) -> redis.Redis:
+    def _connect(self, address: str, port: int, login: Account, timeout_s: float) -> redis.Redis:
         return connect(
             address,
             port,
-            password,
+            login.password,
             timeout_s,
             name=None,
-            user=self.user or None,
+            user=login.user or None,
             tls=client_context(self.trusted) if self.trusted else None,
             may_be_plain=self.may_be_plain,
         )
@@ -93,6 +97,7 @@ def client_settings(environment: Environment, only: Sequence[str] = ()) -> Clien
         redis_password=login.password,
         sentinel_password=environment.accounts.of("sentinel", APP).password,
         user=login.user,
+        sentinel_user=environment.accounts.of("sentinel", APP).user,
         trusted=environment.tls.trusted,
         may_be_plain=environment.tls.is_changing,
     )

@@ -16,6 +16,7 @@ from redis_ha.errors import ServerRefused, Unreachable
 from redis_ha.faults.target import REDIS, Target, TargetNode
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.wait import wait_until
 
 SCRIPT = "provision/faults/disk.sh"
@@ -30,6 +31,8 @@ CHANGED = ":: disk changed"
 
 def obstacle(target: Target) -> str | None:
     """Return why the disks cannot be filled."""
+    if is_adopted(target.environment.topology):
+        return "it needs the units and folders of redis-ha, and these servers are adopted"
     if all(item.node.is_machine for item in target.nodes):
         return None
     return "local nodes share the disk of this machine"

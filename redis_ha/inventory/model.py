@@ -17,10 +17,12 @@ from redis_ha.encryption import Recipient
 from redis_ha.errors import InventoryError
 from redis_ha.inventory import networks
 from redis_ha.inventory.access import Access, access_contradictions
+from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.node import NodeSpec
+from redis_ha.roles import adopted
 from redis_ha.roles.process import Processes
 from redis_ha.roles.redis import Redis
-from redis_ha.roles.sentinel import Sentinel
+from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
 from redis_ha.text import did_you_mean
 from redis_ha.values import (
     HOUR_MS,
@@ -163,10 +165,29 @@ class Table:
     contradictions: Contradictions | None = None
 
 
+def adoption_contradictions(inventory: Inventory) -> Iterator[str]:
+    """Check the table of adopted servers, and the keys that need the files of redis-ha."""
+    yield from adopted.contradictions(inventory)
+    if adopted.is_own(inventory):
+        return
+    access = inventory.table(Access)
+    keys = {
+        "access.users": access.wants_users,
+        "access.tls": access.tls,
+        **{f"sentinel.{key}": getattr(inventory.sentinel, key) for key in SCRIPT_NAMES},
+    }
+    for key in filter(keys.get, keys):
+        yield f"{key}: not for adopted servers, which have this in their own files"
+    for command in inventory.table(Hosts).allow:
+        if command.startswith(("benchmark", "down --purge")):
+            yield f"hosts.allow: `{command}` is not for adopted servers"
+
+
 PROVIDERS = [Table(name, *definition) for name, definition in networks.PROVIDERS.items()]
 CLIENT = Table("client", Client)
 ACCESS = Table("access", Access, access_contradictions)
 BACKUP = Table("backup", Backup)
+ADOPTED = Table("adopted", adopted.Adopted, adoption_contradictions)
 
 
 def tables() -> dict[str, Table]:
@@ -176,7 +197,8 @@ def tables() -> dict[str, Table]:
         for role in roles.registry().values()
         if role.table
     ]
-    return {table.name: table for table in (*role_tables, CLIENT, ACCESS, BACKUP, *PROVIDERS)}
+    others = (CLIENT, ACCESS, BACKUP, *PROVIDERS, ADOPTED)
+    return {table.name: table for table in (*role_tables, *others)}
 
 
 def find_contradictions(inventory: Inventory) -> Iterator[str]:

@@ -57,7 +57,7 @@ RESERVED = (*TARGETS, *TASKS, "help", "localhost")
 
 def as_list() -> list[str]:
     """Return the roles that an inventory can assign to nodes."""
-    return [role.name for role in roles.registry().values() if role.is_listed]
+    return [role.name for role in roles.registry().values() if role.is_listed or role.is_clustered]
 
 
 def _check_role(name: str) -> str:
@@ -100,7 +100,7 @@ class NodeSpec:
     """Its host number in the network of the provider: 11 is 10.213.7.11 in 10.213.7.0/24. A node
     with an `address` needs none."""
     roles: Annotated[tuple[RoleName, ...], Field(min_length=1), *Unique]
-    """Its roles."""
+    """Its roles. `sentinel` is needed only for a node that has nothing else."""
     priority: Annotated[int, Field(ge=0, le=1000)] = 100
     """The node with the lowest number is the first master and is preferred in switchovers; 0 is
     never promoted."""

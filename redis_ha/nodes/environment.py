@@ -18,6 +18,7 @@ from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
 from redis_ha.providers import Choice, Host, LocalHost, Provider
 from redis_ha.roles import users
+from redis_ha.roles.adopted import Adopted
 
 
 @dataclass(frozen=True)
@@ -89,7 +90,8 @@ class Environment:
     @property
     def accounts(self) -> Accounts:
         """Return the logins of programs, for their configuration."""
-        return Accounts(self.secrets, self.planned_phase or self.phase)
+        adopted = self.topology.table(Adopted).users
+        return Accounts(self.secrets, self.planned_phase or self.phase, adopted)
 
     @property
     def tls(self) -> Tls:
@@ -168,6 +170,8 @@ class Environment:
         """
         phase, one_password = self.phase, Account("", self.secrets[role])
         tls = read_tls(self.folder).client_options(any_date=self.accepts_expired)
+        if user := self.topology.table(Adopted).users.get(role):
+            return {"password": one_password.password, "user": user}
         if phase is Phase.ONE_PASSWORD:
             return {"password": one_password.password, **tls}
         secret = users.secret(users.OPERATOR)

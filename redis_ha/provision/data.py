@@ -171,10 +171,16 @@ def stop_servers(run: ScriptRun, node: Node) -> None:
     run.has_changed = True
 
 
+def place_flags(node: Node) -> tuple[str, ...]:
+    """Return the flags of provision/redis/place.sh."""
+    adopted = node.servers.adopted
+    return adopted.flags if adopted else node.provision_flags()
+
+
 def save_data(run: ScriptRun, node: Node) -> None:
     """Add the date to the names of a stopped Redis's data files."""
     with node.upload(scripts(KEEP_SCRIPT)) as folder:
-        result = node.run("bash", f"{folder}/{KEEP_SCRIPT}", *node.provision_flags(), sudo=True)
+        result = node.run("bash", f"{folder}/{KEEP_SCRIPT}", *place_flags(node), sudo=True)
     run.log(f"{node.name}: {result.stdout.strip()}")
     run.has_changed = True
 
@@ -185,7 +191,9 @@ def load_snapshot(run: ScriptRun, node: Node, snapshot: str) -> None:
     Args:
         snapshot: its path in the data folder.
     """
-    _run_load_script(run, node, LOAD_SCRIPT, "--snapshot", snapshot)
+    dump = run.environment.topology.redis.dump
+    options = ("--snapshot", snapshot, *(("--dump", dump) if dump else ()))
+    _run_load_script(run, node, LOAD_SCRIPT, *options)
     run.log(f"{node.name}: Redis will load {snapshot}")
 
 
@@ -213,7 +221,7 @@ def _run_load_script(
             *options,
             *(("--manifest", f"{folder}/manifest") if manifest else ()),
             *names,
-            *node.provision_flags(),
+            *place_flags(node),
             sudo=True,
             timeout_s=provision_scripts.SCRIPT_TIMEOUT_S,
         )

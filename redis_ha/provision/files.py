@@ -9,6 +9,7 @@ from typing import Any
 
 from redis_ha import roles
 from redis_ha.cluster import config_file
+from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import tables
@@ -17,9 +18,11 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
+from redis_ha.roles import guard
+from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
-from redis_ha.roles.redis import FOLDER, NOTES
+from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, NOTES, UNITS, directive_lines
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.users import DEFAULT, secret
@@ -139,8 +142,18 @@ class NodeFile:
     @property
     def needs_persist(self) -> bool:
         """Say whether a server that uses this file may restart or rewrite it."""
-        is_managed = self.target.file.is_rewritten and config_file.MANAGED in (self.current or "")
-        return is_managed and (self.differs or self.restart_pending)
+        return self.is_managed and (self.differs or self.restart_pending)
+
+    @property
+    def is_adopted(self) -> bool:
+        """Say whether it is the configuration of an adopted server."""
+        return bool(self.target.process and self.target.process.adopted)
+
+    @property
+    def is_managed(self) -> bool:
+        """Say whether it is the configuration of a server, and no longer that of a package."""
+        is_rendered = self.target.file.is_rewritten and config_file.MANAGED in (self.current or "")
+        return is_rendered or self.is_adopted
 
     @property
     def differences(self) -> list[str]:
@@ -165,9 +178,22 @@ def files_for(context: RenderContext, selected: Iterable[Role]) -> Iterator[Targ
             if file.made and file.made(context.topology) is None:
                 continue
             for process in processes if file.is_per_process else (None,):
-                yield TargetFile(
-                    role, file, file.path_for(process.name if process else ""), process
-                )
+                path = file.path_for(process.name if process else "")
+                target, adopted = TargetFile(role, file, path, process), context.processes.adopted
+                yield _as_adopted(target, adopted) if adopted else target
+
+
+def _as_adopted(target: TargetFile, adopted: Adopted) -> TargetFile:
+    """Return a file with the path and the owner that it has beside adopted servers."""
+    file, process = target.file, target.process
+    if file.owner == ACCOUNT:
+        file = replace(file, owner=adopted.account, group=adopted.group)
+    paths = {
+        DROP_IN: DROP_IN.replace(UNITS[0], str(adopted.redis_unit)),
+        guard.CONFIG: guard.ADOPTED_CONFIG,
+    }
+    path = process.config if process and process.adopted else paths.get(target.path, target.path)
+    return replace(target, file=file, path=path)
 
 
 def render_file(context: RenderContext, target: TargetFile, current: str | None = None) -> str:
@@ -188,7 +214,7 @@ def render_file(context: RenderContext, target: TargetFile, current: str | None 
     if file.is_rewritten:
         is_served = None if current is None else config_file.has_tls(current)
         variables["has_tls"] = context.tls.is_wanted(is_served)
-    shared = {"accounts": context.accounts, "tls": context.tls}
+    shared = {"accounts": context.accounts, "tls": context.tls, "processes": context.processes}
     return render(file.source, **{**shared, **context.variables, **variables})
 
 
@@ -227,6 +253,9 @@ def read_files(
     paths = [*(node.path(target.path) for target in targets), *pending.values()]
     texts = node.read(*paths) if targets else {}
     current: FileTexts = {target.path: texts[node.path(target.path)] for target in targets}
+    for process in node.servers:
+        if process.adopted and process.config in current:
+            _require_same_server(environment, node, process, current[process.config])
     contexts = {
         role.name: context.with_variables(_role_variables(environment, node, role, current))
         for role in own_roles
@@ -242,6 +271,27 @@ def read_files(
         )
         for target in targets
     ]
+
+
+def _require_same_server(
+    environment: Environment, node: Node, process: Process, text: str | None
+) -> None:
+    """Check that the file of an adopted server has the port and the master of the inventory.
+
+    Raises:
+        NotApplicable: it does not, or it is missing.
+    """
+    config, name = config_file.parse_config(text or ""), environment.topology.sentinel.master_name
+    port = config.get(("port",), (("26379" if process.role == SENTINEL else "6379",),))[-1]
+    if text is None:
+        problem = "is missing: install this server like the other adopted ones"
+    elif port != (str(process.port),):
+        problem = f"lacks `port {process.port}` ({process.port_key}): adopted servers keep theirs"
+    elif process.role == SENTINEL and (*config_file.MONITOR, name) not in config:
+        problem = f"lacks the master {name} (sentinel.master_name): adopted servers keep its name"
+    else:
+        return
+    raise NotApplicable(f"{node.name}: {process.config} {problem}")
 
 
 def _processes_to_restart(node: Node, target: TargetFile) -> tuple[str, ...]:
@@ -379,6 +429,7 @@ def _inventory_variables(topology: Inventory, spec: NodeSpec) -> dict[str, Any]:
     return {
         **{name: topology.table(table.kind) for name, table in tables().items()},
         "node": spec,
+        "directive_lines": directive_lines,
         "priority": spec.priority,
         "tls_directives": config_file.TLS_DIRECTIVES,
     }

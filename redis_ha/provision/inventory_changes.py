@@ -208,7 +208,7 @@ def used_databases(snapshot: Snapshot) -> frozenset[int]:
 
 def _removes_databases(file: NodeFile) -> bool:
     process, current = file.target.process, file.current or ""
-    if config_file.MANAGED not in current or process is None or process.role != REDIS:
+    if not file.is_managed or process is None or process.role != REDIS:
         return False
     return _configured_databases(file.text) < _configured_databases(current)
 

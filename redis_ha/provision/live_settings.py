@@ -8,6 +8,7 @@ CONFIG REWRITE then saves them, so that file and server are as rendered. No clie
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Any
 
 import redis
 
@@ -16,20 +17,25 @@ from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.config_file import Key, SettingDiff
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.nodes import Node
+from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import observed
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.observed import QUORUM
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.wait import wait_until
 
 STEP = "settings"
 ADDRESS_SETTINGS = frozenset({"bind", "port"})
 """Other servers use these to connect, so they change with a restart."""
 SCRIPTS = frozenset({"notification-script", "client-reconfig-script"})
 """Every Sentinel is configured to refuse a change of these (`deny-scripts-reconfig`)."""
+APPEND_ONLY = "appendonly"
+REWRITE_S = 3600
+"""The longest wait for the first append-only file of a Redis."""
 LiveFiles = dict[str, list[NodeFile]]
 """The files of the selected roles, by node."""
 
@@ -64,6 +70,7 @@ def apply_live_changes(
         RedisHaError: a server refuses a value; its settings and its file are unchanged.
     """
     settings = {server.name: server.settings for server in snapshot.nodes if not server.has_error}
+    _switch_persistence(run, settings, files, master)
     results = for_each(
         [node for node in run.nodes if settings.get(node.name)],
         lambda node: _live_change(run, node, files[node.name], settings[node.name]),
@@ -75,6 +82,83 @@ def apply_live_changes(
     rewritten = {(change.node.name, change.file.path) for change in changes}
     deleting = {server.name for server in snapshot.nodes if acl.has_deleted(server.info)}
     return preview(run, files, rewritten, master, deleting)
+
+
+def _switch_persistence(
+    run: ScriptRun, settings: Mapping[str, Mapping[str, str]], files: LiveFiles, master: str
+) -> None:
+    """Let adopted servers write the data files that they load after a change of `appendonly`.
+
+    With the new value only in its configuration, a Redis would start without its data.
+
+    Raises:
+        NotApplicable: such a Redis does not answer; none was changed.
+        CheckFailed: a Redis cannot write the file.
+    """
+    wanted = "yes" if run.environment.topology.redis.is_append_only else "no"
+    names = [
+        name
+        for name in sorted(files, key=lambda name: name == master)
+        for file in files[name]
+        if file.is_adopted and _changes_persistence(file, settings.get(name, {}))
+    ]
+    if silent := [name for name in names if not settings.get(name)]:
+        raise NotApplicable(
+            f"{', '.join(silent)}: Redis does not answer, and would start without its data after a "
+            f"change of `{APPEND_ONLY}`: first `{CMD} up` with the old value"
+        )
+    for node in map(run.environment.node, names):
+        run.log(f"{node.name}: Redis writes all data to its disk for `{APPEND_ONLY} {wanted}`")
+        write = _begin_append_only if wanted == "yes" else _write_snapshot
+        run.step(node, APPEND_ONLY, partial(write, run, node))
+
+
+def _changes_persistence(file: NodeFile, settings: Mapping[str, str]) -> bool:
+    outdated = config_file.setting_differences(file.text, file.current or "")
+    drift = observed.redis_drift(file.text, settings)
+    return (APPEND_ONLY,) in (diff.key for diff in (*outdated, *drift))
+
+
+def _begin_append_only(run: ScriptRun, node: Node) -> None:
+    with redis_client(run.environment, node) as client:
+        send(client, "CONFIG", "SET", APPEND_ONLY, "yes")
+        # Redis repeats a first rewrite that fails.
+        if _wait_written(client, node, "aof_last_bgrewrite_status"):
+            return
+        send(client, "CONFIG", "SET", APPEND_ONLY, "no")
+    raise _not_written(node)
+
+
+def _write_snapshot(run: ScriptRun, node: Node) -> None:
+    with redis_client(run.environment, node) as client:
+        _wait_written(client, node, "rdb_last_bgsave_status")
+        send(client, "BGSAVE")
+        if not _wait_written(client, node, "rdb_last_bgsave_status"):
+            raise _not_written(node)
+
+
+def _wait_written(client: redis.Redis, node: Node, status: str) -> bool:
+    """Wait until a Redis has written its data; say whether this field of INFO shows success."""
+
+    def has_ended(info: Any) -> bool:
+        is_writing = info["aof_rewrite_in_progress"] or info["rdb_bgsave_in_progress"]
+        return not is_writing and (info[status] != "ok" or not info["aof_rewrite_scheduled"])
+
+    info = wait_until(
+        lambda: client.info("persistence"),
+        accept=has_ended,
+        show=lambda _: "it still writes",
+        what=f"{node.name} has written its data",
+        timeout_s=REWRITE_S,
+    )
+    return bool(info[status] == "ok")
+
+
+def _not_written(node: Node) -> CheckFailed:
+    return CheckFailed(
+        f"{node.name} cannot write its data, so `{APPEND_ONLY}` stays as it was; "
+        f"`{CMD} logs.redis` has the reason"
+    )
 
 
 def _live_change(
@@ -122,11 +206,12 @@ def _refused_changes(
 ) -> set[str]:
     """Return the settings that a Redis cannot change while it runs.
 
-    It is asked to set the present value. For `requirepass` that would remove all other passwords.
+    It is asked to set the present value. For `requirepass` that would remove all other passwords,
+    and `appendonly` may have changed since it was read.
     """
     refused = set()
     with redis_client(run.environment, node) as client:
-        for name in {*names} - {"requirepass"}:
+        for name in {*names} - {"requirepass", APPEND_ONLY}:
             try:
                 send(client, "CONFIG", "SET", name, settings[name])
             except redis.ResponseError:
@@ -149,6 +234,9 @@ def _config_set(run: ScriptRun, change: LiveChange) -> None:
                     f"{change.node.name} refuses {', '.join(change.values)}: {reason}"
                 ) from None
         send(client, "CONFIG", "REWRITE")
+    if change.file.is_adopted:  # its owner may have added lines for the next start
+        wanted = persist.ConfigFile(change.file.new_text)
+        persist.restore_unread_lines(change.node, change.file.path, wanted)
 
 
 def preview(

@@ -229,6 +229,9 @@ def unmanaged_users(snapshot: Snapshot, node: Node) -> UserSource:
 
 def unmanaged_names(file: NodeFile, running: UserSource) -> Iterator[str]:
     """Yield the settings of a server that are not rendered, without secrets."""
+    if file.is_adopted:
+        yield "all other lines of this adopted file"
+        return
     keys = [config_file.read_line(line) for line in file.unmanaged]
     masters = {key[2] for key in keys if key and key[:2] == config_file.MONITOR}
     for master in sorted(masters):

@@ -40,7 +40,8 @@ class Task:
 
     @property
     def script(self) -> str:
-        return self.roles[0].configure
+        is_adopted = any(file.is_adopted for file in self.files)
+        return CONFIGURE if is_adopted else self.roles[0].configure
 
     @property
     def is_clustered(self) -> bool:

@@ -171,13 +171,19 @@ class ScriptRun:
 
     def _prepare(self, node: Node) -> None:
         own_roles = [role for role in self.roles if role.is_on(node.spec)]
+        if adopted := node.servers.adopted:  # they keep their packages, accounts and folders
+            own_roles = [role for role in own_roles if not role.is_clustered]
+            if adopted.kernel and node.processes.of(REDIS):
+                with _uploaded(node, scripts(KERNEL)) as folder:
+                    unit = ("--unit", node.processes.named(REDIS).unit)
+                    self._run_script(node, "machine", f"{folder}/{KERNEL}", unit, _new_settings)
         if names := tuple(dict.fromkeys(name for role in own_roles for name in role.prepare)):
             with _uploaded(node, scripts(*names)) as folder:
                 for name in names:
                     role = name.split("/")[1]
                     flags = node.provision_flags()
                     self._run_script(node, role, f"{folder}/{name}", flags, _new_packages)
-                if node.processes.of(REDIS) and self._has_own_kernel(node):
+                if node.processes.of(REDIS) and self._has_own_kernel(node) and not adopted:
                     self._run_script(node, "machine", f"{folder}/{KERNEL}", (), _new_settings)
 
     def _has_own_kernel(self, node: Node) -> bool:

@@ -1,9 +1,14 @@
 """A process of a node, as data: its unit, port, program and known errors."""
 
+from __future__ import annotations
+
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import overload
+from typing import TYPE_CHECKING, overload
+
+if TYPE_CHECKING:  # slow to import
+    from redis_ha.roles.adopted import Adopted
 
 PROGRAMS = ("redis-check-aof", "redis-check-rdb", "mv")
 """Programs that the fix of a start problem may contain."""
@@ -80,6 +85,8 @@ class Process:
         program: how local nodes start it; None if only systemd can.
         troubles: known error messages in its log, with the fix.
         only_machines: not on local nodes.
+        adopted: where it is, if another tool has installed it.
+        logfile: its log on a machine; empty for the journal.
     """
 
     role: str
@@ -91,6 +98,8 @@ class Process:
     program: Program | None = None
     troubles: tuple[StartProblem, ...] = ()
     only_machines: bool = False
+    adopted: Adopted | None = None
+    logfile: str = ""
 
     @property
     def unit(self) -> str:
@@ -127,11 +136,21 @@ class Processes(Sequence[Process]):
         """Return the names of the processes."""
         return tuple(process.name for process in self)
 
-    def of(self, *roles: str) -> "Processes":
+    @property
+    def adopted(self) -> Adopted | None:
+        """Return where the servers are, if another tool has installed them."""
+        return next((process.adopted for process in self if process.adopted), None)
+
+    def program(self, name: str) -> str:
+        """Return how a machine calls a program: those of an adopted Redis may not be on PATH."""
+        adopted = self.adopted
+        return f"{adopted.programs}/{name}" if adopted and name.startswith("redis-") else name
+
+    def of(self, *roles: str) -> Processes:
         """Return the processes of these roles."""
         return Processes([process for process in self if process.role in roles])
 
-    def on_local_node(self) -> "Processes":
+    def on_local_node(self) -> Processes:
         """Return the processes that a local node has."""
         return Processes([process for process in self if not process.only_machines])
 

@@ -1,11 +1,13 @@
 """Redis: one master and its replicas."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from redis_ha.places import CMD
+from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.process import Process, Program, StartProblem
@@ -74,6 +76,13 @@ ALIASES = {
     "primaryauth": "masterauth",
 }
 """Other names of these directives."""
+ADOPTED_KEYS = {
+    **{name: key for name, key in REDIS_KEYS.items() if key},
+    "dir": "adopted.data",
+    "logfile": "adopted.redis_log",
+    **dict.fromkeys(("bind", "daemonize", "replica-announce-ip"), "the server's own file"),
+}
+"""The directives that the inventory of an adopted Redis must not have."""
 LOCAL_DIRECTIVES = ("user", "aclfile", "include", "loadmodule", "rename-command")
 """Not allowed in inventories, because nodes may have different ones. Existing lines in the files
 stay."""
@@ -114,6 +123,7 @@ NOTES = "/var/lib/redis-ha/replication"
 """The file in which the guard records the state of the data every second."""
 CHECK = "/usr/local/lib/redis-ha/check-data.sh"
 """The script that refuses to start a master without its data."""
+DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
 UNITS = ("redis.service", "redis-server.service")
 """Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
 
@@ -158,6 +168,16 @@ class Redis:
         return self.restart_grace_s if self.min_replicas_to_write else 0
 
     @property
+    def is_append_only(self) -> bool:
+        """Say whether Redis has an append-only file; only an adopted one may lack it."""
+        return _as_text(self.directives.get("appendonly", True)) == "yes"
+
+    @property
+    def dump(self) -> str | None:
+        """Return the snapshot that Redis loads at its start; None with an append-only file."""
+        return None if self.is_append_only else str(self.directives.get("dbfilename", "dump.rdb"))
+
+    @property
     def lines(self) -> tuple[str, ...]:
         """Return the lines for `directives`, and defaults that they may replace."""
         return directive_lines({**DEFAULT_DIRECTIVES, **self.directives})
@@ -198,7 +218,7 @@ DAMAGED_DATA = (
 """Damages of the append-only file and its base file."""
 
 
-def configuration(source: str) -> File:
+def configuration(source: str, needed: Callable[[Any], bool] = is_own) -> File:
     """Return the configuration file of Redis or Sentinel, which the server rewrites."""
     return File(
         source,
@@ -208,18 +228,20 @@ def configuration(source: str) -> File:
         group=ACCOUNT,
         then=Then.RESTART,
         is_rewritten=True,
+        needed=needed,
     )
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the Redis of a node."""
     del spec
-    config = CONFIG.format(process=NAME)
+    adopted = topology.table(Adopted)
+    config = adopted.redis_config
     return (
         Process(
             role=NAME,
             name=NAME,
-            units=UNITS,
+            units=(adopted.redis_unit,) if adopted.redis_unit else UNITS,
             port=topology.table(Redis).port,
             port_key="redis.port",
             config=config,
@@ -227,7 +249,12 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
                 ("redis-server", f"{{root}}{config}", "--replica-priority", "0"),
                 wrapper=(f"{{root}}{CHECK}", f"{{root}}{config}", f"{{root}}{NOTES}"),
             ),
-            troubles=DAMAGED_DATA,
+            troubles=tuple(
+                replace(problem, fix=problem.fix.replace(Adopted.data, adopted.data))
+                for problem in DAMAGED_DATA
+            ),
+            adopted=adopted if adopted.redis_unit else None,
+            logfile=adopted.redis_log,
         ),
     )
 
@@ -235,7 +262,8 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
 def contradictions(topology: Any) -> Iterator[str]:
     """Check directives, priorities and the number of replicas."""
     settings = topology.table(Redis)
-    yield from directive_contradictions(NAME, settings.directives, REDIS_KEYS)
+    keys = ADOPTED_KEYS if is_adopted(topology) else REDIS_KEYS
+    yield from directive_contradictions(NAME, settings.directives, keys)
     servers = [node for node in topology.nodes if ROLE.is_on(node)]
     if not any(node.priority > 0 for node in servers):
         yield "nodes: at least one with the role redis needs a priority above 0"
@@ -252,6 +280,7 @@ ROLE = Role(
     processes=processes,
     files=(
         configuration("redis/redis.conf.j2"),
+        configuration("adopted/redis.conf.j2", is_adopted),
         File("redis/check-data.sh", CHECK, mode=0o755),
         File(
             "redis/mend-aof.sh",
@@ -260,10 +289,13 @@ ROLE = Role(
             only_machines=True,
         ),
         File(
-            "redis/10-redis-ha.conf",
-            "/etc/systemd/system/redis.service.d/10-redis-ha.conf",
-            only_machines=True,
+            "adopted/block-promotion.sh",
+            "/usr/local/lib/redis-ha/block-promotion.sh",
+            mode=0o755,
+            needed=is_adopted,
         ),
+        File("redis/10-redis-ha.conf", DROP_IN, only_machines=True, needed=is_own),
+        File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),
     ),
     prepare=("provision/redis/1-provision.sh",),
     configure="provision/redis/2-configure.sh",

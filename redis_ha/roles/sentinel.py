@@ -1,6 +1,7 @@
 """The Sentinels, which monitor the master and replace it. A node may have several."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
@@ -8,6 +9,7 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from redis_ha.roles import redis
+from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Program
@@ -130,8 +132,15 @@ class Sentinel:
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the Sentinels of a node. All but the first have the port in their names."""
-    del topology
-    return tuple(_process(port, is_first=not number) for number, port in enumerate(spec.sentinels))
+    own = tuple(_process(port, is_first=not number) for number, port in enumerate(spec.sentinels))
+    if is_own(topology):
+        return own
+    adopted = topology.table(Adopted)
+    places = adopted.sentinel_units, adopted.sentinel_configs, adopted.sentinel_logs
+    return tuple(
+        replace(process, units=(unit,), config=config, logfile=log, adopted=adopted)
+        for process, unit, config, log in zip(own, *places, strict=False)
+    )
 
 
 def _process(port: int, *, is_first: bool) -> Process:
@@ -155,6 +164,9 @@ def contradictions(topology: Any) -> Iterator[str]:
     count = sum(len(node.sentinels) for node in topology.nodes)
     if settings.quorum > count:
         yield f"sentinel.quorum: at most {count} (the number of Sentinels)"
+    for node in topology.nodes:
+        if NAME in node.roles and not node.sentinels:
+            yield f"nodes.sentinels: {node.name} has the role sentinel, and needs a port"
     yield from script_contradictions(topology)
 
 
@@ -167,17 +179,20 @@ ROLE = Role(
     files=(
         *SCRIPT_FILES,
         redis.configuration("sentinel/redis-sentinel.conf.j2"),
+        redis.configuration("adopted/sentinel.conf.j2", is_adopted),
         File(
             "sentinel/info-period.sh",
             "/usr/local/lib/redis-ha/info-period.sh",
             mode=0o755,
             only_machines=True,
+            needed=is_own,
         ),
         *(
             File(
                 "sentinel/10-redis-ha.conf",
                 f"/etc/systemd/system/{unit}.service.d/10-redis-ha.conf",
                 only_machines=True,
+                needed=is_own,
             )
             for unit in ("redis-sentinel", "redis-sentinel@")
         ),

@@ -64,3 +64,10 @@ refused() {
 	check
 	[ "$status" -eq 0 ]
 }
+
+@test "the folder may be set in an included file" {
+	printf 'dir /elsewhere' >"$BATS_TEST_TMPDIR/more.conf"
+	echo "include \"$BATS_TEST_TMPDIR/m*.conf\"" >>"$config"
+	check
+	refused /elsewhere/appendonlydir/appendonly.aof.manifest
+}

@@ -142,7 +142,8 @@ DIFFERENT = {
         "bind 10.0.0.1 10.0.0.2",
         "bind: 10.0.0.1 10.0.0.2 instead of 10.0.0.1",
     ),
-    "a line twice": ("save 1 2", "save 1 2\nsave 3 4", "save: 1 2, 3 4 instead of 1 2"),
+    "a line twice": ("hz 1", "hz 1\nhz 2", "hz: 1, 2 instead of 1"),
+    "lines that add up": ("save 1 2", "save 1 2\nsave 3 4", "save: 1 2 3 4 instead of 1 2"),
     "another unit": ("maxmemory 1mb", "maxmemory 1m", "maxmemory: 1000000 instead of 1048576"),
     "case of a value": ("dbfilename Abc", "dbfilename abc", "dbfilename: abc instead of Abc"),
     "a password": ("masterauth Abc", "masterauth abc", "masterauth: ******** instead of ********"),
@@ -239,7 +240,7 @@ def test_new_master_is_no_known_replica() -> None:
 
 
 def test_directive_of_the_inventory_may_have_an_old_name() -> None:
-    assert config_file.from_inventory(f"{config_file.ADOPTED}lua-time-limit, maxclients") == {
+    assert config_file.from_inventory(f"{config_file.INVENTORY}lua-time-limit, maxclients") == {
         "busy-reply-threshold",
         "maxclients",
     }

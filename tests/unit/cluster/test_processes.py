@@ -228,11 +228,7 @@ def unwritable(monkeypatch: pytest.MonkeyPatch) -> Environment:
     """Return machines: Redis cannot write a file on redis1, and redis2 takes no commands."""
 
     def run(node: Any, *argv: str, sudo: bool, check: bool) -> Result:
-        assert (argv[: len(processes.AS_REDIS)], sudo, check) == (
-            processes.AS_REDIS,
-            True,
-            False,
-        )
+        assert (argv[:2], sudo, check) == (("setpriv", "--reuid=redis"), True, False)
         if node.name == "redis2":
             raise Unreachable("redis2: no SSH")
         return Result(argv, 1, f"{CONFIG}\n" if node.name == "redis1" else "")

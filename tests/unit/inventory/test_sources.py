@@ -203,7 +203,8 @@ PLACES = {
     "an unknown key of the base": (
         f"colours = 1\n{SITE}",
         BASE,
-        "base.toml: colours: unknown key; allowed are access, backup, client, commander, docker, "
+        "base.toml: colours: unknown key; allowed are access, adopted, backup, "
+        "client, commander, docker, "
         "extends, hosts, local, nodes, proxy, redis, sentinel, typo3, vagrant, web, without",
     ),
     "a node by its number in the base": (
@@ -234,7 +235,8 @@ PLACES = {
     "an item of a list in the base": (
         SITE.replace('roles = ["web"]', 'roles = ["db"]'),
         BASE,
-        "base.toml: nodes[2].roles[0]: input should be 'redis', 'commander', 'proxy', 'web' "
+        "base.toml: nodes[2].roles[0]: input should be 'redis', 'sentinel', "
+        "'commander', 'proxy', 'web' "
         "or 'typo3', not `db`",
     ),
     "both files": (

@@ -114,7 +114,7 @@ def test_redis_of_another_tool_stops_with_the_choices(
     assert message.startswith(
         "redis1: redis-ha did not install the Redis that runs there: redis-ser"
     )
-    assert "doctor --sentinels 192.0.2.11" in message
+    assert "adopt --sentinels 192.0.2.11" in message
     assert ("set another port" in message) is port_helps
     assert (caught.value.exit_status, prepared) == (2, [])
 

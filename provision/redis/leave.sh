@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# Remove the guard, the scripts and the drop-ins of redis-ha from a machine. Redis and Sentinel keep running.
+# usage: leave.sh [--check] [--root FOLDER]; prints a note for each file
+set -euo pipefail
+
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
+
+GUARD=redis-guard.service
+SCRIPTS=/usr/local/lib/redis-ha
+HEADER='^# (Managed by redis-ha|Directives of the inventory:|.*`provision. keeps )'
+
+# remove PATH... - remove those that exist, and the folders of redis-ha and of drop-ins that are empty then
+remove() {
+	local path
+	for path in "$@"; do
+		[ ! -e "$path" ] || echo "note removes ${path#"$ROOT"}"
+		if [ -n "$CHECK" ] || [ ! -d "${path%/*}" ]; then continue; fi
+		writing "$path" rm -rf "$path"
+		case ${path%/*} in */redis-ha | *.service.d) rmdir --ignore-fail-on-non-empty "${path%/*}" ;; esac
+	done
+}
+
+# Units come before the scripts that they run: a server may restart at any time.
+remove_units() {
+	if [ -z "$CHECK" ] && [ -e "$ROOT$UNIT_FOLDER/$GUARD" ]; then systemd_disable "$GUARD"; fi
+	remove "$ROOT$UNIT_FOLDER"/{"$GUARD",*.service.d/{10-redis-ha,20-redis-ha-limits}.conf}
+	[ -n "$CHECK" ] || quietly systemctl daemon-reload
+}
+
+remove_files() {
+	remove "$ROOT$SCRIPTS"/{block-promotion,check-data,guard,info-period,mend-aof}.sh
+	remove "$ROOT"/etc/{{redis,redis-ha}/guard.conf,sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf}
+	remove "$ROOT"/var/lib/redis-ha/{replication,due,inventory.json}
+}
+
+# remove_headers - make ordinary files of the configuration that redis-ha has rendered
+remove_headers() {
+	local file
+	for file in "$ROOT"/etc/redis/{redis,sentinel*}.conf; do
+		grep -qsE "$HEADER" "$file" || continue
+		echo "note removes the header of ${file#"$ROOT"}"
+		[ -n "$CHECK" ] || writing "$file" sed -E -i "/$HEADER/d" "$file"
+	done
+}
+
+main() {
+	parse_role "$@"
+	remove_units
+	remove_files
+	remove_headers
+}
+
+main "$@"

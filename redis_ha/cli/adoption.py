@@ -1,0 +1,123 @@
+"""The tasks `adopt` and `leave`."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from redis_ha.cli import output
+from redis_ha.cli.options import SERVERS, Option
+from redis_ha.cli.output import note, say, short_path, verdict
+from redis_ha.cli.task import TaskGroup, environment_task, task
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.places import CMD
+
+if TYPE_CHECKING:
+    from redis_ha.nodes.environment import Environment
+
+SSH_CONFIG = "as in ~/.ssh/config"
+NO_TLS = "such a set cannot be adopted: `backup --sentinels` and `restore` move its data"
+NEXT_STEPS = {
+    "diff": "show what `provision` would add",
+    "provision": "add it; no server restarts",
+    "doctor": "check the settings",
+}
+
+
+@task(
+    TaskGroup.ENVIRONMENT,
+    help={
+        **SERVERS,
+        "sentinels": replace(
+            SERVERS["sentinels"],
+            text="one Sentinel of the set or several, separated by commas",
+            default="none, name one",
+        ),
+        "write": Option("the new inventory", default="none, name one", value="FILE"),
+        "ssh_user": Option("who logs in to the machines", default=SSH_CONFIG, value="NAME"),
+        "ssh_key": Option("the private key", default=SSH_CONFIG, value="FILE"),
+        "jump": Option("the hosts through which SSH goes", default=SSH_CONFIG, value="HOST"),
+        "sudo_password": Option(
+            "the source of the password for sudo: env:NAME, file:PATH or command:COMMAND",
+            default="a prompt",
+            value="SOURCE",
+        ),
+    },
+)
+def adopt(
+    *,
+    sentinels: str = "",
+    write: str = "",
+    master: str = "",
+    user: str = "",
+    sentinel_user: str = "",
+    password_file: str = "",
+    ssh_user: str = "",
+    ssh_key: str = "",
+    jump: str = "",
+    sudo_password: str = "",
+) -> None:
+    """Write the inventory of a set that runs already.
+
+    Takes a checked backup first, and changes nothing on the machines.
+    Paths, units, users, passwords, limits and persistence stay as they are.
+    """
+    from redis_ha.cli import existing
+    from redis_ha.provision import adoption
+
+    path = Path(write).expanduser()
+    if not sentinels or path.suffix != ".toml":
+        raise RedisHaError(
+            "name a Sentinel and a new file: "
+            f"`{CMD} adopt --sentinels 10.0.0.1:26379 --write inventories/NAME.toml`"
+        )
+    if path.exists():
+        raise RedisHaError(f"{path} exists: name a new file")
+    servers = dict.fromkeys(SERVERS, "") | {"sentinels": sentinels, "master": master}
+    servers |= {"user": user, "sentinel_user": sentinel_user, "password_file": password_file}
+    hosts = {"user": ssh_user, "key": ssh_key, "jump": jump, "sudo_password": sudo_password}
+    with existing.opened(servers, NO_TLS) as found:
+        file = adoption.adopt(found, path, {key: hosts[key] for key in hosts if hosts[key]}, note)
+    say(f"{short_path(file.path)}: {file}")
+    verdict(f"{path} describes the {len(found.nodes)} machines", good=True)
+    say("Next:", style="bold")
+    for command, purpose in NEXT_STEPS.items():
+        say(f"  {CMD} {command:<9} --inventory {shlex.quote(str(path))}   {purpose}")
+
+
+@environment_task(
+    TaskGroup.ENVIRONMENT,
+    help={
+        "check": "only show what would be removed",
+        "open_ports": "also remove the firewall of redis-ha",
+        "yes": "do not ask for confirmation",
+    },
+)
+def leave(
+    environment: Environment, *, check: bool = False, open_ports: bool = False, yes: bool = False
+) -> None:
+    """Remove redis-ha from machines; Redis keeps running.
+
+    Removes the guard, scripts and drop-ins. No server restarts, and the set
+    still fails over.
+    """
+    from redis_ha import recover
+    from redis_ha.provision import adoption, machines
+
+    name = environment.topology.name
+    if not machines.are_existing(environment):
+        raise NotApplicable(f"`leave` is for existing machines; `{CMD} down --purge` removes nodes")
+    environment.require_up()
+    if check:
+        adoption.leave(environment, say, opens_ports=open_ports, is_check=True)
+        return
+    if not output.confirm(yes=yes)(f"this removes redis-ha from the machines of {name}"):
+        raise RedisHaError(f"nothing was changed; `{CMD} leave --yes` does not ask")
+    with environment.changing():
+        recover.undo(environment, note)
+        adoption.leave(environment, note, opens_ports=open_ports, is_check=False)
+    verdict(f"Redis and Sentinel of {name} run without redis-ha", good=True)
+    for line in adoption.remaining(environment):
+        say(line)

@@ -1,0 +1,393 @@
+"""Adopt a set that another tool has installed, and leave a set to its owner again."""
+
+import json
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, TypeVar
+
+from redis_ha import backup, inventory, providers, secrets, state, version
+from redis_ha.backup import BackupFile
+from redis_ha.cluster import acl, config_file, existing, persist, processes, wait
+from redis_ha.cluster.client import Server, redis_client, send, server_connection
+from redis_ha.cluster.existing import ExistingSet
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, InventoryError, NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import HOSTS, Choice, Log
+from redis_ha.provision import files, firewall
+from redis_ha.provision.scripts import run_script
+from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.guard import CANDIDATE
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.roles.sentinel import REBOOT
+from redis_ha.roles.users import DEFAULT
+from redis_ha.templates import scripts
+
+Value = TypeVar("Value")
+Tables = dict[str, dict[str, Any]]
+"""The tables of an inventory without its nodes, by name."""
+
+HEADER = f"""\
+# Written by `{CMD} adopt`, with the values of the running servers.
+# All keys with their meanings: `{CMD} schema --keys`
+"""
+NUMBERS = ("port", "databases", "min-replicas-to-write", "min-replicas-max-lag")
+"""Settings of Redis with a number in the table `redis`."""
+FILE_NAMES = ("dbfilename", "appenddirname", "appendfilename")
+"""Directives for the inventory if they differ from their default."""
+SHARED = ("appendfsync", "save", "maxclients")
+"""Directives for the inventory if all nodes have the same value."""
+SENTINEL_NUMBERS = {
+    "quorum": "quorum",
+    "down_after_ms": "down-after-milliseconds",
+    "failover_timeout_ms": "failover-timeout",
+    "parallel_syncs": "parallel-syncs",
+}
+"""Fields of SENTINEL MASTER by their key in the table `sentinel`."""
+LEAVE = "provision/redis/leave.sh"
+
+
+def adopt(found: ExistingSet, path: Path, hosts: Mapping[str, str], log: Log) -> BackupFile:
+    """Take a backup of a running set, and write its inventory. The servers are not changed.
+
+    Args:
+        hosts: the keys of the table `hosts`.
+
+    Raises:
+        CheckFailed: the set is not healthy, its nodes differ, or the backup failed.
+        NotApplicable: redis-ha cannot manage such servers.
+    """
+    snapshot = _require_healthy(found)
+    nodes = _nodes(found, snapshot)
+    passwords, users = _logins(found, snapshot)
+    tables: Tables = {"hosts": dict(hosts), **_settings(found, snapshot)}
+    with _drafted(path, _as_toml(tables, nodes), passwords) as machines:
+        machines.require_up()
+        services = for_each(machines.nodes.values(), lambda node: _services(found, node))
+    tables["redis.directives"] = _directives(snapshot)
+    tables["sentinel.directives"] = _reboot_period(found.topology.name, services)
+    tables["adopted"] = {**_places(snapshot, services), **users}
+    text = _as_toml(tables, nodes)
+    with _drafted(path, text, passwords) as environment:
+        _require_files(environment)
+        file = backup.take(environment)
+    _save(environment, text, passwords)
+    if len({server.priority for server in snapshot.nodes} - {0}) > 1:
+        log("after `provision` a failover prefers the newest data to the lowest `replica-priority`")
+    return file
+
+
+def _require_healthy(found: ExistingSet) -> Snapshot:
+    snapshot = existing.read_snapshot(found)
+    if problems := [*version.too_old(snapshot.versions), *existing.problems(found, snapshot)]:
+        raise CheckFailed(f"only a healthy set can be adopted: {'; '.join(problems)}")
+    if names := [
+        server.name for server in snapshot.nodes if not (server.settings and server.users)
+    ]:
+        raise NotApplicable(
+            f"{', '.join(names)}: redis-ha needs the commands CONFIG and ACL; log in as a user "
+            "with all rights (--user), and rename neither"
+        )
+    return snapshot
+
+
+def _same(setting: str, values: Mapping[str, Value]) -> Value:
+    """Return the value that all servers have.
+
+    Raises:
+        CheckFailed: they differ.
+    """
+    first, *others = values.values()
+    if any(value != first for value in others):
+        each = ", ".join(f"{name} has `{value}`" for name, value in values.items())
+        raise CheckFailed(
+            f"an inventory has one {setting} for all nodes, but {each}: make them the same"
+        )
+    return first
+
+
+def _setting(snapshot: Snapshot, name: str) -> str:
+    return _same(f"`{name}`", {server.name: server.settings[name] for server in snapshot.nodes})
+
+
+def _nodes(found: ExistingSet, snapshot: Snapshot) -> list[dict[str, Any]]:
+    priorities = {server.name: server.priority for server in snapshot.nodes}
+    return [
+        {
+            "name": f"{REDIS if node.spec.roles else SENTINEL}{number}",
+            "address": node.address,
+            "roles": node.spec.roles or (SENTINEL,),
+            **({"priority": priorities[node.name]} if node.spec.roles else {}),
+            "sentinels": sorted(node.spec.sentinels),
+        }
+        for number, node in enumerate(found.nodes.values(), 1)
+    ]
+
+
+def _logins(found: ExistingSet, snapshot: Snapshot) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the passwords by role, and the ACL users by their key in the table `adopted`."""
+    passwords, users = {}, {}
+    for role, lines in ((REDIS, snapshot.nodes[0].users), (SENTINEL, snapshot.sentinels[0].users)):
+        user = found.login.options(role)["user"] or DEFAULT
+        is_open = user == DEFAULT and "nopass" in acl.parse_users(lines).get(user, ())
+        passwords[role] = "" if is_open else found.secrets[role]
+        if user != DEFAULT:
+            users[f"{role}_user"] = user
+    return passwords, users
+
+
+def _settings(found: ExistingSet, snapshot: Snapshot) -> Tables:
+    """Return the tables `redis` and `sentinel`."""
+    redis = {
+        **{name.replace("-", "_"): int(_setting(snapshot, name)) for name in NUMBERS},
+        "maxmemory": _as_size(int(_setting(snapshot, "maxmemory"))),
+        "maxmemory_policy": _setting(snapshot, "maxmemory-policy"),
+    }
+    sentinel = {
+        key: int(_same(f"`{name}`", {one.name: one.running[name] for one in snapshot.sentinels}))
+        for key, name in SENTINEL_NUMBERS.items()
+    }
+    return {REDIS: redis, SENTINEL: {"master_name": found.topology.name, **sentinel}}
+
+
+def _as_size(size: int) -> str:
+    units = {"gb": 1 << 30, "mb": 1 << 20}
+    exact = (f"{size // unit}{name}" for name, unit in units.items() if size and not size % unit)
+    return next(exact, str(size))
+
+
+def _directives(snapshot: Snapshot) -> dict[str, str]:
+    """Return the directives for persistence and limits."""
+    values = {name: {server.settings[name] for server in snapshot.nodes} for name in SHARED}
+    names = {name: _setting(snapshot, name) for name in FILE_NAMES}
+    return {
+        "appendonly": _setting(snapshot, "appendonly"),
+        **{name: value for name, (value, *others) in values.items() if not others},
+        **dict(sorted(names.items() - config_file.REDIS_DEFAULTS.items())),
+    }
+
+
+@dataclass(frozen=True)
+class Service:
+    """How a Redis or a Sentinel runs on its machine.
+
+    Args:
+        programs: the folder of its program.
+        file: the content of its configuration file.
+    """
+
+    role: str
+    unit: str
+    account: str
+    group: str
+    programs: str
+    config: str
+    file: persist.ConfigFile
+
+    def setting(self, *key: str) -> str:
+        """Return a value of its file, empty if it is not set."""
+        return " ".join(self.file.settings.get(key, ((),))[-1])
+
+    @property
+    def log(self) -> str:
+        """Return its log file, empty for the journal."""
+        name = self.setting("logfile")
+        path = Path(self.setting("dir"), name)
+        return str(path) if name and path.is_absolute() and not path.is_relative_to("/dev") else ""
+
+
+Services = Mapping[str, Sequence[Service]]
+"""By node."""
+
+
+def _services(found: ExistingSet, node: Node) -> list[Service]:
+    return [_service(found, Server(node, one.role, one.port or 0)) for one in node.servers]
+
+
+def _service(found: ExistingSet, server: Server) -> Service:
+    """Ask a server for its process and its file, and its machine for the rest.
+
+    Raises:
+        NotApplicable: it has no unit or no file, or redis-ha has installed it.
+    """
+    with server_connection(found, server) as client:
+        info = client.info("server")
+    node, pid, config = server.node, str(info["process_id"]), str(info["config_file"])
+    where = f"{node.address}: the server on port {server.port}"
+    process = node.run("ps", "-o", "user:64=,group:64=,unit:255=", pid, sudo=True, check=False)
+    account, group, unit = process.stdout.split() or ("", "", "-")
+    main = node.run("systemctl", "show", "--property=MainPID", "--value", "--", unit, check=False)
+    if main.stdout.strip() != pid or not config:
+        raise NotApplicable(
+            f"{where} needs a configuration file and a systemd unit of its own, outside a container"
+        )
+    file = persist.read_config_files(node, config)
+    if config_file.MANAGED in file.text:
+        raise NotApplicable(
+            f"{where} is managed by redis-ha already; `{CMD} secrets.export` hands it over"
+        )
+    # A server that was found on PATH reports a wrong folder.
+    program = Path(info["executable"])
+    is_there = node.run("test", "-x", str(program), sudo=True, check=False).ok
+    programs = str(program.parent) if is_there else Adopted.programs
+    return Service(server.role, unit, account, group, programs, config, file)
+
+
+def _by_position(services: Services, role: str) -> list[dict[str, Service]]:
+    """Return the first server of a role on each node, then the second one, and so on."""
+    positions: dict[int, dict[str, Service]] = {}
+    for name, servers in services.items():
+        for number, service in enumerate(one for one in servers if one.role == role):
+            positions.setdefault(number, {})[f"{service.unit} on {name}"] = service
+    return list(positions.values())
+
+
+def _places(snapshot: Snapshot, services: Services) -> dict[str, Any]:
+    """Return the units, paths and accounts for the table `adopted`."""
+
+    def same(field: str, servers: Mapping[str, Service]) -> Any:
+        return _same(field, {name: getattr(one, field) for name, one in servers.items()})
+
+    (redis,), sentinels = _by_position(services, REDIS), _by_position(services, SENTINEL)
+    every = {name: one for servers in (redis, *sentinels) for name, one in servers.items()}
+    fields = ("unit", "config", "log")
+    return {
+        **{f"redis_{field}": same(field, redis) for field in fields},
+        **{f"sentinel_{field}s": [same(field, one) for one in sentinels] for field in fields},
+        "data": _setting(snapshot, "dir"),
+        "programs": same("programs", redis),
+        **{field: same(field, every) for field in ("account", "group")},
+    }
+
+
+def _reboot_period(master: str, services: Services) -> dict[str, str]:
+    """Return this directive as the files have it: no command shows it, and it has a default."""
+    periods = {
+        name: service.setting(*REBOOT.split(), master) or "0"
+        for sentinels in _by_position(services, SENTINEL)
+        for name, service in sentinels.items()
+    }
+    return {f'"{REBOOT}"': f"{master} {_same(f'`{REBOOT}`', periods)}"}
+
+
+def _as_toml(tables: Tables, nodes: Sequence[Mapping[str, Any]]) -> str:
+    """Return the text of an inventory. Its values have the same form in JSON and TOML."""
+    named = [(name, tables[name]) for name in sorted(tables) if tables[name]]
+    lines = []
+    for name, table in (*named, *(("[nodes]", node) for node in nodes)):
+        lines.append(f"\n[{name}]\n")
+        lines += [f"{key} = {json.dumps(table[key], ensure_ascii=False)}\n" for key in table]
+    return HEADER + "".join(lines)
+
+
+@contextmanager
+def _drafted(path: Path, text: str, passwords: Mapping[str, str]) -> Iterator[Environment]:
+    """Open the environment of an inventory that is not saved yet.
+
+    Raises:
+        NotApplicable: the inventory is invalid.
+        RedisHaError: its name belongs to other servers.
+    """
+    with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
+        draft = Path(folder, path.name)
+        draft.write_text(text, encoding="utf-8")
+        try:
+            loaded = inventory.load(str(draft))
+        except InventoryError as error:
+            reason = str(error).removeprefix(f"{draft}: ")
+            raise NotApplicable(f"{path} would not be valid: {reason}") from None
+    topology = replace(loaded, name=state.claimed(loaded.name, path), path=path)
+    provider = providers.make_provider(HOSTS, topology)
+    environment = Environment(
+        topology, Choice(HOSTS, "adopted"), provider, state.folder(topology.name, HOSTS)
+    )
+    _require_free_name(environment, passwords)
+    environment.__dict__.update(secrets=secrets.Secrets(passwords))
+    with closing(environment):
+        yield environment
+
+
+def _require_free_name(environment: Environment, passwords: Mapping[str, str]) -> None:
+    """Check that no passwords of other servers would be replaced."""
+    name, file = environment.topology.name, environment.folder / secrets.FILE
+    saved = secrets.read_passwords(file)
+    if state.last_used(name) not in (None, HOSTS) or (saved and passwords.items() - saved.items()):
+        raise RedisHaError(
+            f"`{name}` is the name of another environment ({file.parent.parent}): give the "
+            "inventory another name"
+        )
+
+
+def _require_files(environment: Environment) -> None:
+    """Check that `provision` accepts the files of the servers, and that these can write them."""
+    master = environment.topology.first_master.name
+    for_each(environment.server_nodes, lambda node: files.read_files(environment, node, master))
+    if problems := processes.write_problems(environment):
+        raise CheckFailed("; ".join(problems))
+
+
+def _save(environment: Environment, text: str, passwords: Mapping[str, str]) -> None:
+    """Save the passwords, and last the inventory."""
+    name, path = environment.topology.name, environment.topology.path
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if not (file := environment.folder / secrets.FILE).exists():
+        state.write_private(file, json.dumps(passwords, indent=2) + "\n")
+    state.claim(name, path)
+    state.remember(name, HOSTS)
+    state.write_private(path, text, 0o644)
+
+
+def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bool) -> None:
+    """Remove the guard, scripts and drop-ins from the machines. No server restarts.
+
+    The next run continues an interrupted one.
+
+    Args:
+        opens_ports: also remove the firewall.
+        is_check: change nothing, and log what would be removed.
+
+    Raises:
+        CheckFailed, TimedOut: the set is not healthy; nothing was changed. A Redis that is down
+            would keep priority 0.
+    """
+    saved = persist.read_saved(environment, wait.wait_healthy(environment, wait.STUCK_S))
+    if opens_ports:
+        access = replace(environment.topology.table(Access), allow_from=())
+        firewall.apply(environment.with_tables(access), lambda _: None, log, is_check=is_check)
+    for node in environment.server_nodes:
+        with node.upload(scripts(LEAVE)) as folder:
+            flags = ("--check",) if is_check else ()
+            run_script(node, f"{folder}/{LEAVE}", flags, lambda _: None, log)
+    if is_check:
+        return
+    for_each(environment.redis_nodes, lambda node: _restore_priority(environment, node))
+    persist.save_role(environment, saved)
+    (environment.folder / state.APPLIED).unlink(missing_ok=True)
+    state.forget(environment.topology.name, HOSTS)
+
+
+def _restore_priority(environment: Environment, node: Node) -> None:
+    """Set the priority that a Redis keeps without its guard; an adopted one gets its own back."""
+    priority = node.spec.priority
+    if priority and not node.servers.adopted:
+        priority = CANDIDATE
+    with redis_client(environment, node) as client:
+        send(client, "CONFIG", "SET", "replica-priority", str(priority))
+
+
+def remaining(environment: Environment) -> Iterator[str]:
+    """Yield what `leave` has not removed."""
+    for node in environment.nodes.values():
+        if others := [role for role in node.spec.roles if role not in (REDIS, SENTINEL)]:
+            yield f"{node.name} keeps {', '.join(others)}: clients may depend on it"
+        if any(node.read(*firewall.RULES).values()):
+            yield f"{node.name} keeps its firewall; `{CMD} leave --open-ports` removes it"
+    yield f"the passwords stay in {environment.folder / secrets.FILE}"

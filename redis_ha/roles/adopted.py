@@ -1,0 +1,83 @@
+"""Adopted servers: another tool has installed them, and they keep their units, files and logins."""
+
+from collections.abc import Iterator
+from typing import Annotated, Any
+
+from redis_ha.values import TextPattern, Word, table
+
+_PATH = r"(/[A-Za-z0-9._@+-]+)+"
+NodePath = Annotated[str, TextPattern(rf"^{_PATH}$", "an absolute path without spaces")]
+LogPath = Annotated[str, TextPattern(rf"^({_PATH})?$", "an absolute path, or nothing")]
+Unit = Annotated[str, TextPattern(r"^\w[\w.@-]*\.service$", "a name such as `redis_6379.service`")]
+User = Annotated[str, TextPattern(r"^[!-~]*$", "the name of an ACL user, or nothing")]
+
+
+@table
+class Adopted:
+    """Servers that another tool has installed. `adopt` writes this table."""
+
+    redis_unit: Unit | None = None
+    """The systemd unit of Redis. Without this key the servers are not adopted."""
+    redis_config: NodePath = "/etc/redis/redis.conf"
+    """Its configuration file."""
+    redis_log: LogPath = ""
+    """Its log file; by default the journal."""
+    sentinel_units: tuple[Unit, ...] = ("redis-sentinel.service",)
+    """The units of the Sentinels, in the order of `nodes.sentinels`."""
+    sentinel_configs: tuple[NodePath, ...] = ("/etc/redis/sentinel.conf",)
+    """Their configuration files."""
+    sentinel_logs: tuple[LogPath, ...] = ("",)
+    """Their log files."""
+    data: NodePath = "/var/lib/redis"
+    """The data folder of Redis."""
+    programs: NodePath = "/usr/bin"
+    """The folder with redis-server."""
+    account: Word = "redis"
+    """The system user of the servers."""
+    group: Word = "redis"
+    """Their group."""
+    redis_user: User = ""
+    """The ACL user for redis-ha in Redis; by default `default`."""
+    sentinel_user: User = ""
+    """The same in the Sentinels."""
+    kernel: bool = False
+    """Whether `provision` gives Redis the kernel settings and open files that it asks for."""
+
+    @property
+    def users(self) -> dict[str, str]:
+        """Return the ACL users by role."""
+        return {"redis": self.redis_user, "sentinel": self.sentinel_user}
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        """Return the flags for `parse_place` of provision/redis/place.sh."""
+        owner = f"{self.account}:{self.group}"
+        return ("--data", self.data, "--owner", owner, "--programs", self.programs)
+
+
+def is_adopted(topology: Any) -> bool:
+    """Say whether another tool has installed the servers of an inventory."""
+    return topology.table(Adopted).redis_unit is not None
+
+
+def is_own(topology: Any) -> bool:
+    """Say whether redis-ha installs them."""
+    return not is_adopted(topology)
+
+
+def contradictions(topology: Any) -> Iterator[str]:
+    """Check that the table describes all servers."""
+    adopted = topology.table(Adopted)
+    if is_own(topology):
+        if adopted != Adopted():
+            yield "adopted.redis_unit: is needed for the other keys of this table"
+        return
+    count = max((len(node.sentinels) for node in topology.nodes), default=0)
+    for key in ("sentinel_units", "sentinel_configs", "sentinel_logs"):
+        if len(getattr(adopted, key)) < count:
+            yield f"adopted.{key}: needs {count} values, one for each Sentinel of a node"
+    if any(adopted.users.values()):
+        for role in filter(topology.nodes_with, ("commander", "web")):
+            yield f"nodes.roles: {role} cannot log in to adopted servers as an ACL user"
+    if topology.redis.directives.get("appendonly") not in (True, False, "yes", "no"):
+        yield "redis.directives.appendonly: adopted servers need it, with `yes` or `no`"
