@@ -289,6 +289,17 @@ SUITES = {
         "Test the loss of one of two Redis nodes, without and with a third Sentinel. Nightly.",
         (NIGHTLY_DOCKER,),
     ),
+    "adopt": Suite(
+        "Test that a set made by hand on Debian is adopted under load, and left again.",
+        (DOCKER,),
+        (*_own("adopt"), "-k", "debian and not daily"),
+    ),
+    "adopt_all": Suite(
+        "Test the same, and daily work, with sets of Ansible roles and Bitnami's paths. Nightly.",
+        (NIGHTLY_DOCKER,),
+        _own("adopt"),
+        name="adopt",
+    ),
     "sessions": Suite(
         "Test PHP sessions on two web nodes during failovers.", OWN, _own("sessions")
     ),

@@ -155,12 +155,14 @@ def load(folder: Path, more: Iterable[str] = ()) -> Secrets:
         RedisHaError: the file is damaged, or a variable has an invalid password.
     """
     path = folder / FILE
-    saved = _read_passwords(path)
+    saved = read_passwords(path)
     needed = [*names(), *more]
     passwords = {**{name: generate_password() for name in needed}, **saved}
     if passwords != saved and folder.exists():
         write_private(path, json.dumps(passwords, indent=2) + "\n")
-    return Secrets({**passwords, **_from_variables(needed)})
+    # The password of adopted servers need not meet the rules for new ones.
+    others = [name for name in needed if os.environ.get(_variable(name)) != passwords[name]]
+    return Secrets({**passwords, **_from_variables(others)})
 
 
 def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
@@ -169,7 +171,7 @@ def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
     Raises:
         RedisHaError: a variable sets one of them.
     """
-    saved, prepared = _read_passwords(folder / FILE), {}
+    saved, prepared = read_passwords(folder / FILE), {}
     for name in names:
         variable = _variable(name)
         if os.environ.get(variable):
@@ -181,7 +183,7 @@ def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
 
 def begin_rotation(folder: Path, names: Iterable[str]) -> None:
     """Use the prepared passwords, and keep the old ones."""
-    saved = _read_passwords(folder / FILE)
+    saved = read_passwords(folder / FILE)
     for name in names:
         saved[f"{OLD}{name}"], saved[name] = saved[name], saved.pop(f"{NEXT}{name}")
     write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
@@ -189,7 +191,7 @@ def begin_rotation(folder: Path, names: Iterable[str]) -> None:
 
 def end_rotation(folder: Path, names: Iterable[str]) -> None:
     """Delete the old passwords."""
-    saved = _read_passwords(folder / FILE)
+    saved = read_passwords(folder / FILE)
     for name in names:
         saved.pop(f"{OLD}{name}", None)
     write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
@@ -207,7 +209,7 @@ def generate_password() -> str:
             return password
 
 
-def _read_passwords(path: Path) -> dict[str, str]:
+def read_passwords(path: Path) -> dict[str, str]:
     """Return the saved passwords, which the running servers use."""
     if not path.exists():
         return {}

@@ -29,6 +29,7 @@ jobs:
           - data_faults_of_two(docker)
           - drill(local)
           - drill(docker)
+          - adopt_all(docker)
           - firewalld(docker)
           - obstacles(docker)
           - two_machines(docker)

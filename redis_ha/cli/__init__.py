@@ -48,6 +48,7 @@ def namespace() -> Collection:
 def _single_tasks() -> Iterator[Task[Any]]:
     """Yield the tasks with a name of one word, such as `status`."""
     from redis_ha.cli import (
+        adoption,
         backup,
         doctor,
         drill,
@@ -64,7 +65,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     yield from (environment.init, environment.up, environment.down, status.status, doctor.doctor)
     yield from (environment.switchover, environment.restart, environment.upgrade)
     yield from (environment.heal, environment.reset_master, environment.hosts)
-    yield from (backup.backup, backup.restore, logs.audit)
+    yield from (backup.backup, backup.restore, logs.audit, adoption.adopt, adoption.leave)
     yield from (logs.events, memory.memory, provision.diff, provision.render, ports.ports)
     yield from (environment.shell, environment.run, drill.failover, drill.drill)
     yield from (drill.sentinel, drill.write_and_read, drill.benchmark, report.judge)

@@ -17,6 +17,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import docker_engine
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import machines, observed
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.tool import Tool, locate
 
 PROJECT_TOOLS = (
@@ -184,7 +185,9 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     def check_files(texts: ConfigTexts) -> list[Finding]:
         return rules.check_settings(read_settings(topology, texts))
 
-    findings = {"inventory": check_files(provision_files.planned_texts(topology))}
+    # The inventory has only a part of the settings of adopted servers.
+    planned = [] if is_adopted(topology) else check_files(provision_files.planned_texts(topology))
+    findings = {"inventory": planned}
     if snapshot and snapshot.stopped:
         findings["nodes"] = _limit_findings(snapshot)
     elif snapshot:

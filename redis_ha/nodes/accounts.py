@@ -1,5 +1,6 @@
 """The logins of all programs: `default` with one password, or an ACL user for each program."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from hashlib import sha256
@@ -98,10 +99,12 @@ class Accounts:
 
     Args:
         secrets: the passwords of the environment.
+        adopted: the ACL users of adopted servers, by role.
     """
 
     secrets: Secrets
     phase: Phase = Phase.ONE_PASSWORD
+    adopted: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def has_users(self) -> bool:
@@ -122,7 +125,9 @@ class Accounts:
         """
         if self.has_users:
             return Account(user, self.secrets[users.secret(user)])
-        return Account("", self.secrets[role])
+        # An adopted server may have no password. It accepts AUTH only with a user.
+        password = self.secrets[role]
+        return Account(self.adopted.get(role, "") if password else users.DEFAULT, password)
 
     def rule(self, name: str) -> str:
         """Return the ACL rule for a password: its hash, and during a rotation also the old one.

@@ -26,6 +26,7 @@ from redis_ha.nodes.systemd import SUDO, SystemdUnits
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
 from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, Stream, connection_errors
+from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import Processes
 from redis_ha.text import last_line
 from redis_ha.wait import wait_until
@@ -209,7 +210,8 @@ class SshNode(Node):
             self.run("pkill", "--full", pattern, sudo=sudo, check=False, timeout_s=END_S)
 
     def path(self, absolute: str) -> str:
-        return absolute
+        adopted = self.processes.adopted
+        return adopted.data if adopted and absolute == Adopted.data else absolute
 
     def read(self, *paths: str) -> dict[str, str | None]:
         # One command for all files: on an emulated machine each `sudo` takes a second.
@@ -326,7 +328,7 @@ class SshNode(Node):
             yield tunnel.last_error_line()
 
     def manual_command(self, program: str) -> str:
-        return f"sudo {program}"
+        return f"sudo {self.processes.program(program)}"
 
     def provision_flags(self) -> tuple[str, ...]:
         return ()

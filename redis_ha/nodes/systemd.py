@@ -95,6 +95,8 @@ class SystemdUnits:
         return is_stopped(self._node.run("cat", stat, check=False).stdout)
 
     def log_command(self, unit: str, lines: int, *, follow: bool) -> tuple[str, ...]:
+        if file := self._processes.named(unit).logfile:
+            return (*SUDO, "tail", f"--lines={lines}", *(["-F"] if follow else []), file)
         # journalctl does not resolve aliases: it needs every name of the unit.
         units = [f"--unit={name}" for name in sorted(self._processes.named(unit).units)]
         command = ("journalctl", "--output=cat", f"--lines={lines}", *units)

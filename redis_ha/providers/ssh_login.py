@@ -200,8 +200,14 @@ def _as_socket(channel: Channel) -> socket.socket:
         with suppress(OSError):
             far.shutdown(socket.SHUT_RDWR)
 
-    for ends in ((far.recv, channel.sendall), (channel.recv, far.sendall)):
-        Thread(target=copy, args=ends, daemon=True).start()
+    def copy_both() -> None:
+        with far:
+            back = Thread(target=copy, args=(channel.recv, far.sendall), daemon=True)
+            back.start()
+            copy(far.recv, channel.sendall)
+            back.join()
+
+    Thread(target=copy_both, daemon=True).start()
     return near
 
 

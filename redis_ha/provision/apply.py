@@ -306,7 +306,7 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
         ]
         try:
             node.run(
-                "bash", f"{folder}/{TRIAL_SCRIPT}", *options, *node.provision_flags(), sudo=True
+                "bash", f"{folder}/{TRIAL_SCRIPT}", *options, *data.place_flags(node), sudo=True
             )
         except CommandFailed as error:
             reason = last_line(error.output).partition(": ")[2]

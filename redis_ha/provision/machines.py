@@ -113,7 +113,7 @@ def _examine(node: Node) -> RedisHaError | None:
                 if abs(ahead_s) > CLOCK_S:
                     return CheckFailed(f"{node.name}: {_clock_text(ahead_s)}")
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
-    return OtherRedis(_other_redis_text(node, found)) if found else None
+    return OtherRedis(_other_redis_text(node, found)) if found and not servers.adopted else None
 
 
 def _clock_text(ahead_s: float) -> str:
@@ -129,8 +129,8 @@ def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
     port = "" if own_units & {unit for unit, _ in found} else "set another port in the inventory, "
     return (
         f"{node.name}: redis-ha did not install the Redis that runs there: {servers}; nothing was "
-        f"changed. `{CMD} doctor --sentinels {node.address}` examines it. To go on, {port}take "
-        "another machine, or remove that Redis"
+        f"changed. To go on, adopt it (`{CMD} adopt --sentinels {node.address} --write FILE`), "
+        f"{port}take another machine, or remove that Redis"
     )
 
 

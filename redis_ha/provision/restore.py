@@ -56,6 +56,8 @@ def _check(path: Path) -> Source:
 
 def planned_steps(environment: Environment, file: Source) -> list[str]:
     """Return what `restore` will do, one sentence for each step."""
+    if isinstance(file, AppendOnlyFiles) and not environment.topology.redis.is_append_only:
+        raise RedisHaError("append-only files need `appendonly = true` in `redis.directives`")
     master = _master(environment, query.read_snapshot(environment))
     return [
         f"copy {file.path} to {master.name} ({file})",

@@ -34,6 +34,7 @@ from redis_ha.provision import apply, plan
 from redis_ha.provision.scripts import OnStep
 from redis_ha.provision.users import SAVE, Commands, renew_links
 from redis_ha.roles import users
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.text import unknown_name
@@ -76,6 +77,8 @@ def rotate(environment: Environment, only: str, on_step: OnStep, log: Log) -> Ro
         NotApplicable: the users are changing, or a server does not answer; nothing was changed.
         RedisHaError: there is no such user, or a variable sets its password; nothing was changed.
     """
+    if is_adopted(environment.topology):
+        raise NotApplicable("adopted servers have their passwords in their own files")
     if environment.phase not in (Phase.USERS, Phase.ONE_PASSWORD):
         raise NotApplicable(f"the change of ACL users has not ended: first `{CMD} provision`")
     if only and only not in user_names(environment):

@@ -11,6 +11,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.scripts import OnStep
+from redis_ha.roles.adopted import Adopted
 from redis_ha.templates import scripts
 
 SCRIPT = "provision/redis/upgrade.sh"
@@ -58,6 +59,10 @@ def require_packages(environment: Environment) -> None:
     Raises:
         RedisHaError: they are processes on this machine.
     """
+    if (programs := environment.topology.table(Adopted).programs) != Adopted.programs:
+        raise RedisHaError(
+            f"the Redis in {programs} is no package: replace it, then `{CMD} restart --rolling`"
+        )
     if not all(node.is_machine for node in environment.nodes.values()):
         raise RedisHaError(
             f"the nodes of `{environment.choice.name}` are processes without packages of their "

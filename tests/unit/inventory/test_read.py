@@ -48,7 +48,8 @@ REDIS_KEYS = (
     "min_replicas_to_write, port, purposes, restart_grace_s"
 )
 TOP_KEYS = (
-    "access, backup, client, commander, docker, extends, hosts, local, nodes, proxy, redis, "
+    "access, adopted, backup, client, commander, docker, extends, hosts, local, "
+    "nodes, proxy, redis, "
     "sentinel, typo3, vagrant, web, without"
 )
 BROKEN = {
@@ -88,7 +89,8 @@ BROKEN = {
     ),
     "unknown role": (
         ('roles = ["redis"]\npriority = 75', 'roles = ["db"]'),
-        "nodes[1].roles[0]: input should be 'redis', 'commander', 'proxy', 'web' or 'typo3', "
+        "nodes[1].roles[0]: input should be 'redis', 'sentinel', 'commander', "
+        "'proxy', 'web' or 'typo3', "
         "not `db`",
     ),
     "name that is no host name": (

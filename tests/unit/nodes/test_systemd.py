@@ -211,5 +211,6 @@ def test_stop_timeouts_are_equal() -> None:
         "redis-sentinel@.service.d",
     }
     for file in drop_ins:
-        assert bound in (PROJECT / "files" / file.source).read_text()
+        is_own = not file.source.startswith("adopted/")  # these keep the limit of their unit
+        assert (bound in (PROJECT / "files" / file.source).read_text()) is is_own
     assert f"\nSTOPS_S={STOPS_S}\n" in (PROJECT / "provision/common/services.sh").read_text()
