@@ -55,6 +55,8 @@ PARTIAL = "# Adopted by redis-ha"
 """Starts the rendered settings of an adopted server. They are only a part of its file."""
 INVENTORY = "# Directives of the inventory: "
 """Starts the list of these directives. One that leaves the inventory leaves the file as well."""
+UNKNOWN = "# ??? "
+"""A rewrite puts this before a directive that the server ignores, such as an obsolete one."""
 SOMETIMES = frozenset(
     [
         ("replicaof",),
@@ -499,7 +501,7 @@ def restore_lines(before: str, after: str, included: str = "", *, but: Collectio
     lost_lines = _lines_by_key(line for line in before.splitlines() if read_line(line) in lost)
     lines: list[str] = []
     for line in after.splitlines():
-        key = read_line(line)
+        key = read_line(line.removeprefix(UNKNOWN))
         is_user = key and key[0] == USER
         if key in copied or (is_user and ("aclfile",) in lost):
             continue

@@ -6,6 +6,7 @@ CONFIG REWRITE then saves them, so that file and server are as rendered. No clie
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -120,7 +121,7 @@ def _changes_persistence(file: NodeFile, settings: Mapping[str, str]) -> bool:
 
 
 def _begin_append_only(run: ScriptRun, node: Node) -> None:
-    with redis_client(run.environment, node) as client:
+    with redis_client(run.environment, node) as client, suppress(redis.ResponseError):
         send(client, "CONFIG", "SET", APPEND_ONLY, "yes")
         # Redis repeats a first rewrite that fails.
         if _wait_written(client, node, "aof_last_bgrewrite_status"):

@@ -235,16 +235,32 @@ class TestSetOfAnotherTool:
         ok(machines.inv("restore", str(max(WORKSPACE.glob(f"backups/{NAME}-*"))), "--yes"))
         assert_keys(servers)
 
+    def test_daily_append_only_stays_off_without_its_file(
+        self, machines: Machines, servers: Environment
+    ) -> None:
+        folders = [(node, f"{node.path(DATA)}/appendonlydir") for node in servers.redis_nodes]
+        for node, folder in folders:
+            node.run("install", "-d", "-m", "700", folder, sudo=True)  # only root can write it
+        machines.edit("appendonly", "true")
+        result = machines.inv("provision")
+        for node, folder in folders:
+            node.run("rmdir", folder, sudo=True)
+            assert "\nappendonly no" in str(read_configs(node)["redis"])
+        assert "cannot write its data, so `appendonly` stays" in result.error
+
     def test_daily_append_only_file_is_complete_before_a_restart(
         self, machines: Machines, servers: Environment
     ) -> None:
         for node in servers.redis_nodes:
             with redis_client(servers, node) as client:
-                client.config_set("rdb-key-save-delay", 3_000_000 // client.dbsize())
+                client.config_set("rdb-key-save-delay", 1_000_000 // client.dbsize())
         machines.edit("appendonly", "true")
         ok(machines.inv("provision"))
         for server in query.read_snapshot(servers).nodes:
             assert (server.info["aof_enabled"], server.info["aof_rewrite_in_progress"]) == (1, 0)
+            with redis_client(servers, servers.node(server.name)) as client:
+                client.config_set("rdb-key-save-delay", 0)
+                client.config_rewrite()
         ok(machines.inv("restart"))
         assert_keys(servers)
 

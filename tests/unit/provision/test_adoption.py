@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster.config_file import PARTIAL, merge_config, setting_differences
+from redis_ha.cluster.config_file import PARTIAL, merge_config, restore_lines, setting_differences
 from redis_ha.errors import InventoryError
 
 INVENTORY = """\
@@ -69,3 +69,8 @@ def test_only_lines_that_differ_are_replaced(wanted: str, before: str, after: st
     assert merged.splitlines() == after.split(";")
     assert bool(setting_differences(expected, current)) == (before != after)
     assert not setting_differences(expected, merged)
+
+
+def test_obsolete_directive_does_not_multiply() -> None:
+    text = "list-max-ziplist-entries 512\nport 1\n"
+    assert restore_lines(text, f"# ??? {text}") == text
