@@ -175,7 +175,10 @@ def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
     for name in names:
         variable = _variable(name)
         if os.environ.get(variable):
-            raise RedisHaError(f"{variable} sets this password: change it there, then `{CMD} up`")
+            raise RedisHaError(
+                f"{variable} sets this password: save it as `{name}` in {folder / FILE}, and "
+                "unset the variable"
+            )
         prepared[name] = saved.setdefault(f"{NEXT}{name}", generate_password())
     write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
     return prepared

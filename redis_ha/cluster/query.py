@@ -1,12 +1,12 @@
 """Query every Redis and every Sentinel of an environment in parallel."""
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
 from redis_ha import version
+from redis_ha.cluster import acl, peers, redis_replies
 from redis_ha.cluster import client as cluster_client
-from redis_ha.cluster import peers, redis_replies
 from redis_ha.cluster.client import redis_client
 from redis_ha.cluster.redis_replies import RedisReplies
 from redis_ha.cluster.sentinel import sentinel_client
@@ -72,6 +72,24 @@ def _check_password(*groups: Sequence[RedisState | SentinelState], of_all: bool)
         raise SeveralFailed(errors) if len(errors) > 1 else next(iter(errors.values()))
 
 
+def _check_default_user(
+    environment: Environment, role: str, server: str, users: Iterable[str]
+) -> None:
+    """Check the password of `default` if this tool has logged in as another user.
+
+    Otherwise `provision` with a forgotten variable would replace the password of applications.
+
+    Raises:
+        WrongPassword: it is not the password of this environment.
+    """
+    accounts = environment.accounts
+    if not accounts.has_users:
+        return
+    hashes = {rule for rule in acl.parse_users(users).get(DEFAULT, ()) if rule.startswith("#")}
+    if hashes and hashes.isdisjoint(accounts.rule(role).split()):
+        raise cluster_client.server_error(server, "", f"WRONGPASS for the user `{DEFAULT}`")
+
+
 def _has_answered(state: RedisState | SentinelState) -> bool:
     if isinstance(state, RedisState):
         return state.role in ("master", "replica")
@@ -105,6 +123,8 @@ def _redis_state(environment: Environment, node: Node) -> RedisState:
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account)
+        server = f"{node.name} ({node.address}:{down.port})"
+        _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:
         is_busy = error.reply.startswith(redis_replies.BUSY)
         return replace(
@@ -163,6 +183,8 @@ def _sentinel_state(environment: Environment, node: Node, port: int) -> Sentinel
     try:
         with sentinel_client(environment, node, port) as sentinel:
             info = sentinel.info()
+        server = f"Sentinel {node.name}:{port} ({node.address}:{port})"
+        _check_default_user(environment, "sentinel", server, info.users)
     except ServerRefused as error:
         state = SentinelState(node.name, port, None, False, error=str(error), refusal=str(error))
         return replace(state, is_locked=isinstance(error, WrongPassword))

@@ -101,7 +101,7 @@ class Access:
     Without this key nothing is closed. Not for local nodes."""
     users: Annotated[tuple[ApplicationUser, ...], _SwitchOrList()] | None = None
     """Whether every program logs in as an ACL user of its own; tables `[[access.users]]` add users
-    for applications. Without this key nodes keep what they have, and new ones get one password."""
+    for applications. Without this key nodes keep what they have, and new ones get users."""
     tls: bool = False
     """Whether Redis and Sentinel accept only connections with TLS. Local nodes need a server that
     has TLS."""
@@ -138,6 +138,18 @@ TLS_PREFIX = "tls-"
 """The beginning of the directives that `access.tls` sets."""
 
 
+def starts_with_users(topology: Any) -> bool:
+    """Say whether new nodes get users: yes, unless the inventory refuses them or has its own."""
+    return topology.table(Access).wants_users is not False and not any(_own_logins(topology))
+
+
+def _own_logins(topology: Any) -> Iterator[str]:
+    """Yield the keys with which an inventory names the user of replicas or Sentinels."""
+    for name, directives in USER_DIRECTIVES.items():
+        for directive in {*directives} & {*getattr(topology, name).directives}:
+            yield f"{name}.directives.{directive}"
+
+
 def access_contradictions(topology: Any) -> Iterator[str]:
     """Check the users, and the directives that they set."""
     access = topology.table(Access)
@@ -146,9 +158,8 @@ def access_contradictions(topology: Any) -> Iterator[str]:
         yield from (f"access.users[{number}].{problem}" for problem in _user_problems(user))
     if access.wants_users is False and not access.default:
         yield "access.default: without users, `default` is the only one"
-    for name, directives in USER_DIRECTIVES.items() if access.wants_users else ():
-        for directive in {*directives} & {*getattr(topology, name).directives}:
-            yield f"{name}.directives.{directive}: is set by access.users"
+    if access.wants_users:
+        yield from (f"{key}: is set by access.users" for key in _own_logins(topology))
     yield from _tls_problems(topology, access)
 
 

@@ -29,7 +29,7 @@ from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import UNREACHABLE, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access
+from redis_ha.inventory.access import Access, starts_with_users
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Account, Phase, save_phase
 from redis_ha.nodes.environment import Environment
@@ -85,11 +85,28 @@ def as_wanted(environment: Environment) -> Environment:
 
 
 def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Begin the change if no server runs: all get their new files at the next start."""
-    phase = next_phase(run.environment)
-    if _servers(run.environment, snapshot) or phase is run.environment.phase:
+    """Begin the change if no server runs: all get their new files at the next start.
+
+    New nodes start with users, unless the inventory decides otherwise.
+    """
+    environment = run.environment
+    if _servers(environment, snapshot):
         return
-    _enter(run, phase)
+    phase = next_phase(environment)
+    if (
+        phase is not Phase.USERS
+        and starts_with_users(environment.topology)
+        and _is_new(environment)
+    ):
+        phase = Phase.USERS
+    if phase is not environment.phase:
+        _enter(run, phase)
+
+
+def _is_new(environment: Environment) -> bool:
+    """Say whether no Redis and no Sentinel has been configured yet."""
+    configs = for_each(environment.server_nodes, provision_files.read_configs).values()
+    return not any(config_file.MANAGED in (text or "") for one in configs for text in one.values())
 
 
 def _enter(run: ScriptRun, phase: Phase) -> None:

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 from redis_ha.cluster import health, processes, wait
-from redis_ha.cluster.client import connection, redis_client, send
+from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes import Node
@@ -43,8 +43,7 @@ def send_to_redis(environment: Environment, node: Node, *words: str) -> None:
 
 
 def send_to_sentinel(environment: Environment, node: Node, *words: str) -> str:
-    port, password = node.spec.sentinels[0], environment.secrets.sentinel
-    with connection(node.name, node.address, port, password) as client:
+    with sentinel_connection(environment, node, node.spec.sentinels[0]) as client:
         return str(send(client, "SENTINEL", *words))
 
 
@@ -64,29 +63,29 @@ def sentinel_user(environment: Environment, node: Node, *rules: str) -> Iterator
     sentinel = environment.sentinel_nodes[0]
     for other in environment.redis_nodes:
         changes = rules if other is node else ()
-        user = ("ACL", "SETUSER", "guard", "on", f">{password}", "~*", "&*", "+@all")
+        user = ("ACL", "SETUSER", "watcher", "on", f">{password}", "~*", "&*", "+@all")
         send_to_redis(environment, other, *user, *changes)
     send_to_sentinel(
-        environment, sentinel, "SET", master, "auth-user", "guard", "auth-pass", password
+        environment, sentinel, "SET", master, "auth-user", "watcher", "auth-pass", password
     )
     try:
         yield
     finally:
-        default = ("auth-user", "default", "auth-pass", password)
-        send_to_sentinel(environment, sentinel, "SET", master, *default)
+        account = environment.accounts.of("redis", "sentinel")
+        login = ("auth-user", account.user or "default", "auth-pass", account.password)
+        send_to_sentinel(environment, sentinel, "SET", master, *login)
         for other in environment.redis_nodes:
-            send_to_redis(environment, other, "ACL", "DELUSER", "guard")
+            send_to_redis(environment, other, "ACL", "DELUSER", "watcher")
 
 
-def test_provision_restores_permissions_of_the_default_user(
+def test_provision_restores_permissions_of_the_sentinels(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = environment.redis_nodes[-1]
-    send_to_redis(environment, node, "ACL", "SETUSER", "default", "-slaveof", "-exec")
+    user = environment.accounts.of("redis", "sentinel").user or "default"
+    send_to_redis(environment, node, "ACL", "SETUSER", user, "-slaveof", "-exec")
     send_to_redis(environment, node, "CONFIG", "REWRITE")
-    wait_for_problem(
-        environment, f"{node.name} denies Sentinel's user default SLAVEOF NO ONE, EXEC"
-    )
+    wait_for_problem(environment, f"{node.name} denies Sentinel's user {user} SLAVEOF NO ONE, EXEC")
     with monkeypatch.context() as patch:
         patch.setattr(wait, "STUCK_S", 0.5)
         with pytest.raises(CheckFailed, match="does not get healthy by itself"):
@@ -109,7 +108,9 @@ def test_missing_permissions_of_another_sentinel_user_are_reported(
     node = environment.redis_nodes[-1]
     with sentinel_user(environment, node, *rules):
         wait_for_problem(
-            environment, f"{node.name} denies Sentinel's user guard {denied}", "ACL SETUSER guard"
+            environment,
+            f"{node.name} denies Sentinel's user watcher {denied}",
+            "ACL SETUSER watcher",
         )
 
 

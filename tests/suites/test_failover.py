@@ -201,13 +201,17 @@ def test_a_script_that_a_sentinel_ends_may_lose_only_later_writes_to_the_old_mas
 # --- drills that end with two masters
 
 
+def sentinel_user(environment: Environment) -> str:
+    return environment.accounts.of("redis", "sentinel").user or "default"
+
+
 @contextmanager
 def second_master(target: Target) -> Iterator[float]:
     """Turn the target into a second master that refuses commands of Sentinels, also afterwards."""
     (replica,) = target.nodes
     with redis_client(target.environment, replica.node) as client:
         send(client, "REPLICAOF", "NO", "ONE")
-        send(client, "ACL", "SETUSER", "default", "-replicaof", "-slaveof")
+        send(client, "ACL", "SETUSER", sentinel_user(target.environment), "-replicaof", "-slaveof")
     yield now_s()
 
 
@@ -262,7 +266,8 @@ def restore_roles(environment: Environment, master: Node) -> None:
     """Let every node replicate from the master again, and start the Sentinels."""
     for node in environment.redis_nodes:
         with redis_client(environment, node) as client:
-            send(client, "ACL", "SETUSER", "default", "+@all")
+            right = "+slaveof" if environment.accounts.has_users else "+@all"
+            send(client, "ACL", "SETUSER", sentinel_user(environment), right)
             if node is not master:
                 send(client, "REPLICAOF", master.address, str(environment.topology.redis.port))
     on_sentinels(environment, lambda node, unit: node.units.start(unit))

@@ -85,7 +85,9 @@ def test_a_replica_without_data_is_not_promoted(
 
         def restore_password() -> None:
             with redis_client(environment, empty) as client:
-                client.config_set("masterauth", environment.secrets.redis)
+                client.config_set(
+                    "masterauth", environment.accounts.of("redis", "replica").password
+                )
                 client.config_rewrite()
 
         stack.callback(restore_password)

@@ -11,7 +11,7 @@ import redis
 
 from redis_ha import proc
 from redis_ha.cluster import config_file, persist, query, restart, switchover, wait
-from redis_ha.cluster.client import connection, redis_client, send
+from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -150,9 +150,7 @@ def read_config(node: Node) -> str:
 
 
 def sentinel_client(environment: Environment, node: Node) -> AbstractContextManager[redis.Redis]:
-    return connection(
-        "Sentinel", node.address, node.spec.sentinels[0], environment.secrets.sentinel
-    )
+    return sentinel_connection(environment, node, node.spec.sentinels[0])
 
 
 def has_user(environment: Environment, user: str) -> list[bool]:

@@ -10,7 +10,7 @@ import pytest
 
 from redis_ha import faults, inventory, proc, roles
 from redis_ha.cluster import logs, processes, query, switchover, wait
-from redis_ha.cluster.client import connection, send
+from redis_ha.cluster.client import all_servers, send, server_connection
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
@@ -252,13 +252,9 @@ def test_without_a_majority_of_sentinels_the_proxy_first_holds_and_then_refuses_
 def client_counts(environment: Environment) -> dict[str, int]:
     """Return the number of connections of each server."""
     counts = {}
-    for node in environment.server_nodes:
-        for process in node.servers:
-            password = environment.secrets[process.role]
-            with connection(node.name, node.address, int(str(process.port)), password) as client:
-                counts[f"{node.name}:{process.name}"] = len(
-                    str(send(client, "CLIENT", "LIST")).splitlines()
-                )
+    for server in all_servers(environment):
+        with server_connection(environment, server) as client:
+            counts[server.name] = len(str(send(client, "CLIENT", "LIST")).splitlines())
     return counts
 
 
@@ -298,6 +294,7 @@ def test_connections_stay_open_when_the_master_reaches_maxclients(
     address = master.address, environment.topology.redis.port
     with ExitStack() as stack:
         admin = stack.enter_context(closing(Connection(address, environment.secrets.redis)))
+        admin.send(*environment.accounts.of("redis", "operator").auth)
         proxy_address = stack.enter_context(forwarded(environment))
         connection_ = stack.enter_context(
             closing(Connection(proxy_address, environment.secrets.redis))

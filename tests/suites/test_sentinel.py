@@ -58,12 +58,14 @@ HELLO = "{address},{port},{id:040x},0,{master},{at},{redis},0"
 def unexpected_replica(environment: Environment, node: Node, priority: int) -> Iterator[str]:
     """Start a replica that is not in the inventory; yield its address."""
     master = environment.node(str(query.read_snapshot(environment).master))
-    password, port = environment.secrets.redis, str(environment.topology.redis.port)
+    port = str(environment.topology.redis.port)
+    replica, watcher = (environment.accounts.of("redis", user) for user in ("replica", "sentinel"))
     settings = {
         "save": "",
-        "masterauth": password,
+        "masteruser": replica.user,
+        "masterauth": replica.password,
         "replica-priority": str(priority),
-        "requirepass": password,
+        "requirepass": environment.secrets.redis,
         "replica-announce-ip": node.address,
     }
     with uploaded(node, benchmark.SCRIPT) as script:
@@ -74,6 +76,8 @@ def unexpected_replica(environment: Environment, node: Node, priority: int) -> I
                 wait_until(partial(_is_up, client), what="the new replica", timeout_s=30)
                 for name, value in settings.items():
                     send(client, "CONFIG", "SET", name, value)
+                rules = ("on", f">{watcher.password}", "&*", "+@all")
+                send(client, "ACL", "SETUSER", watcher.user or "default", *rules)
                 send(client, "REPLICAOF", master.address, port)
             yield f"{node.address}:{PORT}"
         finally:

@@ -14,7 +14,7 @@ import pytest
 
 from redis_ha import faults
 from redis_ha.cluster import logs, query, wait
-from redis_ha.cluster.client import connection, send
+from redis_ha.cluster.client import redis_client, send
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -209,11 +209,8 @@ def test_pages_fail_if_sessions_cannot_be_written(
     """The result with the handler of php-redis is only recorded."""
     own, php_redis = visitor(urls), Visitor("builtin.php")
     assert php_redis.visit(urls[0]).count == 1
-    node, port = (
-        environment.node(str(query.read_snapshot(environment).master)),
-        environment.topology.redis.port,
-    )
-    with connection(node.name, node.address, port, environment.secrets.redis) as client:
+    node = environment.node(str(query.read_snapshot(environment).master))
+    with redis_client(environment, node) as client:
         send(client, "CONFIG", "SET", "min-replicas-to-write", "3")
         try:
             statuses = {

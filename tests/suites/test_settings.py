@@ -8,7 +8,7 @@ import redis
 
 from redis_ha import inventory
 from redis_ha.cluster import config_file, query, switchover, wait
-from redis_ha.cluster.client import connection, redis_client, send
+from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.doctor import run as doctor
 from redis_ha.doctor.rules import Finding
 from redis_ha.errors import RedisHaError
@@ -120,7 +120,7 @@ def sentinel_settings() -> Iterator[tuple[str, str]]:
 def sentinel_refuses(environment: Environment, node: Node, name: str, value: str) -> bool:
     """Change a setting of a running Sentinel; say whether it refuses that."""
     port, master = node.spec.sentinels[0], environment.topology.sentinel.master_name
-    with connection("Sentinel", node.address, port, environment.secrets.sentinel) as client:
+    with sentinel_connection(environment, node, port) as client:
         for words in (("SET", master, name, value), ("CONFIG", "SET", name, value)):
             try:
                 send(client, "SENTINEL", *words)
@@ -135,7 +135,7 @@ def sentinel_run_ids(environment: Environment) -> dict[str, str]:
     ids = {}
     for node in environment.sentinel_nodes:
         port = node.spec.sentinels[0]
-        with connection("Sentinel", node.address, port, environment.secrets.sentinel) as client:
+        with sentinel_connection(environment, node, port) as client:
             ids[node.name] = client.info("server")["run_id"]
     return ids
 

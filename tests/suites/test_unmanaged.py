@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import connection, redis_client, send
+from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
@@ -178,8 +178,7 @@ def server(
 ) -> AbstractContextManager[redis.Redis]:
     if process == "redis":
         return redis_client(environment, node)
-    port, password = node.spec.sentinels[0], environment.secrets.sentinel
-    return connection("Sentinel", node.address, port, password)
+    return sentinel_connection(environment, node, node.spec.sentinels[0])
 
 
 @pytest.fixture(scope="module")
