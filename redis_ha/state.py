@@ -8,8 +8,6 @@ from pathlib import Path
 from stat import S_IMODE
 from zlib import crc32
 
-from filelock import FileLock, Timeout
-
 from redis_ha.errors import RedisHaError, Unwritable
 from redis_ha.places import PROJECT, WORKSPACE
 
@@ -124,6 +122,8 @@ def exclusive(path: Path) -> Iterator[None]:
     Raises:
         RedisHaError: another command has locked it.
     """
+    from filelock import FileLock, Timeout  # slow, and `status` needs no lock
+
     try:
         with FileLock(path / LOCK, timeout=0):
             yield

@@ -7,6 +7,7 @@ import re
 import shlex
 import sys
 import traceback
+from contextlib import suppress
 from functools import cache
 from importlib import util
 from pathlib import Path
@@ -20,7 +21,8 @@ from redis_ha.text import endpoint
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from jinja2 import Environment
+    from jinja2 import BytecodeCache, Environment
+    from jinja2.bccache import Bucket
 
 EXTRA_ROLES = "REDIS_HA_ROLES"
 """The variable with a folder of additional roles, which has the layout of the project."""
@@ -110,12 +112,28 @@ def _of_protocol(words: Iterable[str]) -> str:
     return "".join([f"*{len(parts)}\r\n", *parts]).encode().hex()
 
 
+def _bytecode_cache() -> BytecodeCache:
+    """Keep compiled templates beside the compiled modules: compiling them takes 0.1 s."""
+    from jinja2 import FileSystemBytecodeCache, __version__
+
+    class Cache(FileSystemBytecodeCache):
+        def dump_bytecode(self, bucket: Bucket) -> None:
+            if not sys.dont_write_bytecode:
+                with suppress(OSError):  # a read-only installation, or a full disk
+                    super().dump_bytecode(bucket)
+
+    # Jinja notices a changed template, but not a change of the options in this file.
+    version = f"{__version__}-{Path(__file__).stat().st_mtime_ns}"
+    return Cache(str(Path(util.cache_from_source(__file__)).parent), f"%s.jinja-{version}")
+
+
 @cache
 def _environment(folders: tuple[Path, ...]) -> Environment:
     from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
     environment = Environment(
         loader=FileSystemLoader(folders),
+        bytecode_cache=_bytecode_cache(),
         undefined=StrictUndefined,
         keep_trailing_newline=True,
         trim_blocks=True,

@@ -318,6 +318,7 @@ def main() -> None:
     except OSError as error:  # the last output cannot be written
         sys.exit(print_error(RedisHaError(error.strerror)))
     finally:
+        gc.freeze()  # otherwise Python searches all modules for garbage at exit
         give_to_user()
         if failure := flush_output():
             sys.exit(print_error(RedisHaError(failure.strerror)))
