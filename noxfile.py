@@ -275,6 +275,11 @@ SUITES = {
         (DOCKER,),
         _own("tls"),
     ),
+    "access_rounds": Suite(
+        "Measure changes of access at full load, and drills with and without them. Nightly.",
+        (NIGHTLY_DOCKER,),
+        (*_own("users"), "--rounds=3"),
+    ),
     "hosts": Suite(
         "Test existing machines: through a jump host, with a password for sudo, over IPv6.",
         (DOCKER,),

@@ -23,6 +23,7 @@ from tests.runner import machine_lock
 from tests.runner.machine_lock import MachineLock
 from tests.runner.run import INVENTORY
 from tests.stash import MACHINE_LOCK
+from tests.suites.other_machine import CLIENT, STRANGER, Container
 from tests.suites.visitor_drills import LIGHT_LOAD
 
 SUMMARY = pytest.StashKey[list[str]]()
@@ -34,6 +35,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--inventory", default=os.environ.get(INVENTORY, "default"))
     parser.addoption("--rounds", type=int, default=10, help="rounds of each fault in long suites")
     parser.addoption("--seed", type=int, default=0, help="seed of random changes")
+    parser.addoption("--every", type=int, default=1, help="kill at every Nth journal entry only")
     parser.addoption("--keep", action="store_true", help="keep nodes that this run has started")
 
 
@@ -151,6 +153,19 @@ def light_load(quick_sentinels: None) -> float:
     Tests that run in parallel need the rest of the machine.
     """
     return LIGHT_LOAD
+
+
+@pytest.fixture(scope="module")
+def containers(environment: Environment) -> Iterator[tuple[Container, Container]]:
+    """Return a machine that a firewall refuses, and one that it allows."""
+    made: list[Container] = []
+    try:
+        for host in (STRANGER, CLIENT):
+            made.append(Container(environment, host))
+        yield made[0], made[1]
+    finally:
+        for container in made:
+            container.remove()
 
 
 def save_logs(environment: Environment) -> None:

@@ -70,16 +70,16 @@ def kill_when(process: subprocess.Popen[str], condition: Condition) -> bool:
 
 @contextmanager
 def confirmed_writes(
-    environment: Environment, file: Path, *, may_lose: bool = False
-) -> Iterator[None]:
+    environment: Environment, file: Path, *, may_lose: bool = False, share: float = LOAD
+) -> Iterator[Workload]:
     """Write during the block; check afterwards that no confirmed write is lost.
 
     Args:
         may_lose: the block loses writes by design, because it promotes a replica that lacks some.
     """
-    with Workload(environment, file, confirmations=1, share=LOAD) as load:
+    with Workload(environment, file, confirmations=1, share=share) as load:
         load.wait_warm()
-        yield
+        yield load
         end_s = now_s()
         next_write = load.wait_for(
             lambda history: history.acknowledged_after(end_s, {CONFIRMED}), "a write", TIMEOUT_S

@@ -14,7 +14,16 @@ printf '{command}\\r\\n' >&3
 read -r -t 5 reply <&3
 echo "$reply"
 """
+ASK_WITH_TLS = """
+printf '{command}\\r\\n' | timeout 2 openssl s_client -quiet -connect "{address}:{port}"
+"""
 REFUSED = "Connection refused"
+
+
+def address_of(environment: Environment, host: int) -> str:
+    """Return the address with this host number in the network of the nodes."""
+    first = environment.node("redis1")
+    return str(IPv4Address(first.address) + host - first.spec.host)
 
 
 class Container:
@@ -24,15 +33,14 @@ class Container:
         provider: Any = environment.provider
         node = provider._containers()["redis1"]
         (network,) = node.attrs["NetworkSettings"]["Networks"]
-        first = environment.topology.node("redis1").host
-        self.address = str(IPv4Address(environment.node("redis1").address) + host - first)
+        self.address = address_of(environment, host)
         where = ("--network", network, "--ip", self.address, "--entrypoint", "sleep")
         result = proc.run("docker", "run", "--detach", "--rm", *where, node.image.id, "600")
         self._id = result.checked("here").stdout.strip()
 
-    def ask(self, address: str, port: int, command: str = "PING") -> str:
+    def ask(self, address: str, port: int, command: str = "PING", *, tls: bool = False) -> str:
         """Return the reply to a command, or the reason why there is no connection."""
-        script = ASK.format(address=address, port=port, command=command)
+        script = (ASK_WITH_TLS if tls else ASK).format(address=address, port=port, command=command)
         shell = ("docker", "exec", "--interactive", self._id, "bash")
         result = proc.run(*shell, input_text=script, check=False, timeout_s=20)
         return REFUSED if REFUSED in result.stderr else (result.stdout + result.stderr).strip()

@@ -18,7 +18,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply, firewall
 from redis_ha.provision.scripts import Step
 from redis_ha.wait import now_s, wait_until
-from tests.suites.other_machine import CLIENT, REFUSED, STRANGER, Container
+from tests.suites.other_machine import REFUSED, Container
 from tests.suites.output import print_round
 
 pytestmark = pytest.mark.timeout(300)
@@ -33,19 +33,6 @@ def change(environment: Environment) -> dict[str, str]:
     steps: list[Step] = []
     firewall.apply(environment, steps.append, print, is_check=False)
     return {step.node: step.result for step in steps}
-
-
-@pytest.fixture(scope="module")
-def containers(environment: Environment) -> Iterator[tuple[Container, Container]]:
-    """Return a stranger and a client."""
-    made: list[Container] = []
-    try:
-        for host in (STRANGER, CLIENT):
-            made.append(Container(environment, host))
-        yield made[0], made[1]
-    finally:
-        for container in made:
-            container.remove()
 
 
 @pytest.fixture(scope="module")

@@ -10,6 +10,7 @@ from redis_ha import faults
 from redis_ha.drill.plan import LOSING_FAULTS
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment, opened
+from redis_ha.nodes.tls import TlsPhase
 from tests.contract.inv import Inv
 from tests.suites.killed_command import (
     confirmed_writes,
@@ -51,7 +52,9 @@ def test_up_reverts_a_command_that_is_killed_at_any_journal_entry(
 
 USERS, ONE_PASSWORD = "users = true", "users = false"
 FIREWALL, OPEN = 'allow_from = ["192.0.2.0/24"]', ""
-ROTATE = "secrets.rotate"
+TLS, PLAIN = "tls = true", "tls = false"
+ROTATE, RENEW = "secrets.rotate", "certificates.renew"
+NEEDS_TLS = pytest.mark.only_on("docker", "vagrant", reason="the bundled server has no TLS")
 STILL_USED = 1
 """The exit status of a rotation while clients use an old password."""
 
@@ -92,16 +95,23 @@ def write_inventory(inv: Inv, access: str) -> None:
             id="firewall and back",
             marks=pytest.mark.only_on("docker", "vagrant", reason="local nodes have no firewall"),
         ),
+        pytest.param("provision --confirm {}", (PLAIN, TLS), id="TLS and back", marks=NEEDS_TLS),
+        pytest.param(RENEW, (TLS,), id="new certificates", marks=NEEDS_TLS),
+        pytest.param(f"{RENEW} --ca --yes", (TLS,), id="new CA", marks=NEEDS_TLS),
     ],
 )
 def test_a_killed_change_of_access_ends_as_wanted_in_the_next_run(
-    own_nodes: Inv, command: str, tables: tuple[str, ...], tmp_path: Path
+    own_nodes: Inv,
+    command: str,
+    tables: tuple[str, ...],
+    tmp_path: Path,
+    pytestconfig: pytest.Config,
 ) -> None:
     """The command runs with each table `access` in turn."""
     write_inventory(own_nodes, tables[-1])
     up = own_nodes("up")
     assert up.status == 0, up.err
-    for number in count(1):
+    for number in count(1, pytestconfig.getoption("--every")):
         file = tmp_path / f"{number}.csv"
         killed = {kill_and_repeat(own_nodes, command, table, number, file) for table in tables}
         if killed == {False}:  # the command has no further entries
@@ -113,11 +123,14 @@ def kill_and_repeat(inv: Inv, command: str, table: str, number: int, file: Path)
     """Kill a command at one of its entries, and run it again; return False if it ended before."""
     with opened(str(inv.inventory), inv.provider) as environment:
         clients = environment.planned(Phase.ONE_PASSWORD)  # they send only a password
+        if table in (TLS, PLAIN):
+            clients = clients.with_tls(TlsPhase.ADDING)  # they use TLS where a server has it
+        words = command.format(environment.topology.name).split()
         with confirmed_writes(clients, file):
             write_inventory(inv, table)
-            with inv.start(command) as process:
+            with inv.start(*words) as process:
                 was_killed = kill_when(process, has_entries(environment, number))
-            again = inv(command)
+            again = inv(*words)
             assert again.status == 0 or (command, again.status) == (ROTATE, STILL_USED), again
     check_access(inv, command)
     return was_killed
@@ -134,3 +147,4 @@ def check_access(inv: Inv, command: str) -> None:
     with opened(str(inv.inventory), inv.provider) as environment:
         assert (environment.secrets.rotating, journal_entries(environment)) == ((), [])
         assert environment.phase in (Phase.USERS, Phase.ONE_PASSWORD)
+        assert not environment.tls.is_changing
