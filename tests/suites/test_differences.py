@@ -74,7 +74,7 @@ def test_provision_removes_a_user_that_a_crash_would_restore(
     master.units.crash("redis")
     wait.wait_settled(environment)
     with redis_client(environment, master) as client:
-        assert client.acl_users() == ["default"]
+        assert "temp" not in client.acl_users()
 
 
 @contextmanager

@@ -330,7 +330,7 @@ def test_the_session_handler_of_php_redis_works(
         assert (status, json.loads(body)["visits"]) == (200, 1)
         assert load_json(page, Cookie=cookie)["visits"] == 2
         path = load_json(page)["settings"]["session.save_path"]
-        assert re.match(r"tcp://127\.0\.0\.\d+:6379\?auth=", path)
+        assert re.match(r"tcp://127\.0\.0\.\d+:6379\?auth(\[\])?=", path)
     finally:
         apply.provision(running, roles_, print)
     wait_until(

@@ -4,7 +4,7 @@ import pytest
 
 from redis_ha import replication_test
 from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import connection, send
+from redis_ha.cluster.client import redis_client, send
 from redis_ha.errors import TimedOut
 from redis_ha.nodes.environment import Environment
 from tests.suites.conftest import SaveRecord
@@ -27,8 +27,7 @@ def test_write_and_read_fails_if_a_replica_does_not_replicate(
 ) -> None:
     monkeypatch.setattr(replication_test, "ARRIVES_S", 1)
     replica = environment.node(query.read_snapshot(environment).replicas[0].name)
-    port, password = environment.topology.redis.port, environment.secrets.redis
-    with connection(replica.name, replica.address, port, password) as client:
+    with redis_client(environment, replica) as client:
         master_host, master_port = send(client, "ROLE")[1:3]
         send(client, "REPLICAOF", "127.0.0.1", "1")
         try:
