@@ -22,6 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         session:
+          - access_rounds(docker)
           - anything
           - data_faults(local)
           - data_faults(docker)

@@ -11,7 +11,7 @@ from redis_ha import proc, roles
 from redis_ha.cli import options, output, status
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
-from redis_ha.cli.permission import CONFIRM, require_permission
+from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
 from redis_ha.cli.task import TaskGroup, environment_task, task
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
@@ -56,6 +56,7 @@ def init() -> None:
     help={
         "json": STATUS_JSON,
         "yes": output.YES_HELP,
+        "confirm": CONFIRM_TLS,
         "data_from": Option(
             "the node whose data all others copy, if the newest data cannot be determined",
             options.REDIS_NODES,
@@ -65,7 +66,11 @@ def init() -> None:
     },
 )
 def up(
-    environment: Environment, json: bool = False, yes: bool = False, data_from: str = ""
+    environment: Environment,
+    json: bool = False,
+    yes: bool = False,
+    data_from: str = "",
+    confirm: str = "",
 ) -> None:
     """Start the nodes, and apply the inventory.
 
@@ -93,7 +98,12 @@ def up(
         environment.journal.forget()
         inventory_changes.save_applied(environment)
         missing = apply.provision_optional(
-            environment, steps.add, progress, snapshot, output.confirm(yes=yes)
+            environment,
+            steps.add,
+            progress,
+            snapshot,
+            output.confirm(yes=yes),
+            confirm_tls=lambda _: confirm == environment.topology.name,
         )
         process_states = processes.follow_processes(environment, snapshot, missing)
     note(steps.summary)

@@ -15,6 +15,11 @@ CONFIRM = Option(
     default="none",
     value="NAME",
 )
+CONFIRM_TLS = Option(
+    "the name of the environment, to turn TLS on or off although other clients are connected",
+    default="none",
+    value="NAME",
+)
 
 
 def require_permission(environment: Environment, command: str, confirm: str) -> None:

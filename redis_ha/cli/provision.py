@@ -12,6 +12,7 @@ from redis_ha import roles
 from redis_ha.cli import options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
+from redis_ha.cli.permission import CONFIRM_TLS
 from redis_ha.cli.task import Options, TaskGroup, environment_task, role_tasks
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.places import CMD
@@ -31,6 +32,7 @@ OPTIONS: Options = {
         "write the record of the steps to this file (- for stdout)", None, "none", "FILE"
     ),
     "yes": output.YES_HELP,
+    "confirm": CONFIRM_TLS,
 }
 
 
@@ -45,6 +47,7 @@ def provision(
     in_place: bool = False,
     json: str = "",
     yes: bool = False,
+    confirm: str = "",
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
@@ -76,6 +79,7 @@ def provision(
                 is_check=check,
                 in_place=in_place,
                 confirm=output.confirm(yes=yes),
+                confirm_tls=lambda _: confirm == environment.topology.name,
             )
     if json != "-":
         for line in [*lines, steps.summary]:

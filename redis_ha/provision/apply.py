@@ -81,6 +81,7 @@ def provision(
     in_place: bool = False,
     snapshot: Snapshot | None = None,
     confirm: Confirm = never_confirm,
+    confirm_tls: Confirm = never_confirm,
     data_from: str | None = None,
     changes_tls: bool = True,
 ) -> Snapshot | None:
@@ -95,6 +96,7 @@ def provision(
             data.
         snapshot: the state of the cluster, if nothing has changed since it was read.
         confirm: asks for confirmation of a change that affects users; not called by a check.
+        confirm_tls: the same for a change of TLS that shuts other clients out.
         data_from: the node whose data to keep if the newest data cannot be determined.
         changes_tls: change a running set to TLS or back, if all roles are selected.
 
@@ -134,7 +136,7 @@ def provision(
     )
     is_complete = {*plan.available_roles(environment)} <= {*roles}
     if is_complete and changes_tls:
-        tls.confirm_clients(environment, snapshot, _logged(log) if is_check else confirm)
+        tls.confirm_clients(environment, snapshot, _logged(log) if is_check else confirm_tls)
     run.prepare()
     processes.require_supported_versions(
         environment, processes.installed_versions(environment, snapshot)
@@ -235,6 +237,8 @@ def provision_optional(
     log: Log,
     snapshot: Snapshot,
     confirm: Confirm = never_confirm,
+    *,
+    confirm_tls: Confirm = never_confirm,
 ) -> dict[str, str]:
     """Provision the optional roles; return the reason for each one that failed, by its name.
 
@@ -242,7 +246,7 @@ def provision_optional(
         ConfirmationNeeded: a change that affects users was not confirmed.
     """
     failures = {}
-    tls.confirm_clients(environment, snapshot, confirm)
+    tls.confirm_clients(environment, snapshot, confirm_tls)
     for role in plan.optional_roles(environment):
         try:
             provision(environment, [role], on_step, log, snapshot=snapshot, confirm=confirm)

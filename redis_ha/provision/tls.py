@@ -146,7 +146,7 @@ def confirm_clients(environment: Environment, snapshot: Snapshot, confirm: Confi
         f"can then connect only {kind}"
     )
     if not confirm(impact):
-        raise ConfirmationNeeded(f"{impact}; confirm with `--yes`")
+        raise ConfirmationNeeded(f"{impact}; add `--confirm {environment.topology.name}`")
 
 
 def other_clients(environment: Environment, snapshot: Snapshot) -> list[str]:

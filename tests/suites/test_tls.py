@@ -38,7 +38,7 @@ def provision(environment: Environment) -> list[str]:
         plan.available_roles(environment),
         lambda step: results.append(step.result),
         print,
-        confirm=lambda _: True,
+        confirm_tls=lambda _: True,
     )
     return results
 

@@ -7,13 +7,16 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.cluster.acl import parse_users
+from redis_ha.cluster.config_file import MANAGED
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes.accounts import Phase, read_phase, save_phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import users
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.provision.users import RunningServer
+from redis_ha.roles.redis import Redis
 from tests.unit import builders
 
 ONE, ADDING, USERS, REMOVING = Phase
@@ -98,3 +101,23 @@ def test_acl_file_is_refused(built: Environment) -> None:
     files = [replace(file, current="dir /data\naclfile users.acl\n") for file in files]
     with pytest.raises(NotApplicable, match=r"redis\.conf names the ACL file /data/users\.acl"):
         users._require_no_acl_file({"redis1": files})
+
+
+@pytest.mark.parametrize(
+    ("table", "config", "phase"),
+    [
+        pytest.param(Access(), None, USERS, id="new"),
+        pytest.param(Access(), "port 6379", USERS, id="file of the package"),
+        pytest.param(Access(), MANAGED, ONE, id="stopped"),
+        pytest.param(Access(users=True), MANAGED, ADDING, id="stopped, users wanted"),
+        pytest.param(Access(users=False), None, ONE, id="refused"),
+        pytest.param(Redis(directives={"masteruser": "mine"}), None, ONE, id="own user"),
+    ],
+)
+def test_only_new_nodes_get_users_without_being_asked(
+    built: Environment, monkeypatch: pytest.MonkeyPatch, table: object, config: str, phase: Phase
+) -> None:
+    monkeypatch.setattr(users, "_servers", lambda *_: [])
+    monkeypatch.setattr(provision_files, "read_configs", lambda _: {"redis": config})
+    users.begin_stopped(ScriptRun(built.with_tables(table), (), print, print), None)
+    assert built.phase is phase
