@@ -178,6 +178,8 @@ PASSWORD = re.compile(r"pass$|^masterauth$")
 SECRET = re.compile(r"pass|auth|user|key|loadmodule|rename-command")
 """Settings whose value is not shown. A module may take a secret as an argument."""
 _UNITS = {"k": 1000, "kb": 1 << 10, "m": 10**6, "mb": 1 << 20, "g": 10**9, "gb": 1 << 30}
+_PLAIN_LINE = re.compile(r"[ !#-&(-\[\]-~]*")
+"""Printable ASCII without quotes and backslashes."""
 _BYTES = re.compile(r"(?:\\x[0-9a-f]{2})+")
 """A rewrite escapes letters outside ASCII."""
 _SIZE = re.compile(r"(\d+)(k|kb|m|mb|g|gb)", re.IGNORECASE)
@@ -352,6 +354,8 @@ def _cluster_addresses(master: str, settings: Mapping[Key, Values]) -> set[tuple
 
 
 def _split_words(line: str) -> list[str]:
+    if _PLAIN_LINE.fullmatch(line):  # shlex is slow, and the lines of users are long
+        return line.split()
     try:
         return [_BYTES.sub(_unescape, word) for word in shlex.split(line)]
     except ValueError:  # an open quote: the file is damaged, and differs

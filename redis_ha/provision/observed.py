@@ -146,7 +146,11 @@ def _node_drift(environment: Environment, snapshot: Snapshot, node: Node) -> Ite
     if not comparisons:
         return
     master = environment.topology.first_master.name  # `replicaof` is not compared
-    texts = provision_files.server_configs(provision_files.context_for(environment, node, master))
+    is_valkey = any(
+        state.name == node.name and state.server == "Valkey" for state in snapshot.nodes
+    )
+    context = provision_files.context_for(environment, node, master)
+    texts = provision_files.server_configs(context.with_variables({"is_valkey": lambda: is_valkey}))
     users = unmanaged_users(snapshot, node)
     for process, compare in comparisons.items():
         for difference in [*compare(texts[process]), *user_drift(texts[process], users[process])]:
