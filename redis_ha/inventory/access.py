@@ -13,6 +13,7 @@ from pydantic import (
 from pydantic_core import CoreSchema, core_schema
 
 from redis_ha.roles import typo3
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.proxy import NAME as PROXY
 from redis_ha.roles.users import DEFAULT, USERS
 from redis_ha.values import (
@@ -140,7 +141,8 @@ TLS_PREFIX = "tls-"
 
 def starts_with_users(topology: Any) -> bool:
     """Say whether new nodes get users: yes, unless the inventory refuses them or has its own."""
-    return topology.table(Access).wants_users is not False and not any(_own_logins(topology))
+    has_logins = is_adopted(topology) or any(_own_logins(topology))
+    return topology.table(Access).wants_users is not False and not has_logins
 
 
 def _own_logins(topology: Any) -> Iterator[str]:

@@ -16,6 +16,7 @@ from redis_ha.provision import files as provision_files
 from redis_ha.provision import users
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.provision.users import RunningServer
+from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.redis import Redis
 from tests.unit import builders
 
@@ -112,6 +113,7 @@ def test_acl_file_is_refused(built: Environment) -> None:
         pytest.param(Access(users=True), MANAGED, ADDING, id="stopped, users wanted"),
         pytest.param(Access(users=False), None, ONE, id="refused"),
         pytest.param(Redis(directives={"masteruser": "mine"}), None, ONE, id="own user"),
+        pytest.param(Adopted(redis_unit="redis.service"), "port 6379", ONE, id="adopted"),
     ],
 )
 def test_only_new_nodes_get_users_without_being_asked(
