@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple
+from dataclasses import astuple, replace
+from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 from redis_ha import report
 from redis_ha.cli import drill_tables, options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
-from redis_ha.cli.task import TaskGroup, environment_task
+from redis_ha.cli.task import EnvironmentOptions, TaskGroup, environment_task, lazy_environment_task
 from redis_ha.errors import CheckFailed
 from redis_ha.places import CMD
 from redis_ha.report import phrases
@@ -22,8 +23,10 @@ if TYPE_CHECKING:
 
     from redis_ha import benchmark as benchmark_module
     from redis_ha import replication_test
+    from redis_ha.cli.task import Body
     from redis_ha.drill.plan import DrillPlan
     from redis_ha.drill.record import Drill
+    from redis_ha.drill.site import Site
     from redis_ha.nodes.environment import Environment
 
 ROUNDS = options.whole(1, 1000)
@@ -40,17 +43,50 @@ LOAD_OPTIONS = {
         options.CLIENTS,
         "none",
     ),
+    "site": Option(
+        "also request the pages of this site; a DDEV project selects the nodes of its add-on",
+        None,
+        "none",
+        "URL",
+    ),
     "requests": Option(
         "page requests per second of all visitors",
         None,
-        "50 of php-session, 20 of a TYPO3 site",
+        "50 of php-session, 20 of a site",
         "N",
         options.whole(1, 1000),
     ),
 }
 
 
-@environment_task(
+def _on_nodes_of_site(body: Body) -> Body:
+    """Give a task the nodes beside the DDEV project of `--site`, else those of the inventory."""
+
+    @wraps(body)
+    def with_environment(chosen: EnvironmentOptions, *, site: str = "", **values: Any) -> None:
+        from redis_ha.drill.ddev import find_add_on
+        from redis_ha.drill.site import host_of
+
+        site = site.strip()
+        host = host_of(site) if site else None
+        names_nodes = chosen != EnvironmentOptions("default", "auto")
+        if host and not names_nodes and (add_on := find_add_on(host)):
+            output.note(f"provider: {add_on.choice.name} ({add_on.choice.why})")
+            body(add_on, site=site, **values)
+            return
+        with chosen.opened() as environment:
+            body(environment, site=site, **values)
+
+    return with_environment
+
+
+def _explore(environment: Environment, url: str, requests_per_s: int | None) -> Site | None:
+    from redis_ha.drill.site import explore
+
+    return explore(environment, url, requests_per_s, output.progress) if url else None
+
+
+@lazy_environment_task(
     TaskGroup.TEST,
     help={
         "fault": Option(
@@ -71,6 +107,7 @@ LOAD_OPTIONS = {
     },
     words=("fault", "target"),
 )
+@_on_nodes_of_site
 def failover(
     environment: Environment,
     *,
@@ -80,6 +117,7 @@ def failover(
     min_replicas: int | None = None,
     load: float | None = None,
     clients: str = "",
+    site: str = "",
     requests: int | None = None,
     json: str = "",
     confirm: str = "",
@@ -95,6 +133,7 @@ def failover(
     environment.require_up()
     kinds = tuple(split_names(clients))
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
+    plan = replace(plan, site=_explore(environment, site, requests))
     with environment.changing(), drill_tables.LiveDrill(f"{fault} {plan.spec}") as live:
         drill = drill_run.run_drill(
             environment,
@@ -115,7 +154,7 @@ def failover(
         raise CheckFailed(result)
 
 
-@environment_task(
+@lazy_environment_task(
     TaskGroup.TEST,
     help={
         "faults": Option("the faults to inject", options.FAULT_LIST),
@@ -132,6 +171,7 @@ def failover(
     },
     words=("faults",),
 )
+@_on_nodes_of_site
 def drill(
     environment: Environment,
     *,
@@ -140,6 +180,7 @@ def drill(
     compare: str = "",
     load: float | None = None,
     clients: str = "",
+    site: str = "",
     requests: int | None = None,
     list_faults: bool = False,
     json: str = "",
@@ -168,7 +209,8 @@ def drill(
         clients=split_names(clients),
         requests_per_s=requests,
     )
-    drills = _run_series(environment, plans, folder)
+    visited = _explore(environment, site, requests)
+    drills = _run_series(environment, [replace(plan, site=visited) for plan in plans], folder)
     pairs = zip(plans, drills, strict=True)
     failed = [plan.name for plan, result in pairs if result.fails]
     summary = f"not valid: {', '.join(failed)}" if failed else "all applicable drills are valid"

@@ -10,7 +10,7 @@ from redis_ha.drill.checks import Availability, Edits, Locks, Pages, SurvivingWr
 from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE
 from redis_ha.drill.evidence import Evidence, Verdict, worst
 from redis_ha.drill.expected import MOVES, Expected, Prediction
-from redis_ha.drill.history import History, Operation, per_interval
+from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
 from redis_ha.drill.record import ClientFigures, Round
 from redis_ha.drill.timeline import Event, Phases, election_events, phase_times
 
@@ -117,6 +117,7 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
     yield from _replica_problems(analysis)
     yield from _disk_problems(analysis)
     yield from _visitor_problems(analysis)
+    yield from _site_problems(analysis)
     yield from _edit_problems(analysis)
 
 
@@ -196,6 +197,13 @@ def _visitor_problems(analysis: Analysis) -> Iterator[str]:
         yield f"two requests held the same session lock {count} times"
 
 
+def _site_problems(analysis: Analysis) -> Iterator[str]:
+    """Yield a problem if the site of `--site` does not come back with Redis."""
+    history, healed_s = analysis.history, analysis.evidence.healed_s
+    if history.writes(SITE_PAGE) and not history.acknowledged_after(healed_s, {SITE_PAGE}):
+        yield "the site served no page after the fault had healed"
+
+
 def _edit_problems(analysis: Analysis) -> Iterator[str]:
     """Yield lost edits and outdated pages: TYPO3 would show an old page for a day."""
     if lost := analysis.edits.lost:
@@ -259,7 +267,7 @@ def verdict_of(writes: Writes, problems: Sequence[str]) -> Verdict:
 
 def _account_for_writes(analysis: Analysis, kind: str) -> Writes:
     surviving, writes = analysis.surviving, analysis.history.writes(kind)
-    if kind in web_clients.OF_SITE:  # pages are no keys in Redis; `edits` has lost edits
+    if kind.startswith(SITE):  # pages are no keys in Redis; `edits` has lost edits
         keys = {write.key for write in writes if write.acknowledged}
         return checks.account_for(writes, keys)
     return checks.account_for(writes, surviving.existing, surviving.undecided)

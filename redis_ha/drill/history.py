@@ -16,8 +16,10 @@ Seconds = float | None
 
 NO_MASTER = "no master"
 """The error of a write whose client knew no master."""
-SITE = "typo3-"
-"""Prefix of the kinds of client of a TYPO3 site: their operations are pages, not writes."""
+SITE_PAGE = "site-page"
+"""The kind of the visitors of `--site`."""
+SITE = ("typo3-", SITE_PAGE)
+"""Prefixes of the kinds of client of a site: their operations are pages, not writes."""
 
 
 class Outcome(StrEnum):

@@ -22,7 +22,8 @@ from redis_ha.cluster.client import redis_client
 from redis_ha.drill import external_clients, web_clients
 from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
 from redis_ha.drill.external_clients import ExternalClient
-from redis_ha.drill.history import History, Operation
+from redis_ha.drill.history import SITE_PAGE, History, Operation
+from redis_ha.drill.site import Site
 from redis_ha.drill.web_clients import ALL_KINDS, EDITOR, PAGE, SESSION, VISITOR, WebLoad
 from redis_ha.drill.worker import WORKER_CONFIG, WorkerConfig, WriterConfig
 from redis_ha.errors import RedisHaError, TimedOut
@@ -119,7 +120,7 @@ def require_clients(environment: Environment, kinds: Collection[str]) -> dict[st
 
 WRITES = 50
 """Acknowledged writes of each kind of client that show that the load runs."""
-PAGES = {SESSION: WRITES, PAGE: WRITES, EDITOR: 3}
+PAGES = {SESSION: WRITES, PAGE: WRITES, EDITOR: 3, SITE_PAGE: 20}
 """Pages that show the same for web clients: after 3 the editor has logged in."""
 LOGGED_IN_PAGES = 2
 """Pages of a visitor after the login: the first is the reply to the form."""
@@ -133,6 +134,7 @@ def slowest_count(history: History, config: WorkerConfig) -> int:
     acknowledged = [op for op in history if op.acknowledged]
     counts = Counter(op.kind for op in acknowledged)
     web_kinds = {kind for web_load in config.web_loads for kind in web_load.kinds}
+    web_kinds |= {SITE_PAGE} if config.site else set()
     required = {load.kind: WRITES for load in LOADS}
     required |= {client.kind: WRITES for client in config.external_clients}
     required |= {kind: count for kind, count in PAGES.items() if kind in web_kinds}
@@ -163,6 +165,7 @@ class Workload:
         share: share of the full load, see `load_share`.
         web_loads: load of the web nodes, see `web_clients.visitor_config`.
         external_clients: third-party clients, see `external_clients.external_clients`.
+        site: a site that gets visitors from this machine.
     """
 
     def __init__(
@@ -175,6 +178,7 @@ class Workload:
         share: float = 1.0,
         web_loads: Sequence[WebLoad] = (),
         external_clients: Sequence[ExternalClient] = (),
+        site: Site | None = None,
     ) -> None:
         if confirmations is None:
             confirmations = environment.topology.redis.min_replicas_to_write
@@ -189,6 +193,7 @@ class Workload:
             reads_per_s=READS_PER_S * share,
             web_loads=tuple(web_loads),
             external_clients=tuple(external_clients),
+            site=site,
         )
         self._read_bytes = 0
         self._lock = Lock()
@@ -258,12 +263,13 @@ class Workload:
         )
 
     def wait_for_external(self, since_s: float, timeout_s: float) -> None:
-        """Wait until each third-party client has written again, at most for `timeout_s`."""
+        """Wait until each third-party client and the site work again, at most for `timeout_s`."""
         deadline_s = now_s() + timeout_s
-        for external in self._config.external_clients:
+        kinds = [external.kind for external in self._config.external_clients]
+        for kind in [*kinds, SITE_PAGE] if self._config.site else kinds:
             self.wait_for(
-                partial(History.acknowledged_after, after_s=since_s, kinds={external.kind}),
-                f"a write of {external.kind}",
+                partial(History.acknowledged_after, after_s=since_s, kinds={kind}),
+                f"a write of {kind}",
                 max(0.0, deadline_s - now_s()),
             )
 

@@ -16,6 +16,7 @@ from redis_ha.drill import web_clients
 from redis_ha.drill.evidence import ClusterMember, Injection
 from redis_ha.drill.expected import Expected, expected_result
 from redis_ha.drill.record import FigureValue
+from redis_ha.drill.site import Site
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import ALL_FAULTS, Fault
 from redis_ha.faults.target import REDIS, SENTINEL, Target, make_target
@@ -37,6 +38,7 @@ class DrillPlan:
         load: share of the full load, by default as much as the nodes can handle.
         clients: optional kinds of client, of `load.CLIENT_KINDS`.
         requests_per_s: page requests of visitors per second; None for the default.
+        site: a site that gets visitors from this machine.
     """
 
     fault: str
@@ -47,6 +49,7 @@ class DrillPlan:
     load: float | None = None
     clients: tuple[str, ...] = ()
     requests_per_s: float | None = None
+    site: Site | None = None
 
     @property
     def kind(self) -> Fault:
@@ -114,6 +117,7 @@ class DrillPlan:
             "min_replicas_to_write": self.needed(topology),
             "min_replicas_max_lag": topology.redis.min_replicas_max_lag,
             **({"typo3_mode": topology.table(Typo3).mode} if self.has_site else {}),
+            **({"site": self.site.url} if self.site else {}),
         }
 
 

@@ -24,7 +24,7 @@ class ClientFigures(Writes):
     longest_wait_s: Seconds = None
     """The longest wait for a reply."""
     pages: Pages | None = None
-    """Pages of the clients `php-…` and `typo3-…`; null for others."""
+    """Pages of the clients `php-…`, `typo3-…` and `site-page`; null for others."""
     locks: Locks | None = None
     """Session locks of the client `php-lock`; null for others."""
     edits: Edits | None = None
@@ -66,7 +66,7 @@ class Round:
     clients: dict[str, ClientFigures] = field(default_factory=dict)
     """Results by kind of client: `sentinel`, `unconfirmed`, `role`, `naive`; if requested also
     `php-session`, `php-lock`, `typo3-page`, `typo3-now`, `typo3-visitor`, `typo3-backend`,
-    `typo3-editor` and third-party clients. Besides the fields of `writes`:"""
+    `typo3-editor`, `site-page` and third-party clients. Besides the fields of `writes`:"""
     switchovers: tuple[SwitchoverResult, ...] = ()
     """All switchovers, whatever started them."""
     losses: tuple[Loss, ...] = ()
@@ -127,7 +127,7 @@ class Drill:
     settings: dict[str, FigureValue] = field(default_factory=dict)
     """Settings that influence a failover: `down_after_ms`, `failover_timeout_ms`, `quorum`,
     `sentinels`, `nodes`, `min_replicas_to_write`, `min_replicas_max_lag`; `typo3_mode`
-    with users of the TYPO3 site."""
+    with users of the TYPO3 site; `site` with `--site`."""
     comparison: bool = False
     """It ran with another `min-replicas-to-write` than that of the inventory: its verdict does not
     count."""

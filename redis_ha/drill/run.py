@@ -18,7 +18,7 @@ from redis_ha.cluster.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
 from redis_ha.cluster.switchover import Switchover
 from redis_ha.concurrency import run_each
-from redis_ha.drill import evidence, external_clients, web_clients
+from redis_ha.drill import ddev, evidence, external_clients, web_clients
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import plan as drill_plan
@@ -91,6 +91,7 @@ def run_drill(
         UnsupportedVersion: the server of a node is too old.
     """
     check_drill(environment, plan)
+    ddev.require_fault(environment, plan.fault)
     versions = drill_load.require_clients(environment, plan.clients)
     started = _timestamp()
     rounds: list[Round] = []
@@ -209,6 +210,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         share=share,
         web_loads=web_loads,
         external_clients=external_clients.external_clients(environment, plan.clients),
+        site=plan.site,
     )
     with Timeline(environment) as timeline, load:
         monitor = RoundMonitor(f"{plan.fault} {plan.spec}", injection.master, timeline, load)

@@ -8,6 +8,7 @@ from collections.abc import Collection
 from dataclasses import asdict, dataclass, field, replace
 
 from redis_ha.drill import project_users
+from redis_ha.drill.history import SITE_PAGE
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -26,7 +27,7 @@ NOW, BACKEND = "typo3-now", "typo3-backend"
 """Further kinds in the history of a TYPO3 site: with `typo3-page` the page with an uncached part,
 with `typo3-editor` the backend pages that save nothing."""
 OF_SITE = (PAGE, NOW, VISITOR, BACKEND, EDITOR)
-ALL_KINDS = (*OF_PAGE, *OF_SITE)
+ALL_KINDS = (*OF_PAGE, *OF_SITE, SITE_PAGE)
 """All kinds of web clients in histories."""
 LOGGED_OUT = "logged out"
 """The error of a page whose visitor lost the session and got a new one."""

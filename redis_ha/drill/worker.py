@@ -14,7 +14,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import cycle
 from pathlib import Path
@@ -34,7 +34,9 @@ from redis_ha.drill.clients import (
 )
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import COLUMNS, READER, Operation, Outcome, to_row
+from redis_ha.drill.site import VISITORS, Site
 from redis_ha.drill.web_clients import WebLoad
+from redis_ha.providers import routes
 from redis_ha.text import last_line
 from redis_ha.wait import now_s, ticks
 
@@ -176,6 +178,8 @@ class WorkerConfig:
         reads_per_s: reads per second, from each node in turn.
         web_loads: load of the web nodes.
         external_clients: third-party clients.
+        site: a site that gets visitors from this machine.
+        published: see `routes.published`.
     """
 
     prefix: str
@@ -185,6 +189,8 @@ class WorkerConfig:
     reads_per_s: float
     web_loads: tuple[WebLoad, ...] = ()
     external_clients: tuple[ExternalClient, ...] = ()
+    site: Site | None = None
+    published: dict[str, dict[int, int]] = field(default_factory=routes.published.copy)
 
 
 WORKER_CONFIG = TypeAdapter(WorkerConfig)
@@ -206,12 +212,17 @@ class Worker:
 
     def run(self, control: IO[str]) -> None:
         """Run until `control` is closed."""
+        routes.published.update(self._config.published)
         programs: tuple[ClientTask, ...] = (*self._config.web_loads, *self._config.external_clients)
         threads = [
             *(threading.Thread(target=partial(self._write, w)) for w in self._config.writers),
             threading.Thread(target=self._read),
             *(threading.Thread(target=partial(self._run_program, task)) for task in programs),
         ]
+        if site := self._config.site:
+            threads += (
+                threading.Thread(target=self._visit, args=(site, n)) for n in range(VISITORS)
+            )
         saver = threading.Thread(target=self._save)
         for thread in (*threads, saver):
             thread.start()
@@ -240,6 +251,10 @@ class Worker:
                 self._done.wait(BACK_OFF_S)
             elif kind == CONFIRMED:
                 self._recent.append(key)
+
+    def _visit(self, site: Site, visitor: int) -> None:
+        for operation in site.visit(visitor, self._done):
+            self._operations.append(operation)
 
     def _run_program(self, task: ClientTask) -> None:
         program = ClientProcess(task, self._config.prefix, self._operations.append)

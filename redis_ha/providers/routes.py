@@ -1,4 +1,4 @@
-"""Connections to servers that this machine reaches through SSH."""
+"""Connections to servers that this machine reaches through SSH or a published port."""
 
 import socket
 from collections.abc import Callable
@@ -6,6 +6,8 @@ from collections.abc import Callable
 Route = Callable[[int], socket.socket | None]
 """Connects to a port of a machine; returns None if SSH forwards no connections there."""
 _routes: dict[str, Route] = {}
+published: dict[str, dict[int, int]] = {}
+"""The ports on this machine that lead to containers, by address and port of the container."""
 
 
 def add(address: str, route: Route) -> None:
@@ -14,7 +16,7 @@ def add(address: str, route: Route) -> None:
 
 
 def connect(address: str, port: int, timeout_s: float | None) -> socket.socket | None:
-    """Connect to a server through SSH; return None for an address that needs a direct connection.
+    """Connect to a server; return None for an address that needs a direct connection.
 
     Args:
         timeout_s: of the connected socket.
@@ -23,6 +25,8 @@ def connect(address: str, port: int, timeout_s: float | None) -> socket.socket |
         Unreachable: the machine does not accept the login.
         OSError: nothing listens on the port.
     """
+    if local_port := published.get(address, {}).get(port):
+        return socket.create_connection(("127.0.0.1", local_port), timeout_s)
     route = _routes.get(address)
     connection = route(port) if route else None
     if connection:

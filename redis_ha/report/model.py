@@ -218,7 +218,8 @@ def web_tables(drill: Drill) -> Iterator[Table]:
         headings = ("client", *_number_headings(phrases.VISITORS))
         rows = [[client.kind, *client.cells] for client in visitors]
         mode = drill.all_settings.get("typo3_mode")
-        title = "Visitors of the web node" + (f', typo3.mode "{mode}"' if mode else "")
+        place = drill.all_settings.get("site", "the web node")
+        title = f"Visitors of {place}" + (f', typo3.mode "{mode}"' if mode else "")
         yield Table(title, headings, rows)
     if edits := edit_results(drill):
         yield Table("Edits of the TYPO3 site", _number_headings(phrases.EDITS), [edits.cells])
@@ -245,6 +246,8 @@ def visitor_results(drill: Drill) -> list[WebResults]:
                 "went_back": sum(page.went_back for page in pages),
                 "doubled": sum(lock.doubled for lock in locks) if locks else None,
             }
+            if client.kind == phrases.SITE_PAGE:  # these visitors have no sessions
+                counts |= {"logged_out": None, "went_back": None}
             results.append(WebResults(client.kind, counts))
     return results
 

@@ -31,8 +31,9 @@ WRITES = ("attempted", "acknowledged", "failed", "indeterminate", "lost", "recov
 TYPO3_KINDS = ("typo3-page", "typo3-now", "typo3-visitor", "typo3-backend", "typo3-editor")
 CLIENTS = ("sentinel", "unconfirmed", "role", "naive", "php-session", "php-lock", *TYPO3_KINDS)
 """Kinds of client in the order of tables; third-party clients follow."""
-IMPLIED = ("typo3-now", "typo3-backend")
-"""Kinds that run with another kind and are no value of `--clients`."""
+SITE_PAGE = "site-page"
+IMPLIED = ("typo3-now", "typo3-backend", SITE_PAGE)
+"""Kinds that run with another kind or with `--site`, and are no value of `--clients`."""
 COMPARED = ("client", "longest gap, median", "errors", "acknowledged", "lost")
 """Headings of the comparison of clients."""
 VISITORS = {
@@ -102,9 +103,10 @@ def command_line(drill: Drill) -> str:
         "--rounds": len(drill.rounds) if len(drill.rounds) > 1 else None,
         "--min-replicas": drill.all_settings.get(MIN_REPLICAS) if drill.comparison else None,
         "--clients": ",".join(sorted(clients.difference(IMPLIED).union(drill.clients))) or None,
-        "--provider": drill.provider,
-        "--inventory": drill.inventory,
+        "--site": drill.all_settings.get("site"),
     }
+    if drill.provider != "ddev":  # there the site selects the nodes
+        options |= {"--provider": drill.provider, "--inventory": drill.inventory}
     given = {name: str(value) for name, value in options.items() if value is not None}
     return shlex.join((CMD, "failover", drill.fault, drill.target, *chain(*given.items())))
 
@@ -219,7 +221,13 @@ def web_text(result: Round) -> str:
     """Return the results of web clients in a round, to follow its other results."""
     text = ""
     for kind, figures in result.clients.items():
-        if (pages := figures.pages) and kind not in TYPO3_KINDS:
+        if (pages := figures.pages) and kind == SITE_PAGE:
+            text += (
+                f"; site: {count_of(figures.attempted, 'page')}, "
+                f"{count_of(pages.errors, 'HTTP error')}, "
+                f"slowest {figures.longest_wait_s or 0:.2f} s"
+            )
+        elif pages and kind not in TYPO3_KINDS:
             errors = count_of(pages.errors, "HTTP error")
             locks = f", {count_of(figures.locks.doubled, 'shared lock')}" if figures.locks else ""
             text += (

@@ -2,11 +2,12 @@
 
 import json
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from html import unescape
 from http import HTTPStatus
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import quote, urljoin, urlsplit
 
 from redis_ha.cluster.processes import ProcessHealth
 from redis_ha.cluster.state import Snapshot
@@ -119,21 +120,32 @@ def linked_pages(root: str, read: Callable[[str], str | None]) -> tuple[str, ...
     Raises:
         RedisHaError: the first page is not served.
     """
-    pages, waiting = list[str](), ["/"]
+    pages, waiting = list[str](), [urlsplit(root).path]
     for path in waiting:  # it grows
         if len(pages) == MAX_PAGES:
             break
-        if (html := read(urljoin(root, path))) is None:
+        page = urljoin(root, path) if pages else root
+        if (html := read(page)) is None:
             continue
         pages.append(path)
-        for link in LINK.findall(html):
-            url = urlsplit(urljoin(urljoin(root, path), unescape(link)))
-            is_here = url.netloc == urlsplit(root).netloc and not FILE_PATH.search(url.path)
-            if is_here and url.path not in waiting:
-                waiting.append(url.path)
+        waiting += [link for link in dict.fromkeys(_links(page, html)) if link not in waiting]
     if not pages:
         raise RedisHaError("the site does not serve its first page")
     return tuple(pages)
+
+
+def _links(page: str, html: str) -> Iterator[str]:
+    """Yield the paths of the links to pages of the same site."""
+    for link in LINK.findall(html):
+        with suppress(ValueError):  # no address
+            url = urlsplit(urljoin(page, unescape(link)))
+            if url.netloc == urlsplit(page).netloc and not FILE_PATH.search(url.path):
+                yield encoded(f"/{url.path.lstrip('/')}")  # after `//` comes a host
+
+
+def encoded(text: str) -> str:
+    """Encode spaces and letters outside ASCII in a part of a URL, as browsers do."""
+    return quote(text, safe="%/:=&?+!$,;'@()*[]")
 
 
 PROGRAM = f"{roles_web.PROGRAM}/bin/typo3-texts.php"

@@ -13,6 +13,7 @@ from redis_ha.nodes.__init__ import is_stopped
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
+from tests.web_server import serving
 
 
 def roles(inv: Inv) -> list[str]:
@@ -49,8 +50,10 @@ def has_paused_redis(inv: Inv) -> bool:
 
 
 def test_drill_writes_records_and_a_report(inv: Inv) -> None:
-    result = inv("drill", "--faults", "power,sentinel-kill:redis2:26379")
+    with serving(lambda _: (200, "")) as url:
+        result = inv("drill", "--faults", "power,sentinel-kill:redis2:26379", "--site", url)
     assert result.status == 0, result.err
+    assert "warning: these pages read nothing from the Redis" in result.err
     (page,) = [line for line in result.err.splitlines() if line.endswith("report.html")]
     folder = PROJECT / Path(page.removeprefix("record: ")).parent
     records = [json.loads(path.read_text()) for path in sorted(folder.glob("*.json"))]
@@ -60,6 +63,8 @@ def test_drill_writes_records_and_a_report(inv: Inv) -> None:
     ]
     assert "no power to cut" in records[0]["reason"]
     assert [len(record["rounds"]) for record in records] == [0, 1]
+    assert records[1]["rounds"][0]["clients"]["site-page"]["pages"]["statuses"]["200"] > 0
+    assert f"Visitors of {url}" in (folder / "report.html").read_text()
     (history,) = folder.glob("*.csv.gz")
     assert records[1]["rounds"][0]["history"] == history.name
     recheck = run("judge", str(folder))

@@ -6,11 +6,17 @@ x-node: &node
   restart: "no"
   entrypoint: ["bash", "/redis-ha/node.sh"]
   stop_signal: SIGTERM
+  init: true
+  environment:
+    DDEV_SITENAME: ${DDEV_SITENAME}
+  # For drills. Docker selects free ports.
+  ports: ["127.0.0.1::6379", "127.0.0.1::26379"]
   volumes:
     - ./redis-ha:/redis-ha:ro
   labels:
     com.ddev.site-name: ${DDEV_SITENAME}
     com.ddev.approot: ${DDEV_APPROOT}
+    redis-ha.ddev-hostnames: ${DDEV_HOSTNAME}
 
 services:
   redis-ha1:

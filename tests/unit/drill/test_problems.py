@@ -32,6 +32,15 @@ def test_late_reply_to_third_party_client_is_no_problem() -> None:
     assert problems(seen(), [*operations(), late]) == []
 
 
+def test_a_site_must_come_back() -> None:
+    failed = operation(HEALED_S + 1, None, Outcome.FAILED, client="site-page-1")
+    served = operation(HEALED_S + 2, None, client="site-page-1")
+    assert problems(seen(), [*operations(), failed, served]) == []
+    assert problems(seen(), [*operations(), failed]) == [
+        "the site served no page after the fault had healed"
+    ]
+
+
 def of_redis1(history: list[Operation]) -> list[Operation]:
     return [op for op in history if op.node == "redis1"]
 

@@ -19,6 +19,12 @@ def test_pages_are_those_that_the_site_links_to() -> None:
     assert linked_pages(ROOT, read) == ("/", "/a", "/b", "/t&c/")
 
 
+def test_unusual_links_lead_to_no_error_and_to_no_other_host() -> None:
+    links = ("/über uns", "/%C3%BCber%20uns", "http://[", f"{ROOT}/other.example/")
+    html = "".join(f'<a href="{link}">' for link in links)
+    assert linked_pages(ROOT, lambda _: html) == ("/", "/%C3%BCber%20uns", "/other.example/")
+
+
 def test_a_large_site_is_not_read_completely() -> None:
     links = "".join(f'<a href="/{number}">' for number in range(100))
     assert len(linked_pages(ROOT, lambda _: links)) == 20

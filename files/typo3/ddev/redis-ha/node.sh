@@ -1,34 +1,47 @@
 #!/usr/bin/env bash
 #ddev-generated
-# Start a Redis and a Sentinel. In new containers redis-ha1 is master; later the Sentinels decide.
+# Run a Redis and a Sentinel. In new containers redis-ha1 is master; later the Sentinels decide.
+# usage: node.sh [address | start SERVER | signal SIGNAL SERVER...]
+# Drills use the commands. SERVER is redis or sentinel.
 set -euo pipefail
 
-FIRST=redis-ha1
 FOLDER=/tmp/redis-ha
 
-# address_of NAME - wait for the container, because the others start at the same time
-address_of() {
-	until getent ahostsv4 "$1" | awk 'NR == 1 {print $1}' | grep .; do sleep 0.2; done
+# address [NODE] - wait for it, because all containers start at the same time.
+# All DDEV projects share a network, so only the name of the container is unique.
+address() {
+	local name=ddev-$DDEV_SITENAME-${1:-$HOSTNAME}
+	for _ in {1..300}; do
+		getent ahostsv4 "$name" | awk 'NR == 1 {print $1}' | grep . && return
+		sleep 0.2
+	done
+	echo "$name does not start" >&2
+	return 1
 }
 
 write_settings() {
-	local master own
-	master=$(address_of "$FIRST")
-	own=$(address_of "$HOSTNAME")
-	mkdir -p "$FOLDER"
-	cat >"$FOLDER/redis.conf" <<-END
-		dir $FOLDER
-		protected-mode no
+	local master own server
+	master=$(address redis-ha1)
+	own=$(address)
+	for server in redis sentinel; do
+		cat >"$server.conf" <<-END
+			dir $FOLDER
+			daemonize yes
+			pidfile $FOLDER/$server.pid
+			logfile $FOLDER/$server.log
+			protected-mode no
+		END
+	done
+	cat >>redis.conf <<-END
+		appendonly yes
 		maxmemory 128mb
 		maxmemory-policy volatile-ttl
 		min-replicas-to-write 1
 		min-replicas-max-lag 1
 		repl-diskless-sync-delay 0
 	END
-	[ "$own" = "$master" ] || echo "replicaof $master 6379" >>"$FOLDER/redis.conf"
-	cat >"$FOLDER/sentinel.conf" <<-END
-		dir $FOLDER
-		protected-mode no
+	[ "$own" = "$master" ] || echo "replicaof $master 6379" >>redis.conf
+	cat >>sentinel.conf <<-END
 		port 26379
 		sentinel monitor mymaster $master 6379 2
 		sentinel down-after-milliseconds mymaster 2000
@@ -36,6 +49,32 @@ write_settings() {
 	END
 }
 
-[ -e "$FOLDER/sentinel.conf" ] || write_settings
-redis-server "$FOLDER/sentinel.conf" --sentinel &
-exec redis-server "$FOLDER/redis.conf"
+# signal SIGNAL SERVER... - print the time
+signal() {
+	local server
+	for server in "${@:2}"; do
+		[ -e "$server.pid" ] && kill "-$1" "$(<"$server.pid")" || return
+	done
+	echo "$EPOCHREALTIME"
+}
+
+# start SERVER - unless it runs
+start() {
+	signal 0 "$1" &>/dev/null && return
+	case $1 in
+	redis) redis-server redis.conf ;;
+	sentinel) redis-server sentinel.conf --sentinel ;;
+	esac
+}
+
+run() {
+	[ -e sentinel.conf ] || write_settings
+	rm -f ./*.pid
+	start redis
+	start sentinel
+	exec tail --quiet -F redis.log sentinel.log
+}
+
+mkdir -p "$FOLDER"
+cd "$FOLDER"
+"${@:-run}"

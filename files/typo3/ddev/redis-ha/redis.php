@@ -2,17 +2,27 @@
 
 /*
  * #ddev-generated
- * Caches, sessions and locks in the Redis beside this DDEV project. It needs the extension redis_sentinel.
- * Include it at the end of config/system/additional.php:
- *
- *     if (getenv('IS_DDEV_PROJECT') === 'true') {
- *         require dirname(__DIR__, 2) . '/.ddev/redis-ha/redis.php';
- *     }
+ * Caches, sessions and locks in the Redis beside this DDEV project. config/system/additional.php includes this file.
  */
 
 declare(strict_types=1);
 
-\RedisHa\Typo3Sentinel\Setup::apply(
-    ['sentinels' => ['redis-ha1:26379', 'redis-ha2:26379', 'redis-ha3:26379'], 'master' => 'mymaster'],
+use RedisHa\Typo3Sentinel\Setup;
+
+if (!class_exists(Setup::class)) {
+    error_log('redis-ha: TYPO3 does not use Redis, because the extension redis_sentinel is not installed');
+
+    return;
+}
+
+Setup::apply(
+    [
+        // All DDEV projects share a network, so only the names of the containers are unique.
+        'sentinels' => array_map(
+            static fn(int $node): string => sprintf('ddev-%s-redis-ha%d:26379', getenv('DDEV_SITENAME'), $node),
+            [1, 2, 3],
+        ),
+        'master' => 'mymaster',
+    ],
     oneWebServer: true,
 );
