@@ -199,7 +199,7 @@ ROLE = Role(
     after=("proxy", "web"),
     processes=processes,
     files=(
-        *copies(SOURCES, ("composer.json", "Classes/**/*", "Configuration/**/*"), PACKAGE),
+        *copies(SOURCES, ("**/*",), PACKAGE),
         File("typo3/redis-password.j2", PASSWORD_FILE, mode=0o640, group=ACCOUNT),
         File(
             *("typo3/sentinel-password.j2", SENTINEL_PASSWORD_FILE),

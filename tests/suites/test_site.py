@@ -43,7 +43,7 @@ PRIVATE_FILES = (
     PASSWORD_FILE,
     *(f"{SYSTEM}/{name}.php" for name in ("settings", "additional", "redis")),
 )
-CREATED = re.compile(r'<p id="made">page (\d+) rendered at ([\d.]+)</p>')
+CREATED = re.compile(r'<p id="made">page (\d+) rendered at ([^<]+)</p>')
 NUMBER = re.compile(r'data-number="(\d+)"')
 STYLE = re.compile(r'"(/_assets/[^"]+\.css)')
 AS_SITE = ("env", "-C", "/", "runuser", "-u", ACCOUNT, "--")
@@ -132,6 +132,27 @@ def test_pages_are_cached_except_for_dynamic_parts(user: Typo3User) -> None:
     first, second = (user.load("now") for _ in range(2))
     assert CREATED.findall(first) == CREATED.findall(second)
     assert NUMBER.findall(first) != NUMBER.findall(second)
+
+
+def test_the_menu_leads_to_stories_with_pictures(user: Typo3User) -> None:
+    assert 'href="/stories"' in user.load("")
+    stories = user.load("stories")
+    assert len(set(re.findall(r'href="/story-\d+"', stories))) == 20
+    pictures = set(re.findall(r'<img [^>]*src="([^"]+)"', stories))
+    assert [user.load(picture)[:4] for picture in pictures] == ["<svg"] * 5
+
+
+def test_the_form_keeps_text_in_the_session_of_its_visitor(user: Typo3User) -> None:
+    assert "fill in both fields" in user.request("postcard", {"to": " ", "text[]": "a"})[1]
+    user.request("postcard", {"to": "<all>", "text": "Grüße\r\n<b>"})
+    assert "Dear &lt;all&gt;,</strong><br>Grüße<br />\n&lt;b&gt;" in user.load("postcard")
+    assert "Dear" not in Typo3User(user.base).load("postcard")
+
+
+def test_provision_leaves_a_page_that_an_editor_has_deleted(inv: Inv, node: Node) -> None:
+    sql(node, "UPDATE pages SET deleted = 1 WHERE uid = 29")
+    assert provision_site(inv) == {}
+    sql(node, "UPDATE pages SET deleted = 0 WHERE uid = 29")
 
 
 def test_the_backend_has_its_style_sheets(user: Typo3User) -> None:

@@ -23,7 +23,7 @@ pytestmark = [
     pytest.mark.timeout(300),
     pytest.mark.needs("TYPO3"),
 ]
-PAGE_TITLE = "Story 3"
+PAGE_TITLE = "Across the dunes"
 PATH = "story-3"
 CACHED_PATH = "story-5"
 TIMEOUT_S = 60

@@ -48,13 +48,19 @@ final class Rows
     }
 
     /**
-     * Return a column of the first matching row; false if there is none.
+     * Return a column of the first matching row, also a hidden or deleted one; false if there is none.
      *
      * @param array<string, mixed> $conditions
      */
     public function column(string $table, string $name, array $conditions): mixed
     {
-        return $this->connection($table)->select([$name], $table, $conditions)->fetchOne();
+        $query = $this->connection($table)->createQueryBuilder()->select($name)->from($table);
+        $query->getRestrictions()->removeAll();
+        foreach ($conditions as $column => $value) {
+            $query->andWhere($query->expr()->eq($column, $query->createNamedParameter($value)));
+        }
+
+        return $query->executeQuery()->fetchOne();
     }
 
     private function connection(string $table): Connection

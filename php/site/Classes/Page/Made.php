@@ -15,6 +15,6 @@ final class Made
     {
         $page = $request->getAttribute('routing')?->getPageId();
 
-        return sprintf('<p id="made">page %d rendered at %.6F</p>', $page, microtime(true));
+        return sprintf('<p id="made">page %d rendered at %s</p>', $page, date_create()->format('H:i:s.u T'));
     }
 }

@@ -14,7 +14,8 @@ final class Now
     {
         $number = random_int(1, PHP_INT_MAX);
         $time = sprintf('%.6F', microtime(true));
+        $clock = date('H:i:s T');
 
-        return "<p id=\"now\" data-time=\"$time\" data-number=\"$number\">It is $time; $number.</p>";
+        return "<p id=\"now\" data-time=\"$time\" data-number=\"$number\">It is $clock.</p>";
     }
 }

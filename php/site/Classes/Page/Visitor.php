@@ -23,7 +23,7 @@ final class Visitor
         $user->setKey('ses', self::COUNTER, $counter);
         $name = htmlspecialchars((string)$user->user['username']);
 
-        $text = "$name has opened this page $counter times.";
+        $text = "Hello, $name. This is visit $counter in your session.";
 
         return "<p id=\"visitor\" data-user=\"$name\" data-counter=\"$counter\">$text</p>";
     }
