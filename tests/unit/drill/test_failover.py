@@ -104,6 +104,7 @@ class FakeLoad:
         share: float,
         web_loads: Sequence[WebLoad],
         external_clients: Sequence[ExternalClient],
+        site: None,
     ) -> None:
         self.history, self.prefix = self.stage.history, "drill"
         self.stage.external_clients.append(external_clients)
