@@ -192,6 +192,7 @@ SUITES = {
         (NIGHTLY_DOCKER,),
         _own("typo3-site"),
     ),
+    "ddev": Suite("Run drills with `--site` on the DDEV add-on. Nightly.", (NIGHTLY_DOCKER,)),
     "site_page": Suite(
         "Edit a page of a TYPO3 site in Chromium while the master is killed.",
         (LOCAL, NIGHTLY_DOCKER),

@@ -42,6 +42,7 @@ jobs:
           - settings(docker)
           - site(docker)
           - site_upgrades(docker)
+          - ddev(docker)
           - web_of_bookworm(docker)
           - web_rounds(docker)
           - site_page(docker)
