@@ -100,6 +100,7 @@ final class Client
      * Return what the master says about its replication. Within `addressLifetimeS` that costs no round trip.
      *
      * @throws Unavailable there is no master
+     * @throws CommandFailed it refuses the login or INFO
      */
     public function replication(): Replication
     {

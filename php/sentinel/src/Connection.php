@@ -4,9 +4,6 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
-use Redis;
-use RedisException;
-
 /** A connection to one server. It never reconnects by itself, because the new connection would not be logged in. */
 final class Connection
 {
@@ -20,16 +17,14 @@ final class Connection
         'OOM' => 'its memory is full: see maxmemory and maxmemory-policy',
         'MISCONF' => 'it cannot save to its disk: see its log',
         'BUSY' => 'a script runs for too long',
+        'DENIED' => 'it runs in protected mode: give it a password',
     ];
 
-    /** The least time for a reply: php-redis waits for each of them by itself. */
-    private const LEAST_TIMEOUT_S = 0.1;
     private const LONGEST_REPLY = 200;
 
-    private readonly Redis $redis;
+    private readonly Socket $socket;
     private bool $isLoggedIn;
     private int $database = 0;
-    private float $timeoutS = 0.0;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
@@ -42,35 +37,9 @@ final class Connection
         float $connectTimeoutS,
         private readonly float $readTimeoutS,
     ) {
-        if (!class_exists(Redis::class)) {
-            throw new Unavailable('PHP has no extension `redis`: install php-redis', false);
-        }
-        $this->redis = new Redis();
         $this->isLoggedIn = $login->password->isEmpty();
-        $host = $tls === null || $address->port === 0 ? $address->host : "tls://{$address->host}";
-        $timeouts = [$connectTimeoutS, null, 0, $readTimeoutS];
-        $context = $tls === null || $tls === [] ? [] : [['stream' => $tls]];
-        // A failed TLS handshake is no exception. The first warning of PHP has its cause.
-        $warnings = [];
-        set_error_handler(static function (int $level, string $message) use (&$warnings): bool {
-            $warnings[] = $message;
-
-            return true;
-        });
-        $start = microtime(true);
-        try {
-            $isConnected = $this->redis->connect($host, $address->port, ...$timeouts, ...$context);
-        } catch (RedisException $exception) {
-            $isSilent = microtime(true) - $start >= $connectTimeoutS;
-            throw new Unavailable("{$address}: {$exception->getMessage()}", isSilent: $isSilent);
-        } finally {
-            restore_error_handler();
-        }
-        if (!$isConnected) {
-            $cause = (string) preg_replace('/^Redis::connect\(\):|\s+/', ' ', $warnings[0] ?? 'no connection');
-            throw new Unavailable("{$address}: " . trim($cause));
-        }
-        $this->redis->setOption(Redis::OPT_MAX_RETRIES, 0);
+        $isPlain = ($tls['optional'] ?? false) === true && $this->answersWithoutTls($connectTimeoutS);
+        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS);
     }
 
     /**
@@ -85,25 +54,15 @@ final class Connection
     public function run(array $commands, int $database = 0, float $blockS = 0.0): array
     {
         $first = $this->isLoggedIn && $database === $this->database ? [] : $this->preparation($database);
-        $count = count($first) + count($commands);
-        $timeoutS = $blockS + ($count < 2 ? $this->readTimeoutS : max($this->readTimeoutS / $count, self::LEAST_TIMEOUT_S));
-        $start = microtime(true);
+        $this->socket->write([...$first, ...$commands], $this->readTimeoutS + $blockS);
+        $replies = [];
         try {
-            if ($timeoutS !== $this->timeoutS) {
-                $this->redis->setOption(Redis::OPT_READ_TIMEOUT, $timeoutS);
-                $this->timeoutS = $timeoutS;
+            for ($left = count($first) + count($commands); $left > 0; $left--) {
+                $replies[] = $this->socket->read();
             }
-            // A pipeline costs more than a single command.
-            $replies = $count === 1 ? [$this->redis->rawCommand(...$commands[0])] : $this->pipeline([...$first, ...$commands]);
-        } catch (RedisException $exception) {
-            throw $this->failure($exception, microtime(true) - $start >= $timeoutS);
-        }
-        $error = $this->redis->getLastError();
-        if ($error !== null) {
-            throw new CommandFailed("{$this->address} answers {$this->shorten($error)}");
-        }
-        if ($first === []) {
-            return $replies;
+        } catch (CommandFailed $error) {
+            $this->close();
+            throw $this->failure($error, isMaybeDone: count($replies) > count($first));
         }
         $this->isLoggedIn = true;
         $this->database = $database;
@@ -114,11 +73,7 @@ final class Connection
     /** Close it. An answer that comes late would otherwise be taken for that of the next command. */
     public function close(): void
     {
-        try {
-            $this->redis->close();
-        } catch (RedisException) {
-            // It is closed already.
-        }
+        $this->socket->close();
     }
 
     /** @return list<list<string>> what has to run before other commands */
@@ -132,45 +87,30 @@ final class Connection
         return $commands;
     }
 
-    /**
-     * @param list<list<int|float|string>> $commands
-     * @return list<mixed>
-     */
-    private function pipeline(array $commands): array
+    /** @throws Unavailable there is no connection */
+    private function answersWithoutTls(float $timeoutS): bool
     {
-        $this->redis->multi(Redis::PIPELINE);
-        foreach ($commands as $command) {
-            $this->redis->rawCommand(...$command);
-        }
-        $replies = $this->redis->exec();
-        if (!is_array($replies)) {
-            throw new Unavailable("{$this->address}: no reply", isMaybeDone: true);
-        }
+        $socket = new Socket($this->address, null, $timeoutS);
+        try {
+            $socket->write([['PING']], $timeoutS);
 
-        return array_values($replies);
+            return $socket->read() === true;
+        } catch (Unavailable | CommandFailed $failure) {
+            return $failure instanceof CommandFailed; // NOAUTH is an answer too.
+        }
     }
 
-    /** Translate an exception of php-redis. It is not kept: its stack trace shows the commands. */
-    private function failure(RedisException $exception, bool $isSilent): Unavailable
+    /** Return the exception for an error reply. */
+    private function failure(CommandFailed $error, bool $isMaybeDone): Unavailable|CommandFailed
     {
-        // A pipeline chains one exception for each reply. The first error is the cause of the others.
-        while ($exception->getPrevious() instanceof RedisException) {
-            $exception = $exception->getPrevious();
-        }
-        $message = $exception->getMessage();
-        $code = strtok($message, ' ') ?: '';
-        if (preg_match('/^[A-Z]{3,}$/', $code)) {
-            $advice = isset(self::ADVICE[$code]) ? ': ' . self::ADVICE[$code] : '';
+        [$code] = explode(' ', $error->getMessage());
+        $answers = "{$this->address} answers";
 
-            return new Unavailable("{$this->address} answers {$code}{$advice}", in_array($code, self::PASSING, true));
-        }
-        if ($isSilent) {
-            return new Unavailable("{$this->address} does not answer in time", isMaybeDone: true, isSilent: true);
-        }
-        // php-redis sees a closed connection before it sends anything.
-        $isSent = !str_starts_with($message, 'Connection lost') && !str_starts_with($message, 'Connection closed');
-
-        return new Unavailable("{$this->address}: {$this->shorten($message)}", isMaybeDone: $isSent);
+        return match (true) {
+            in_array($code, self::PASSING, true) => new Unavailable("{$answers} {$code}", isMaybeDone: $isMaybeDone),
+            isset(self::ADVICE[$code]) => new Unavailable("{$answers} {$code}: " . self::ADVICE[$code], false),
+            default => new CommandFailed("{$answers} {$this->shorten($error->getMessage())}"),
+        };
     }
 
     private function shorten(string $message): string

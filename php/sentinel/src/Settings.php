@@ -31,7 +31,8 @@ final class Settings
      * @param list<string>|string $sentinels their addresses, as a list or separated by commas
      * @param string $master the name of the master in sentinel.conf
      * @param string $server the address of a single Redis, instead of Sentinels
-     * @param array<string, mixed>|bool $tls false for no TLS; PHP's SSL context options, such as `cafile`
+     * @param array<string, mixed>|bool $tls false for no TLS; PHP's SSL context options, such as `cafile`. With
+     *     `'optional' => true` servers without TLS are accepted too, while a set changes to TLS or back
      * @param float $connectTimeoutS limit for a connection, and for each reply of a Sentinel
      * @param float $readTimeoutS limit for the replies of Redis
      * @param float $addressLifetimeS how long processes use the address of the master before they ask again

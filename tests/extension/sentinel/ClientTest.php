@@ -47,6 +47,14 @@ final class ClientTest extends TestCase
         self::assertSame(self::$set->master()->port, $client->address()->port);
     }
 
+    public function testALargeValueComesBackUnchanged(): void
+    {
+        $client = new Client(self::$set->settings(readTimeoutS: 10.0));
+        $value = random_bytes(5_000_000);
+
+        self::assertTrue($client->run([['ECHO', $value], ['PING']]) === [$value, true]);
+    }
+
     public function testAWrongCommandIsAnErrorWithoutItsArguments(): void
     {
         $client = new Client(self::$set->settings());

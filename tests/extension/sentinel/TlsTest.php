@@ -74,10 +74,21 @@ final class TlsTest extends TestCase
         }
     }
 
-    /** @param array<string, mixed>|bool $tls */
-    private function client(array|bool $tls): Client
+    public function testAServerWithoutTlsIsAcceptedOnlyIfTlsIsOptional(): void
     {
-        $port = self::$port;
+        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        foreach ([self::$port, self::$redis->port] as $port) {
+            self::assertSame([true], $this->client($tls + ['optional' => true], $port)->run([['PING']]));
+        }
+
+        $this->expectException(Unavailable::class);
+        $this->client($tls, self::$redis->port)->run([['PING']]);
+    }
+
+    /** @param array<string, mixed>|bool $tls */
+    private function client(array|bool $tls, ?int $port = null): Client
+    {
+        $port ??= self::$port;
 
         return new Client(new Settings(server: "127.0.0.1:{$port}", password: self::PASSWORD, tls: $tls, connectTimeoutS: 1.0));
     }
