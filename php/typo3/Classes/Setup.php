@@ -44,6 +44,7 @@ final class Setup
      *     and names of caches; null for everything that is worth it
      * @param bool $oneWebServer lets locks be files while Redis is away
      * @param string $prefix what all keys begin with, if several sites share the databases
+     * @param int|null $minReplicas the master's `min-replicas-to-write`, for a user that may not run CONFIG GET
      * @throws InvalidArgumentException a value is wrong
      */
     public static function apply(
@@ -52,6 +53,7 @@ final class Setup
         ?array $databases = null,
         bool $oneWebServer = false,
         string $prefix = '',
+        ?int $minReplicas = null,
     ): void {
         $databases ??= (new Typo3Version())->getMajorVersion() < 13 ? self::DATABASES_OF_12 : self::DATABASES;
         self::check($databases);
@@ -71,9 +73,10 @@ final class Setup
             $system['caching']['cacheConfigurations'][$cache]['backend'] = RedisSentinelBackend::class;
             $system['caching']['cacheConfigurations'][$cache]['options'] = $options;
         }
+        $confirmation = $minReplicas === null ? [] : ['minReplicas' => $minReplicas];
         foreach (isset($databases['sessions']) ? ['BE', 'FE'] : [] as $kind) {
             $system['session'][$kind]['backend'] = RedisSentinelSessions::class;
-            $system['session'][$kind]['options'] = ['database' => $databases['sessions']] + $common;
+            $system['session'][$kind]['options'] = ['database' => $databases['sessions']] + $common + $confirmation;
         }
         self::$lockDatabase = $databases['locks'] ?? null;
         self::$hasOneWebServer = $oneWebServer;

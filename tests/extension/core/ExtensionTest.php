@@ -144,7 +144,7 @@ final class ExtensionTest extends TestCase
         $cache = $this->cache();
         $cache->flush();
         for ($number = 0; $number < 2500; $number++) {
-            $cache->set("entry{$number}", 'data', ['all', 'tag' . $number % 3]);
+            $cache->set("entry{$number}", 'data', ['all', 'tag' . $number % 3, "own{$number}"]);
         }
         $cache->set('kept', 'data', ['tag0']);
 
@@ -198,6 +198,15 @@ final class ExtensionTest extends TestCase
         $this->sessions()->set('confirmed', ['ses_userid' => 1]);
 
         self::assertSame(1, $this->sessions()->get('confirmed')['ses_userid']);
+    }
+
+    public function testTheSiteCanSayHowManyReplicasTheMasterDemands(): void
+    {
+        $sessions = new RedisSentinelSessions();
+        $sessions->initialize('FE', ['database' => 2, 'minReplicas' => 3]);
+
+        $this->expectExceptionMessage('of 3 replicas confirmed');
+        $sessions->set('unconfirmed', ['ses_userid' => 1]);
     }
 
     public function testCachesThatMustNotBeInRedisAreRefused(): void

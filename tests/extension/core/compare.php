@@ -26,6 +26,8 @@ use TYPO3\CMS\Core\Utility\GeneralUtility;
 
 require __DIR__ . '/install.php';
 
+const PASSWORD = 'password';
+
 [, $core, $packages] = $argv + [1 => '', ''];
 $entries = (int) ($argv[3] ?? 100_000);
 $delayMs = (float) ($argv[4] ?? 0);
@@ -61,10 +63,11 @@ function compare(string $what, int $times, Closure $core, Closure $ours): void
 /** @param class-string<AbstractBackend> $class */
 function cache(string $class, array $options): AbstractBackend
 {
-    $isNew = (new ReflectionMethod(AbstractBackend::class, '__construct'))->getNumberOfParameters() === 1;
+    static $isNew;
+    $isNew ??= (new ReflectionMethod(AbstractBackend::class, '__construct'))->getNumberOfParameters() === 1;
     $backend = $isNew ? new $class($options) : new $class('production', $options);
     $backend->initializeObject();
-    $backend->setCache(new VariableFrontend("cache{$options['database']}", $backend));
+    new VariableFrontend("cache{$options['database']}", $backend);
 
     return $backend;
 }
@@ -73,6 +76,7 @@ function cache(string $class, array $options): AbstractBackend
 function longestWait(int $port, Closure $run): float
 {
     $read = '$redis = new Redis(); $redis->connect("127.0.0.1", (int) $argv[1]); $most = 0; stream_set_blocking(STDIN, false);'
+        . '$redis->auth("' . PASSWORD . '");'
         . 'echo "ready\n"; while (fgets(STDIN) === false) { $start = hrtime(true); $redis->get("x");'
         . '$most = max($most, hrtime(true) - $start); usleep(200); } echo $most / 1e6;';
     $process = proc_open([PHP_BINARY, '-r', $read, '--', (string) $port], [['pipe', 'r'], ['pipe', 'w']], $pipes);
@@ -96,7 +100,7 @@ function relay(int $port, float $delayMs): array
 }
 
 $relay = null;
-$set = new RedisSet('');
+$set = new RedisSet(PASSWORD);
 $database = (string) tempnam(sys_get_temp_dir(), 'redis-ha-sqlite-');
 try {
     $set->start();
@@ -117,8 +121,8 @@ try {
         [$relay, $port] = relay($port, $delayMs);
         $servers = ['server' => "127.0.0.1:{$port}"];
     }
-    Setup::apply([...$servers, 'readTimeoutS' => 5.0]);
-    $server = ['hostname' => '127.0.0.1', 'port' => $port];
+    Setup::apply([...$servers, 'password' => PASSWORD, 'readTimeoutS' => 5.0]);
+    $server = ['hostname' => '127.0.0.1', 'port' => $port, 'password' => PASSWORD];
     $start = static fn (string $class, array $options): Closure => static function () use ($class, $options): void {
         foreach (range(4, 14) as $number) {
             cache($class, ['database' => $number] + $options);
@@ -134,7 +138,10 @@ try {
 
     compare('store 8 kB with 10 tags', 1001, ...$each(static fn ($cache, $number) => $cache->set("entry{$number}", $data, $tags)));
     compare('read 8 kB', 5001, ...$each(static fn ($cache) => $cache->get('entry1')));
-    foreach ([$core, $ours] as $cache) {
+    // Both have the same keys. The extension fills them faster, and without the delay.
+    $direct = ['port' => $set->master()->port] + $server;
+    $fillers = array_map(static fn (int $number) => cache(RedisSentinelBackend::class, ['database' => $number] + $direct), [8, 9]);
+    foreach ($fillers as $cache) {
         for ($number = 0; $number < 21_000; $number++) {
             $cache->set("page{$number}", 'text', ['group' . intdiv($number, 100)]);
         }
@@ -142,7 +149,7 @@ try {
     $groups = static fn (int $number): array => array_map(static fn (int $tag): string => 'group' . ($number * 10 + $tag), range(0, 9));
     compare('flush 10 tags with 100 entries each', 21, ...$each(static fn ($cache, $number) => $cache->flushByTags($groups($number))));
 
-    foreach ([$core, $ours] as $cache) {
+    foreach ($fillers as $cache) {
         $cache->flush();
         for ($number = 0; $number < $entries; $number++) {
             $cache->set("page{$number}", 'text', ['all' . $number % 10, 'group' . intdiv($number, 100)]);
@@ -165,6 +172,16 @@ try {
         $new->set("session{$number}", ['ses_userid' => 1, 'ses_data' => str_repeat('x', 300)]);
         if ($number === 499) {
             compare('list 500 sessions', 51, $old->getAll(...), $new->getAll(...));
+            // No backend can be faster than one round trip with known keys, and decoding.
+            $redis = new Redis();
+            $redis->connect('127.0.0.1', $port);
+            $redis->auth(PASSWORD);
+            $redis->select(2);
+            $keys = $redis->keys('*');
+            $decode = static fn (string $text): array => json_decode($text, true);
+            compare('  limit: one MGET and json_decode', 51, $old->getAll(...), static fn () => array_map($decode, $redis->mGet($keys)));
+            $oneByOne = static fn () => array_map($decode, array_map($redis->get(...), $keys));
+            compare('  with a GET for each in place of core', 11, $oneByOne, $new->getAll(...));
         }
     }
 

@@ -39,6 +39,8 @@ while (true) {
         if ($stream === $server) {
             $client = stream_socket_accept($server);
             $redis = stream_socket_client("tcp://127.0.0.1:{$target}", $code, $message, 1.0, STREAM_CLIENT_CONNECT, $noDelay);
+            stream_set_read_buffer($client, 0); // PHP would read 8 kB at a time.
+            stream_set_read_buffer($redis, 0);
             $others[(int) $client] = [$client, $redis];
             $others[(int) $redis] = [$redis, $client];
             continue;

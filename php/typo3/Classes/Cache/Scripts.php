@@ -86,6 +86,8 @@ final class Scripts
     /**
      * Remove entries of tags. They get a mark with the time, for SET. It must not expire, or Redis would evict it first.
      *
+     * The entries also leave their other tags. If those are few, it is faster to remove every entry from all of them.
+     *
      * KEYS: the tags. ARGV: prefix, how many at most. Returns 1 if there are more.
      */
     public const FLUSH_TAGS = <<<'LUA'
@@ -97,27 +99,35 @@ final class Scripts
           redis.call('SET', ARGV[1] .. 'flushed:' .. tag, now)
           flushed[tag] = true
         end
-        local left = tonumber(ARGV[2])
-        local entries, lists, others = {}, {}, {}
-        for _, key in ipairs(KEYS) do
-          if left < 1 then break end
-          for _, identifier in ipairs(redis.call('SPOP', key, left)) do
-            left = left - 1
-            local list = ARGV[1] .. 'identTags:' .. identifier
-            table.insert(entries, ARGV[1] .. 'identData:' .. identifier)
-            table.insert(lists, list)
-            for _, tag in ipairs(redis.call('SMEMBERS', list)) do
-              if not flushed[tag] then
+        local dataPrefix, tagsPrefix = ARGV[1] .. 'identData:', ARGV[1] .. 'identTags:'
+        local function remove(identifiers)
+          local entries, lists, others = {}, {}, {}
+          for number, identifier in ipairs(identifiers) do
+            entries[number], lists[number] = dataPrefix .. identifier, tagsPrefix .. identifier
+          end
+          local tags = redis.call('SUNION', unpack(lists))
+          if #tags <= 20 then
+            for _, tag in ipairs(tags) do others[tag] = identifiers end
+          else
+            for number, list in ipairs(lists) do
+              for _, tag in ipairs(redis.call('SMEMBERS', list)) do
                 others[tag] = others[tag] or {}
-                table.insert(others[tag], identifier)
+                table.insert(others[tag], identifiers[number])
               end
             end
           end
+          for tag, members in pairs(others) do
+            if not flushed[tag] then redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, unpack(members)) end
+          end
+          redis.call('UNLINK', unpack(entries))
+          redis.call('UNLINK', unpack(lists))
         end
-        if #entries > 0 then redis.call('UNLINK', unpack(entries)) end
-        if #lists > 0 then redis.call('UNLINK', unpack(lists)) end
-        for tag, identifiers in pairs(others) do
-          redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, unpack(identifiers))
+        local left = tonumber(ARGV[2])
+        for _, key in ipairs(KEYS) do
+          if left < 1 then break end
+          local identifiers = redis.call('SPOP', key, left)
+          if #identifiers > 0 then remove(identifiers) end
+          left = left - #identifiers
         end
         return redis.call('EXISTS', unpack(KEYS)) > 0 and 1 or 0
         LUA;
@@ -135,7 +145,7 @@ final class Scripts
 
     /** Remove the mark of an old flush. KEYS: the mark. */
     public const CLEAN_MARK = <<<'LUA'
-        if redis.call('TIME')[1] * 1000 - redis.call('GET', KEYS[1]) > 60000 then return redis.call('UNLINK', KEYS[1]) end
+        if redis.call('TIME')[1] * 1000 - (redis.call('GET', KEYS[1]) or 0) > 60000 then return redis.call('UNLINK', KEYS[1]) end
         return 0
         LUA;
 

@@ -15,9 +15,18 @@ final class Confirmation
     private const SETTING = 'min-replicas-to-write';
     private const MEMORY_S = 60;
 
-    /** @throws Unavailable there is no master */
-    public static function replicas(Client $client, float $waitS): int
+    /**
+     * @param int|null $demanded the master's setting, if the site knows it
+     * @throws Unavailable there is no master
+     */
+    public static function replicas(Client $client, float $waitS, ?int $demanded = null): int
     {
+        if ($demanded !== null) {
+            $client->run([], waitS: $waitS);
+
+            // The master counts good replicas only if it demands some.
+            return $client->replication()->goodReplicas === null ? 0 : max(1, $demanded);
+        }
         $memory = new Memory("redis-sentinel {$client->settings->id()} ");
         $known = $memory->get(self::SETTING);
         if (is_int($known)) {
@@ -30,8 +39,7 @@ final class Confirmation
             if ($failure instanceof Unavailable && $failure->isPassing) {
                 throw $failure;
             }
-            // This user may not read settings. The master counts good replicas only if it demands some.
-            $count = $client->replication()->goodReplicas === null ? 0 : 1;
+            $count = self::replicas($client, $waitS, 1); // This user may not read settings.
         }
         $memory->set(self::SETTING, $count, self::MEMORY_S);
 

@@ -9,7 +9,7 @@ use Closure;
 /** Limits how many PHP processes wait for sessions. The others go on serving pages that need none. */
 final class Queue
 {
-    private const NAME = 'redis-sentinel waiting';
+    private const NAME = 'redis-sentinel waiting ';
     private const SHARE = 0.6;
     private const LEAST_PROCESSES = 5;
     /** Longer than a process waits. Processes that were killed do not count for ever. */
@@ -28,13 +28,17 @@ final class Queue
         if ($limit === null) {
             return $run();
         }
-        apcu_add(self::NAME, 0, self::MEMORY_S);
-        $isFull = apcu_inc(self::NAME, 1, $isCounted, self::MEMORY_S) > $limit;
-        try {
-            return $isFull ? null : $run();
-        } finally {
-            apcu_dec(self::NAME, 1, $isCounted, self::MEMORY_S);
+        for ($place = 0; $place < $limit; $place++) {
+            if (apcu_add(self::NAME . $place, true, self::MEMORY_S)) {
+                try {
+                    return $run();
+                } finally {
+                    apcu_delete(self::NAME . $place);
+                }
+            }
         }
+
+        return null;
     }
 
     private static function limit(): ?int

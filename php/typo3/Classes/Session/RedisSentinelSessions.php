@@ -44,10 +44,10 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return 1
         LUA;
 
-    /** ARGV: cursor, pattern, number of keys. Returns the next cursor, keys and sessions: one round trip for all. */
+    /** ARGV: cursor, pattern, number of keys. Returns the next cursor and the sessions: one round trip for all. */
     private const LIST = <<<'LUA'
         local found = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', ARGV[3])
-        return {found[1], found[2], #found[2] > 0 and redis.call('MGET', unpack(found[2])) or {}}
+        return {found[1], #found[2] > 0 and redis.call('MGET', unpack(found[2])) or {}}
         LUA;
 
     private string $prefix = '';
@@ -161,13 +161,13 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
             $cursor = '0';
             do {
                 $list = ['EVAL', self::LIST, 0, $cursor, Client::pattern($this->prefix), self::KEYS_AT_A_TIME];
-                /** @var array{string, list<string>, list<string|false>} $reply */
+                /** @var array{string, list<string|false>} $reply */
                 [$reply] = $this->client()->run([$list], $this->database, $waitS);
-                [$cursor, $keys, $texts] = $reply;
-                foreach ($keys as $place => $key) {
-                    $session = json_decode((string) $texts[$place], true);
-                    if (is_array($session)) {
-                        $sessions[$key] = $session; // A key may come twice.
+                [$cursor, $texts] = $reply;
+                foreach ($texts as $text) {
+                    $session = json_decode((string) $text, true);
+                    if (is_array($session) && is_string($session['ses_id'] ?? null)) {
+                        $sessions[$session['ses_id']] = $session; // A key may come twice.
                     }
                 }
             } while ($cursor !== '0');
@@ -234,7 +234,8 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     private function write(Closure $commands): mixed
     {
         return $this->wait(function (float $waitS) use ($commands): array {
-            $replicas = Confirmation::replicas($this->client(), $waitS);
+            $demanded = $this->options['minReplicas'] ?? null;
+            $replicas = Confirmation::replicas($this->client(), $waitS, is_int($demanded) ? $demanded : null);
 
             return $this->client()->run($commands, $this->database, $waitS, replicas: $replicas);
         })[0];
