@@ -43,11 +43,11 @@ final class Connection
      */
     public function run(array ...$commands): array
     {
-        if (!class_exists(Redis::class)) {
-            throw new Unavailable('PHP has no extension `redis`');
-        }
         if ($this->settings->sentinels !== '') {
             return $this->runOnMaster(array_values($commands));
+        }
+        if (!class_exists(Redis::class)) {
+            throw new Unavailable('PHP has no extension `redis`');
         }
         $login = $this->redis === null ? $this->loginCommands() : [];
         try {
@@ -102,13 +102,19 @@ final class Connection
         $this->client ??= new Client(new Servers(
             $settings->sentinels,
             $settings->master,
+            user: $settings->user,
             password: $settings->password->reveal(),
+            sentinelUser: $settings->sentinelUser,
             sentinelPassword: $settings->sentinelPassword->reveal(),
+            tls: $settings->ca === '' ? false : ['cafile' => $settings->ca, 'optional' => $settings->isTlsOptional],
             connectTimeoutS: $settings->connectTimeout,
         ));
         $confirmS = $settings->confirmTimeoutMs / 1000;
         try {
-            return $this->client->run($commands, $settings->database, $settings->readTimeout, $confirmS, repeat: false);
+            $replies = $this->client->run($commands, $settings->database, $settings->readTimeout, $confirmS, repeat: false);
+            self::$server = self::$recordsServer ? (string) $this->client->address()?->host : '';
+
+            return $replies;
         } catch (MasterUnavailable $failure) {
             throw new Unavailable($failure->getMessage(), $failure->isPassing ? self::RETRY_AFTER_DISCONNECT_S : null);
         } catch (CommandFailed $failure) {

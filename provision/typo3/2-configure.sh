@@ -306,11 +306,15 @@ main() {
 	add_units mariadb=mariadb.service
 	add_units php=redis-web-php.service
 	add_signal php=USR2
+	local settings=$SITE/config/system/redis.php has_new_settings=
+	cmp -s "$FILES/files$settings" "$ROOT$settings" || has_new_settings=yes
 	if [ -e "$PAYLOAD/project/source" ]; then
 		set_up_project
 	else
 		set_up_sample
 	fi
+	# The opcode cache would keep the old settings for 2 s, and Redis may change sooner
+	if [ -n "$has_new_settings" ] && [ -z "$CHECK" ]; then reload_php; fi
 	stop_unneeded watch redis-site-watch.service
 	stop_unneeded scheduler redis-site-scheduler.timer
 	remove_sentinel_password

@@ -14,6 +14,8 @@ from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.tls import NODE_CA
+from redis_ha.provision.web import sentinel_addresses
 from redis_ha.roles.proxy import NAME, Proxy
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.typo3 import PASSWORD_FILE, SENTINEL, SENTINEL_PASSWORD_FILE
@@ -21,7 +23,7 @@ from redis_ha.roles.users import APP
 from redis_ha.roles.web import Web
 from redis_ha.services import proxy
 from redis_ha.templates import PROJECT, render
-from redis_ha.text import shorten
+from redis_ha.text import endpoint, shorten
 from redis_ha.typo3.versions import FIXED, GRACEFUL, LIFETIMES, LOCKS, VERSIONS, Typo3Version
 
 SWITCH = "TYPO3_WITHOUT_REDIS"
@@ -191,6 +193,7 @@ def settings_file(
         databases_of_caches = {name: numbers[name] for name in caches}
         return _through_sentinels(environment, request, databases_of_caches, node)
     address = request.server or address_of(environment, request.mode, node)
+    ca = _ca_file(environment, request, node)
     return render(
         "typo3/redis.php.j2",
         version=request.version,
@@ -199,11 +202,12 @@ def settings_file(
         locks=LOCKS in request.packages,
         backend=next((BACKENDS[name] for name in request.packages if name in BACKENDS), CORE),
         address=address.host,
-        hostname=f"tls://{address.host}" if request.tls else address.host,
+        hostname=f"tls://{address.host}" if request.tls or ca else address.host,
         port=address.port,
         timeout_s=address.timeout_s,
         why_timeout=address.why,
         tls=request.tls,
+        ca=ca,
         user=request.user,
         prefix=request.prefix,
         persistent=request.persistent,
@@ -218,6 +222,15 @@ def with_user(environment: Environment, request: SettingsRequest) -> SettingsReq
     if request.user or request.server:
         return request
     return replace(request, user=environment.accounts.of("redis", APP).user)
+
+
+def _ca_file(environment: Environment, request: SettingsRequest, node: Node | None = None) -> str:
+    """Return the CA of a site that connects to the environment's servers; empty without TLS."""
+    tls = environment.tls
+    has_tls = tls.is_used if request.mode == SENTINEL else tls.is_wanted(None)
+    if not has_tls or request.server or request.mode == NAME:
+        return ""
+    return node.path(NODE_CA) if node else NODE_CA
 
 
 def _through_sentinels(
@@ -249,15 +262,14 @@ def _through_sentinels(
         caches=tuple(caches),
         databases={"sessions": numbers["sessions"], "locks": numbers["locks"], **caches},
         server=server and _endpoint(server),
-        sentinels=[
-            f"{node.address}:{port}"
-            for node in environment.sentinel_nodes
-            for port in node.spec.sentinels
-        ],
+        sentinels=sentinel_addresses(environment),
         master=environment.topology.sentinel.master_name,
         user=request.user,
         sentinel_user=APP if environment.accounts.has_users else "",
         tls=request.tls,
+        ca=_ca_file(environment, request, node),
+        is_changing=environment.tls.is_changing,
+        min_replicas=environment.topology.table(Redis).min_replicas_to_write,
         prefix=request.prefix,
         password_file=files[0],
         sentinel_file=files[1],
@@ -268,8 +280,7 @@ def _through_sentinels(
 
 def _endpoint(address: Address) -> str:
     """Return an address as the extension expects it. A socket has port 0."""
-    host = f"[{address.host}]" if ":" in address.host else address.host
-    return f"{host}:{address.port}" if address.port else address.host
+    return endpoint(address.host, address.port) if address.port else address.host
 
 
 def _numbers(environment: Environment, request: SettingsRequest) -> dict[str, int]:
@@ -309,6 +320,7 @@ def watch_script(environment: Environment, request: SettingsRequest) -> str:
         address=address.host,
         port=address.port,
         user=request.user,
+        ca=_ca_file(environment, request),
         password_file=PASSWORD_FILE,
         database=_numbers(environment, request)["pages"],
         prefix=request.prefix,

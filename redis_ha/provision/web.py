@@ -75,11 +75,18 @@ def variables(
         "listens": web.addresses(environment, node),
         "waits": web.web_timeouts(environment.topology),
         "redis_nodes": environment.redis_nodes,
+        "sentinel_addresses": sentinel_addresses(environment),
         "prepend": (SOURCES / "prepend.php").exists(),
         "confirm_replicas": min(1, len(environment.redis_nodes) - 1),
         "password_hash": secrets.reuse_hash(environment.secrets[NAME], current_hash),
         **_proxy_variables(environment, node),
     }
+
+
+def sentinel_addresses(environment: Environment) -> list[str]:
+    """Return address and port of each Sentinel, as the library for PHP takes them."""
+    nodes = environment.sentinel_nodes
+    return [endpoint(node.address, port) for node in nodes for port in node.spec.sentinels]
 
 
 def facts(environment: Environment, node: Node) -> dict[str, str | None]:

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
+from redis_ha.roles import redis, sentinel
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.process import Process, Program
@@ -30,7 +31,7 @@ MAX_CHILDREN = 50
 VERSIONS = ("8.5", "8.4", "8.3", "8.2", "8.1")
 """The versions of PHP; Debian's programs have them in their names."""
 SOURCES = PROJECT / "php"
-INSTALLED = ("autoload.php", "prepend.php", "src/**/*", "public/**/*", "bin/**/*")
+INSTALLED = ("autoload.php", "prepend.php", "src/**/*", "sentinel/src/*", "public/**/*", "bin/**/*")
 """The files of `php/` that nodes get."""
 
 
@@ -45,6 +46,9 @@ class Web:
     or all."""
     sessions: Literal["redis-ha", "php-redis"] = "redis-ha"
     """The session handler of PHP: that of redis-ha, or that of the extension php-redis."""
+    mode: Literal["proxy", "sentinel"] = "proxy"
+    """How the session handler of redis-ha finds the master: through the proxy, or by asking the
+    Sentinels."""
     session_database: Natural = 1
     """The Redis database of the sessions, below `redis.databases`. No cache may use it, because a
     flush would delete the sessions."""
@@ -107,17 +111,21 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
 
 
 def contradictions(topology: Any) -> Iterator[str]:
-    """Check that Redis has the database of the sessions."""
+    """Check that Redis has the database of the sessions, and that their handler has the mode."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     if not nodes:
         return
+    if topology.table(Web).mode == sentinel.NAME and topology.table(Web).sessions == "php-redis":
+        yield "web.mode: the handler of php-redis cannot ask Sentinels; remove `web.sessions`"
     last = topology.table(Redis).databases - 1
     if (database := topology.table(Web).session_database) > last:
         yield f"web.session_database: at most {last} (redis.databases), not `{database}`"
 
 
 def connections(topology: Any) -> Iterator[Connection]:
-    """Return the connections of browsers, unless only the node itself reaches nginx."""
+    """Return the connections of sessions without the proxy, and of browsers on other machines."""
+    if topology.table(Web).mode == sentinel.NAME:
+        yield from (Connection(role, "sessions") for role in (redis.NAME, sentinel.NAME))
     if topology.table(Web).listen != "loopback":
         yield Connection(NAME, "website", Outside.ANYBODY)
 

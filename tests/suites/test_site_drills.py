@@ -1,24 +1,29 @@
 """Drills with a TYPO3 site: users stay logged in, and no page stays outdated. Nightly."""
 
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 import pytest
 
 from redis_ha import faults, report, roles
-from redis_ha.cluster import query, wait
+from redis_ha.cluster import query, switchover, wait
 from redis_ha.drill import run as drill_run
 from redis_ha.drill import web_clients
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload
 from redis_ha.faults import target
+from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import apply
+from redis_ha.nodes.tls import TlsPhase
+from redis_ha.provision import apply, certificates
 from redis_ha.roles.typo3 import NAME, SENTINEL, Typo3, asks_sentinels
+from redis_ha.roles.web import Web
 from redis_ha.wait import now_s, pause_until
 from tests.suites import site_drills
 from tests.suites.conftest import SaveRecord
 from tests.suites.site_drills import SiteRound
+from tests.suites.test_tls import provision
 
 pytestmark = [
     pytest.mark.usefixtures("alone"),
@@ -34,17 +39,27 @@ PAGES_PER_ROUND, MAX_ERRORS = 800, 10
 LOSSY_FAULT = "sentinel-failover"
 """A fault that loses writes and sessions. Even then no user is logged out."""
 DOWN_S = 12.0
+CURRENT_S = 2.0
 RECOVERY_S = 5.0
 """The time limit for all kinds of pages, after Redis accepts writes again."""
 
 
-@pytest.fixture(scope="module", params=MODES)
-def site(environment: Environment, web_node: None, request: pytest.FixtureRequest) -> Environment:
+@pytest.fixture(scope="module", params=MODES, ids=("proxy", "extension"))
+def site(
+    environment: Environment, web_node: None, request: pytest.FixtureRequest
+) -> Iterator[Environment]:
     """Provision the site with this mode; the second one changes the running site."""
-    table = replace(environment.topology.table(Typo3), mode=request.param)
-    changed = replace(environment, topology=environment.topology.with_tables(table))
+    changed = with_mode(environment, request.param)
     apply.provision(changed, [roles.registry()[NAME]], print)
-    return changed
+    with pytest.MonkeyPatch.context() as patch:
+        if asks_sentinels(changed.topology):  # no service has to repair pages first
+            patch.setattr(drill_run, "AFTER_S", CURRENT_S)
+        yield changed
+
+
+def with_mode(environment: Environment, mode: str) -> Environment:
+    table = replace(environment.topology.table(Typo3), mode=mode)
+    return replace(environment, topology=environment.topology.with_tables(table))
 
 
 def title(site: Environment) -> str:
@@ -75,13 +90,14 @@ def test_users_of_a_site_stay_logged_in_and_pages_are_current(
         assert drill.verdict == "valid"
 
 
+@pytest.mark.parametrize("number", range(1, ROUNDS + 1))
 def test_a_site_recovers_after_an_outage_of_all_redis_servers(
-    site: Environment, save_record: SaveRecord
+    site: Environment, save_record: SaveRecord, number: int
 ) -> None:
     before = wait.wait_settled(site)
     target_ = target.make_target(site, "all", faults.named("kill").affects, str(before.master))
     clients = web_clients.visitor_config(site, site_drills.CLIENTS)
-    file = report.HISTORIES / f"site-all-down-{title(site).replace(' ', '-')}.csv"
+    file = report.HISTORIES / f"site-all-down-{title(site).replace(' ', '-')}-{number}.csv"
     with Workload(site, file, share=site_drills.LOAD, web_loads=clients) as load:
         load.wait_warm()
         with faults.inject("kill", target_) as at_s:
@@ -113,7 +129,7 @@ def test_a_site_recovers_after_an_outage_of_all_redis_servers(
     save_record(
         "site-all-down",
         {"back_s": recovery_s, "errors": errors, "slowest_s": slowest_s, "stale": stale},
-        f"{title(site)}, no Redis for {DOWN_S:g} s",
+        f"{title(site)}, no Redis for {DOWN_S:g} s, round {number}",
         f"  requests: { ({kind: len(done) for kind, done in requests.items()}) }",
         f"  errors: {errors}, logged out {logged_out}",
         f"  slowest page, s: {slowest_s}",
@@ -126,6 +142,41 @@ def test_a_site_recovers_after_an_outage_of_all_redis_servers(
     assert logged_out == 0
     if asks_sentinels(site.topology):
         assert sum(errors[kind] for kind in site_drills.WITHOUT_SESSION) == 0
+
+
+def test_a_site_and_php_sessions_use_tls_and_acl_users(environment: Environment) -> None:
+    plain = with_mode(environment, SENTINEL).with_tables(Web(mode="sentinel"), Access(users=True))
+    with_tls = plain.with_tables(Access(users=True, tls=True))
+    provision(plain)
+    store = certificates.store_of(with_tls)
+    store.trust(store.complete(with_tls.server_nodes))  # the writers need the CA before
+
+    assert failed_pages(with_tls, lambda: provision(with_tls)) == []
+    assert with_tls.tls.phase is TlsPhase.TLS
+    drill = site_drills.run_site_drill(with_tls, "kill")
+    assert (drill.verdict, SiteRound(drill.rounds[0]).errors_without_session) == ("valid", 0)
+
+    direct, first = with_mode(with_tls, "direct"), environment.redis_nodes[0].name
+    if wait.wait_settled(direct).master != first:
+        switchover.switch_over(direct, first)
+    provision(direct)
+    assert failed_pages(direct, lambda: None) == []
+
+    provision(with_tls)
+    assert failed_pages(plain, lambda: provision(plain)) == []
+
+
+def failed_pages(site: Environment, action: Callable[[], object]) -> list[tuple[str, str]]:
+    """Return kind and error of each request that fails around an action."""
+    kinds = (web_clients.PAGE, web_clients.VISITOR, web_clients.SESSION)
+    clients = web_clients.visitor_config(site, kinds, requests_per_s=5)
+    file, either = report.HISTORIES / "site-tls.csv", site.with_tls(TlsPhase.ADDING)
+    with Workload(either, file, share=site_drills.LOAD, web_loads=clients) as load:
+        load.wait_warm()
+        action()
+        pause_until(now_s() + CURRENT_S)
+    requests = (request for kind in kinds for request in load.history.writes(kind))
+    return [(request.kind, request.error) for request in requests if not request.acknowledged]
 
 
 def first_success_s(history: History, at_s: float, kind: str) -> float:

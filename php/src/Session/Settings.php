@@ -24,14 +24,17 @@ final class Settings
         'confirm_timeout_ms' => 200,
         'sentinels' => '',
         'master' => 'mymaster',
+        'sentinel_user' => '',
         'sentinel_password' => '',
         'ca' => '',
+        'tls_optional' => false,
     ];
     private const REQUIRED = ['address', 'port', 'password', 'database'];
 
     /**
      * @param string $sentinels their addresses, separated by commas; empty for the server at `address`
      * @param string $ca the file with the CA of a server with TLS; empty without TLS
+     * @param bool $isTlsOptional with Sentinels: servers without TLS are accepted too, while they change
      */
     private function __construct(
         public readonly string $address,
@@ -49,8 +52,10 @@ final class Settings
         public readonly int $confirmTimeoutMs,
         public readonly string $sentinels,
         public readonly string $master,
+        public readonly string $sentinelUser,
         public readonly Secret $sentinelPassword,
         public readonly string $ca,
+        public readonly bool $isTlsOptional,
     ) {
     }
 
@@ -72,6 +77,7 @@ final class Settings
         if (!is_array($content)) {
             throw new Unavailable("the session settings are not valid JSON: {$path}");
         }
+        $content['sentinels'] = implode(',', (array) ($content['sentinels'] ?? []));
         $values = array_filter($content, is_scalar(...)) + self::DEFAULTS;
         $values += $values['sentinels'] === '' ? [] : ['address' => '', 'port' => 0];
         foreach (self::REQUIRED as $key) {
@@ -94,8 +100,10 @@ final class Settings
             (int) $values['confirm_timeout_ms'],
             (string) $values['sentinels'],
             (string) $values['master'],
+            (string) $values['sentinel_user'],
             new Secret((string) $values['sentinel_password']),
             (string) $values['ca'],
+            $values['tls_optional'] === true,
         );
     }
 
@@ -108,7 +116,7 @@ final class Settings
     /** Return the settings for another server with the same login. */
     public function withServer(string $address, int $port, string $ca): self
     {
-        return $this->with(['address' => $address, 'port' => $port, 'ca' => $ca]);
+        return $this->with(['address' => $address, 'port' => $port, 'ca' => $ca, 'sentinels' => '']);
     }
 
     public function withDatabase(int $database): self

@@ -21,8 +21,12 @@ final class SessionsTest extends TestCase
         try {
             $set->start();
             $sentinels = array_map(static fn ($server): string => "127.0.0.1:{$server->port}", $set->sentinels);
-            $settings = ['sentinels' => implode(',', $sentinels), 'master' => RedisSet::MASTER, 'read_timeout_s' => 30.0];
-            file_put_contents($file, json_encode($settings + ['password' => $set->password, 'database' => 1]));
+            $settings = ['sentinels' => $sentinels, 'master' => RedisSet::MASTER, 'read_timeout_s' => 30.0];
+            foreach ([...$set->servers, ...$set->sentinels] as $server) {
+                $server->run('ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '+@all');
+            }
+            $logins = ['user' => 'app', 'password' => 'secret', 'sentinel_user' => 'app', 'sentinel_password' => 'secret'];
+            file_put_contents($file, json_encode($settings + $logins + ['database' => 1]));
             putenv("REDIS_HA_SESSIONS={$file}");
             $read = Settings::read();
             $store = new Store($read, new Connection($read));

@@ -117,7 +117,6 @@ def test_address_of_a_client_has_no_port() -> None:
     [
         ('[access]\ncertificates = "own"', "access.certificates: needs `tls = true`"),
         ("[access]\ntls = true\n[redis.directives]\ntls-port = 1", "is set by access.tls"),
-        ('[access]\ntls = true\n[typo3]\nmode = "direct"', 'with `access.tls` only "proxy"'),
     ],
 )
 def test_keys_that_contradict_tls_are_refused(text: str, reason: str, tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ from redis_ha import inventory
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.tls import NODE_CA, TlsPhase
 from redis_ha.provision import typo3_settings
 from redis_ha.provision.typo3_settings import SettingsRequest
 from redis_ha.roles.redis import Redis
@@ -78,6 +79,28 @@ def test_settings_equal_their_golden_file(name: str) -> None:
 @pytest.mark.parametrize("name", VERSIONS)
 def test_removal_script_equals_its_golden_file(name: str) -> None:
     compared(f"{name}-off.sh", typo3_settings.removal_script(VERSIONS[name]))
+
+
+@pytest.mark.parametrize(
+    ("mode", "phase", "line"),
+    [
+        ("sentinel", TlsPhase.TLS, f"'tls' => ['cafile' => '{NODE_CA}'],"),
+        ("sentinel", TlsPhase.ADDING, "'optional' => true"),
+        ("sentinel", TlsPhase.REMOVING, "'optional' => true"),
+        ("direct", TlsPhase.TLS, "'hostname' => 'tls://"),
+        ("direct", TlsPhase.TLS, f"SSL_CERT_FILE={NODE_CA}"),
+    ],
+)
+def test_settings_follow_the_tls_of_the_environment(mode: str, phase: TlsPhase, line: str) -> None:
+    request = SettingsRequest(V13, mode)
+    assert line in typo3_settings.settings_file(environment().with_tls(phase), request)
+    assert line not in settings(request)
+
+
+@pytest.mark.parametrize("name", ["13.4", "14.3-sentinel"])
+def test_tls_of_the_environment_leaves_the_proxy_and_other_servers_alone(name: str) -> None:
+    with_tls = environment().with_tls(TlsPhase.TLS)
+    assert typo3_settings.settings_file(with_tls, REQUESTS[name]) == settings(REQUESTS[name])
 
 
 def test_every_golden_file_is_used() -> None:

@@ -62,6 +62,15 @@ def test_session_handler_settings(tmp_path: Path) -> None:
     assert "save_handler] = redis" not in texts[POOL]
 
 
+def test_session_handler_can_ask_the_sentinels(tmp_path: Path) -> None:
+    built = environment(tmp_path, Web(mode="sentinel"))
+    settings = json.loads(rendered(built)[SESSIONS])
+    assert settings["sentinels"] == [f"127.0.0.1{number}:26379" for number in (1, 2, 3)]
+    assert {"redis", "sentinel"} < {entry.to for entry in ROLE.connections(built.topology)}
+    theirs = built.topology.with_tables(Web(mode="sentinel", sessions="php-redis"))
+    assert "cannot ask Sentinels" in "".join(ROLE.contradictions(theirs))
+
+
 def test_upload_progress_is_off_for_the_own_session_handler(tmp_path: Path) -> None:
     """PHP would begin their session before ours is there, and refuses ours where it may."""
     off = "php_admin_flag[session.upload_progress.enabled] = off"
@@ -130,10 +139,12 @@ def test_php_processes_depend_on_the_memory_of_a_machine(
     assert web.children(configured, node, None) == 17
 
 
-def test_php_processes_of_a_local_node(tmp_path: Path) -> None:
-    file = f"{FOLDER}/children.conf"
-    assert rendered(environment(tmp_path))[file] == "[site]\npm.max_children = 8\n"
-    assert rendered(environment(tmp_path, Web(children=3)))[file].endswith("= 3\n")
+@pytest.mark.parametrize(
+    ("children", "numbers"), [(0, "8 4 4 8"), (1, "1 1 1 1"), (3, "3 2 2 3"), (50, "50 8 8 16")]
+)
+def test_spare_php_processes_fit_into_the_pool(children: int, numbers: str, tmp_path: Path) -> None:
+    text = rendered(environment(tmp_path, Web(children=children)))[f"{FOLDER}/children.conf"]
+    assert [word for word in text.split() if word.isdigit()] == numbers.split()
 
 
 def test_missing_programs_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
