@@ -12,9 +12,7 @@ from pydantic import (
 )
 from pydantic_core import CoreSchema, core_schema
 
-from redis_ha.roles import typo3
 from redis_ha.roles.adopted import is_adopted
-from redis_ha.roles.proxy import NAME as PROXY
 from redis_ha.roles.users import DEFAULT, USERS
 from redis_ha.values import (
     AnyNetwork,
@@ -167,9 +165,6 @@ def access_contradictions(topology: Any) -> Iterator[str]:
 
 def _tls_problems(topology: Any, access: Access) -> Iterator[str]:
     """Yield keys that contradict `access.tls`."""
-    has_site = any(typo3.ROLE.is_on(node) for node in topology.nodes)
-    if access.tls and has_site and (mode := topology.table(typo3.Typo3).mode) != PROXY:
-        yield f'typo3.mode: with `access.tls` only "{PROXY}", not `{mode}`'
     if access.certificates and not access.tls:
         yield "access.certificates: needs `tls = true`"
     for name in USER_DIRECTIVES if access.tls else ():

@@ -2,7 +2,7 @@
 
 The ports stay the same. Connections that exist go on until they are renewed.
 
-1. The proxy and the guard get a configuration that works with both.
+1. The proxy, the guard and PHP get a configuration that works with both.
 2. Every Redis accepts only the new kind of connections, the replicas first.
 3. The Sentinels restart one after the other.
 4. Replicas connect again, one after the other.
@@ -34,7 +34,7 @@ from redis_ha.provision import files as provision_files
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.provision.users import renew_links
-from redis_ha.roles import guard, proxy
+from redis_ha.roles import guard, proxy, typo3, web
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
 from redis_ha.wait import now_s, pause_until
@@ -42,7 +42,7 @@ from redis_ha.wait import now_s, pause_until
 STEP = "TLS"
 APART_S = 1.0
 """The least time between the restarts of two Sentinels: clients find one of them."""
-BOTH_KINDS = (guard.NAME, proxy.NAME)
+BOTH_KINDS = (guard.NAME, proxy.NAME, web.NAME, typo3.NAME)
 """The roles whose programs can use both kinds of connections."""
 TRIAL = ("--port", "0", "--tls-port", "1", "--save", "")
 """The options of a server that ends at once, because it has no certificate or no TLS."""
