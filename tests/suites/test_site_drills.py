@@ -1,7 +1,6 @@
 """Drills with a TYPO3 site: users stay logged in, and no page stays outdated. Nightly."""
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 
 import pytest
 
@@ -12,6 +11,7 @@ from redis_ha.drill import web_clients
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload
+from redis_ha.drill.site_mode import with_mode
 from redis_ha.faults import target
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
@@ -55,11 +55,6 @@ def site(
         if asks_sentinels(changed.topology):  # no service has to repair pages first
             patch.setattr(drill_run, "AFTER_S", CURRENT_S)
         yield changed
-
-
-def with_mode(environment: Environment, mode: str) -> Environment:
-    table = replace(environment.topology.table(Typo3), mode=mode)
-    return replace(environment, topology=environment.topology.with_tables(table))
 
 
 def title(site: Environment) -> str:
@@ -166,7 +161,7 @@ def test_a_site_and_php_sessions_use_tls_and_acl_users(environment: Environment)
     assert failed_pages(plain, lambda: provision(plain)) == []
 
 
-def failed_pages(site: Environment, action: Callable[[], object]) -> list[tuple[str, str]]:
+def failed_pages(site: Environment, action: Callable[[], object]) -> list[tuple[str, str | None]]:
     """Return kind and error of each request that fails around an action."""
     kinds = (web_clients.PAGE, web_clients.VISITOR, web_clients.SESSION)
     clients = web_clients.visitor_config(site, kinds, requests_per_s=5)
