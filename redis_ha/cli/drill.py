@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from dataclasses import astuple, replace
 from functools import wraps
 from typing import TYPE_CHECKING, Any
@@ -16,7 +17,7 @@ from redis_ha.places import CMD
 from redis_ha.report import phrases
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     from rich.table import Table
@@ -49,6 +50,9 @@ LOAD_OPTIONS = {
         "none",
         "URL",
     ),
+    "mode": Option(
+        "how the TYPO3 site connects to Redis during the drill", options.MODES, "the inventory's"
+    ),
     "requests": Option(
         "page requests per second of all visitors",
         None,
@@ -78,6 +82,15 @@ def _on_nodes_of_site(body: Body) -> Body:
             body(environment, site=site, **values)
 
     return with_environment
+
+
+@contextmanager
+def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
+    """Lock the environment, and give its TYPO3 site the mode."""
+    from redis_ha.drill.site_mode import temporary_mode
+
+    with environment.changing(), temporary_mode(environment, mode, output.progress) as changed:
+        yield changed
 
 
 def _explore(environment: Environment, url: str, requests_per_s: int | None) -> Site | None:
@@ -118,6 +131,7 @@ def failover(
     load: float | None = None,
     clients: str = "",
     site: str = "",
+    mode: str = "",
     requests: int | None = None,
     json: str = "",
     confirm: str = "",
@@ -134,14 +148,17 @@ def failover(
     kinds = tuple(split_names(clients))
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
     plan = replace(plan, site=_explore(environment, site, requests))
-    with environment.changing(), drill_tables.LiveDrill(f"{fault} {plan.spec}") as live:
+    with (
+        _prepared(environment, mode) as prepared,
+        drill_tables.LiveDrill(f"{fault} {plan.spec}") as live,
+    ):
         drill = drill_run.run_drill(
-            environment,
+            prepared,
             plan,
             lambda result: live.end(drill_tables.round_line(result)),
             on_begin=live.begin,
         )
-    path = report.keep_report("failover", environment.choice.name, drill.as_json())
+        path = report.keep_report("failover", environment.choice.name, drill.as_json())
     result = f"{drill.verdict}: {phrases.verdict_text(drill)}"
     if json != "-":
         output.verdict(result, good=drill.verdict == "valid")
@@ -181,6 +198,7 @@ def drill(
     load: float | None = None,
     clients: str = "",
     site: str = "",
+    mode: str = "",
     requests: int | None = None,
     list_faults: bool = False,
     json: str = "",
@@ -210,7 +228,8 @@ def drill(
         requests_per_s=requests,
     )
     visited = _explore(environment, site, requests)
-    drills = _run_series(environment, [replace(plan, site=visited) for plan in plans], folder)
+    with _prepared(environment, mode) as prepared:
+        drills = _run_series(prepared, [replace(plan, site=visited) for plan in plans], folder)
     pairs = zip(plans, drills, strict=True)
     failed = [plan.name for plan, result in pairs if result.fails]
     summary = f"not valid: {', '.join(failed)}" if failed else "all applicable drills are valid"
@@ -246,7 +265,7 @@ def _run_series(environment: Environment, plans: Sequence[DrillPlan], folder: Pa
     from redis_ha.drill.run import run_series
 
     drills: list[Drill] = []
-    with environment.changing(), drill_tables.LiveDrill("drills") as live:
+    with drill_tables.LiveDrill("drills") as live:
         results = run_series(
             environment,
             plans,
