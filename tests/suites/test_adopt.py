@@ -6,12 +6,15 @@ The tests of one set build on each other.
 import re
 import shutil
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from threading import Event
 from typing import Any
 
 import pytest
+import redis
 
 from redis_ha import state
 from redis_ha.cluster import query, wait
@@ -23,9 +26,8 @@ from redis_ha.places import WORKSPACE
 from redis_ha.providers import Ssh
 from redis_ha.provision.files import DATA, read_configs
 from redis_ha.templates import scripts
-from redis_ha.wait import wait_until
+from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv, Result, run
-from tests.suites.writes_under_load import under_load
 
 INSTALL = "tests/suites/adopt/install.sh"
 NAME = "suite-of-adopt"
@@ -37,6 +39,7 @@ SETS = {
 }
 """The user of Redis, its password, and that of Sentinel."""
 KEYS = {f"old:{number}": str(number) for number in range(1000)}
+WRITES_PER_S = 2500
 OURS = ("find", "/etc", "/usr/local", "-name", "*redis-ha*", "-o", "-name", "*guard.*")
 
 
@@ -155,6 +158,39 @@ def assert_keys(servers: Environment, *nodes: Node) -> None:
             assert client.mget(list(KEYS)) == list(KEYS.values())
 
 
+@contextmanager
+def no_lost_write(servers: Environment) -> Iterator[None]:
+    """Write new keys during the block; every write must succeed and reach every node.
+
+    Unlike the clients of a drill, one pipeline keeps its rate on a busy machine.
+    """
+    master, login = master_of(servers), servers.accounts.of("redis", "app")
+    url = f"redis://{master.address}:{servers.topology.redis.port}/1?socket_timeout=60"
+    start_s, end = now_s(), Event()
+
+    def write() -> int:
+        written, pipeline = 0, client.pipeline(transaction=False)
+        while not end.wait(0.01):
+            for number in range(written, int((now_s() - start_s) * WRITES_PER_S)):
+                pipeline.set(f"new:{number}", number)
+            written += len(pipeline.execute())
+        print(f"{written} writes in {now_s() - start_s:.1f} s")
+        return written
+
+    client = redis.from_url(url, username=login.user, password=login.password)
+    with client, ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            end.set()
+        written = writer.result()
+        client.wait(len(servers.redis_nodes) - 1, 30_000)
+        for server in query.read_snapshot(servers).nodes:
+            assert server.info["db1"]["keys"] == written
+        client.flushdb()
+
+
 def assert_failover(servers: Environment) -> None:
     """Restart the other nodes from their files, then kill the master."""
     old = master_of(servers)
@@ -185,7 +221,7 @@ class TestSetOfAnotherTool:
     ) -> None:
         before, ids, inv = settings(servers), run_ids(servers), machines.inv
 
-        def adopt() -> None:
+        with no_lost_write(servers):
             configs = for_each(servers.server_nodes, read_configs)
             assert " keys, " in ok(machines.adopt()).out
             assert for_each(servers.server_nodes, read_configs) == configs
@@ -194,9 +230,6 @@ class TestSetOfAnotherTool:
             assert settings(servers) == before
             machines.edit("appendonly", "true")
             ok(inv("provision"))
-
-        writes = under_load(servers, adopt, NAME, confirmations=1)
-        assert (writes.lost, writes.acknowledged > 0) == (0, True)
         ok(inv("diff"))
         assert run_ids(servers) == ids
         assert_keys(servers)
@@ -251,9 +284,11 @@ class TestSetOfAnotherTool:
     def test_daily_append_only_file_is_complete_before_a_restart(
         self, machines: Machines, servers: Environment
     ) -> None:
+        with redis_client(servers, master_of(servers), database=1) as client:
+            client.flushdb()
         for node in servers.redis_nodes:
             with redis_client(servers, node) as client:
-                client.config_set("rdb-key-save-delay", 1_000_000 // client.dbsize())
+                client.config_set("rdb-key-save-delay", 1000)  # microseconds
         machines.edit("appendonly", "true")
         ok(machines.inv("provision"))
         for server in query.read_snapshot(servers).nodes:
