@@ -29,6 +29,8 @@ from redis_ha.templates import scripts
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv, Result, run
 
+pytestmark = pytest.mark.timeout(900)
+
 INSTALL = "tests/suites/adopt/install.sh"
 NAME = "suite-of-adopt"
 SETS = {
@@ -174,7 +176,6 @@ def no_lost_write(servers: Environment) -> Iterator[None]:
             for number in range(written, int((now_s() - start_s) * WRITES_PER_S)):
                 pipeline.set(f"new:{number}", number)
             written += len(pipeline.execute())
-        print(f"{written} writes in {now_s() - start_s:.1f} s")
         return written
 
     client = redis.from_url(url, username=login.user, password=login.password)
