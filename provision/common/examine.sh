@@ -13,7 +13,7 @@ set -euo pipefail
 PORTS=
 UNITS=
 PROC=${PROC:-/proc}
-# This tool installs this file with each Redis.
+# This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
 OURS=${OURS:-/usr/local/lib/redis-ha/check-data.sh}
 FOLDERS=(/etc /var/lib)
 # Less is too little for packages and a configuration
@@ -66,7 +66,7 @@ main() {
 	parse "$@"
 	echo "clock $(date +%s)"
 	unwritable
-	[ -e "$OURS" ] || servers
+	[ -e "$OURS" ] || [ -e "${OURS%/*}/info-period.sh" ] || servers
 }
 
 main "$@"

@@ -38,6 +38,14 @@ examine() {
 	[[ $output != *secret* && $output != *docker* && $output != *nginx* ]]
 }
 
+@test "a Sentinel of this tool is no obstacle on a machine without Redis" {
+	server 10 redis-sentinel redis-sentinel.service 'redis-sentinel *:26379'
+	touch "$root/info-period.sh"
+	examine
+	[ "$status" -eq 0 ]
+	[[ $output != *server* ]]
+}
+
 @test "a Redis of this tool is no obstacle" {
 	server 10 redis-server redis-server.service redis-server 127.0.0.1:6379
 	touch "$root/ours"
