@@ -130,11 +130,12 @@ def change(
     """
     environment, before = run.environment, run.environment.phase
     phase, servers = next_phase(environment), _servers(environment, snapshot)
+    if phase in (Phase.ADDING, Phase.USERS):
+        _require_no_acl_file(files)
     if phase is Phase.ONE_PASSWORD or not servers:
         return snapshot, files
     if before is Phase.ONE_PASSWORD:
         _require_free_names(environment, servers)
-        _require_no_acl_file(files)
     planned = environment.planned(phase)
     commands = {
         server.name: tuple(_commands(environment, server, _wanted(planned, server, master)))
@@ -252,7 +253,7 @@ def _require_no_acl_file(files: LiveFiles) -> None:
     """
     for name, node_files in files.items():
         for file in node_files:
-            current = file.current or "" if file.target.file.is_rewritten else ""
+            current = file.current or "" if file.is_managed else ""
             if path := acl.acl_file(current):
                 raise NotApplicable(
                     f"{name}: {file.path} names the ACL file {path}, and access.users needs the "

@@ -17,7 +17,7 @@ from redis_ha.provision import users
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.provision.users import RunningServer
 from redis_ha.roles.adopted import Adopted
-from redis_ha.roles.redis import Redis
+from redis_ha.roles.redis import ROLE, Redis
 from tests.unit import builders
 
 ONE, ADDING, USERS, REMOVING = Phase
@@ -123,3 +123,14 @@ def test_only_new_nodes_get_users_without_being_asked(
     monkeypatch.setattr(provision_files, "read_configs", lambda _: {"redis": config})
     users.begin_stopped(ScriptRun(built.with_tables(table), (), print, print), None)
     assert built.phase is phase
+
+
+def test_an_acl_file_is_refused_on_stopped_nodes_with_users(
+    built: Environment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(users, "_servers", lambda *_: [])
+    save_phase(built.folder, USERS)
+    files = provision_files.read_files(built, built.node("redis1"), "redis1", [ROLE])
+    edited = [replace(file, current=f"{MANAGED}\naclfile /etc/users.acl\n") for file in files]
+    with pytest.raises(NotApplicable, match=r"names the ACL file /etc/users\.acl"):
+        users.change(ScriptRun(built, (), print, print), None, {"redis1": edited}, "redis1")
