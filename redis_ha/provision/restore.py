@@ -1,8 +1,8 @@
 """Replace the data of all nodes by those of a backup, or of another Redis."""
 
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from redis_ha import append_only, backup, encryption
@@ -18,6 +18,7 @@ from redis_ha.providers import Log
 from redis_ha.provision import apply, data, plan
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import last_line
 
 FOLDER, FILE = "restore", "dump.rdb"
@@ -74,13 +75,14 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
     The next run continues an interrupted one.
 
     Raises:
-        CheckFailed: the server of the nodes cannot load the file; nothing was changed.
+        CheckFailed: the server of the nodes cannot load the file, or a disk is too full; nothing
+            was changed.
         RedisHaError: a step failed. The old data are still on the nodes.
     """
     before = query.read_snapshot(environment)
     master = _master(environment, before)
     run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
-    _upload(master, file)
+    _prepare(environment, master, file)
     persist.persist_all(environment, log)
     for_each(environment.server_nodes, lambda node: data.stop_servers(run, node))
     # The master first: until it has the backup, `up` finds the old data on the others.
@@ -89,12 +91,8 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
         data.load_append_only(run, master, FOLDER, file.manifest)
     else:
         data.load_snapshot(run, master, f"{FOLDER}/{FILE}")
+    _start_all(run, master, can_start=health.all_servers_up(before))
     _delete_upload(master)
-    others = [node for node in environment.redis_nodes if node is not master]
-    for_each(others, lambda node: data.save_data(run, node))
-    if health.all_servers_up(before):  # their files name this master
-        with suppress(RedisHaError):  # `provision` finds the reason
-            for_each(environment.server_nodes, _start)
     return apply.provision_required(environment, on_step, log, master.name)
 
 
@@ -102,10 +100,65 @@ def _master(environment: Environment, snapshot: Snapshot) -> Node:
     return environment.node(snapshot.master or environment.topology.first_master.name)
 
 
-def _start(node: Node) -> None:
-    """Start all servers of a node with their present files."""
-    for name in node.servers.names:
-        node.units.start(name)
+def _start_all(run: ScriptRun, master: Node, *, can_start: bool) -> None:
+    """Save the data of the replicas while the master loads; then start them and the Sentinels.
+
+    A replica that starts earlier waits a second for its next attempt, and is empty if promoted.
+
+    Args:
+        can_start: the present files name this master; otherwise `provision` starts the servers.
+    """
+
+    def first(node: Node) -> bool:
+        if node is master:
+            return can_start and _start(node, [REDIS])
+        data.save_data(run, node)
+        return True
+
+    if all(for_each(run.environment.redis_nodes, first).values()):
+        for_each(run.environment.server_nodes, lambda node: _start(node, node.servers.names))
+
+
+def _start(node: Node, names: Iterable[str]) -> bool:
+    """Start servers with their present files; if that fails, `provision` finds the reason."""
+    try:
+        for name in names:
+            node.units.start(name)
+    except RedisHaError:
+        return False
+    return True
+
+
+def _prepare(environment: Environment, master: Node, file: Source) -> None:
+    """Do all that may be refused, while clients still get answers."""
+    paths = file.files if isinstance(file, AppendOnlyFiles) else (file.path,)
+    size = sum(path.stat().st_size for path in paths)
+
+    def prepare(node: Node) -> None:
+        if node is master:
+            _upload(node, file)
+        _require_room(node, size)
+
+    try:
+        for_each(environment.redis_nodes, prepare)
+    except RedisHaError:
+        _delete_upload(master)
+        raise
+
+
+def _require_room(node: Node, size: int) -> None:
+    """Check that a node has room for new data of this size, and that `save_data` keeps the old."""
+    folder = node.path(DATA)
+    unused = (f"--exclude={name}" for name in (FOLDER, "*.replaced-*", "vendor-*"))
+    # `du` fails if Redis removes a file meanwhile, and still prints the sum.
+    used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()
+    free = node.run("df", "-m", "--output=avail", folder, sudo=True).stdout.split()[-1]
+    needed_mib = max(int(used[0]), size >> 20) + 1
+    if int(free) <= needed_mib:
+        raise CheckFailed(
+            f"{node.name}: {folder} has {free} MiB free, and needs more than {needed_mib} to keep "
+            "the present data; nothing was changed: make room, and repeat the command"
+        )
 
 
 def _upload(node: Node, file: Source) -> None:
@@ -113,22 +166,18 @@ def _upload(node: Node, file: Source) -> None:
     folder = f"{node.path(DATA)}/{FOLDER}"
     _delete_upload(node)
     node.run("mkdir", "-m", "700", folder, sudo=True)
-    try:
-        if isinstance(file, AppendOnlyFiles):
-            for path in file.files:
-                backup.copy(path, node, f"{folder}/{path.name}", sudo=True)
-            append_only.check(
-                file, lambda program, name: backup.run_check(node, f"{folder}/{name}", program)
-            )
-            return
-        backup.copy(file.path, node, f"{folder}/{FILE}", sudo=True)
-        checked = backup.run_check(node, f"{folder}/{FILE}")
-        if not checked.ok:
-            reason = last_line(checked.stdout + checked.stderr)
-            raise CheckFailed(f"{node.name} cannot load {file.path}: {reason}")
-    except RedisHaError:
-        _delete_upload(node)
-        raise
+    if isinstance(file, AppendOnlyFiles):
+        for path in file.files:
+            backup.copy(path, node, f"{folder}/{path.name}", sudo=True)
+        append_only.check(
+            file, lambda program, name: backup.run_check(node, f"{folder}/{name}", program)
+        )
+        return
+    backup.copy(file.path, node, f"{folder}/{FILE}", sudo=True)
+    checked = backup.run_check(node, f"{folder}/{FILE}")
+    if not checked.ok:
+        reason = last_line(checked.stdout + checked.stderr)
+        raise CheckFailed(f"{node.name} cannot load {file.path}: {reason}")
 
 
 def _delete_upload(node: Node) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -118,3 +119,14 @@ def test_lock_ends_with_a_killed_command(inv: Inv, machines: Machines) -> None:
     log_has("connection lost")
     assert inv("up").status == 0
     assert "connection lost" in inv("audit").out
+
+
+def test_restore_needs_room_for_the_old_data(inv: Inv, machines: Machines, tmp_path: Path) -> None:
+    file = inv("backup", "--to", str(tmp_path), "--json").record["path"]
+    with obstacle(
+        machines, "mount -t tmpfs -o size=4k full /var/lib/redis", "umount /var/lib/redis"
+    ):
+        result = inv("restore", file, "--yes")
+    assert result.status == 1
+    assert "redis3: /var/lib/redis has 1 MiB free" in result.error
+    assert shell(machines, "ls /var/lib/redis", "server1").split() == ["appendonlydir"]
