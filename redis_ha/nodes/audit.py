@@ -48,8 +48,10 @@ def locked(nodes: Sequence[Node]) -> Iterator[None]:
         result = "interrupted"
         raise
     finally:
-        while _held:
-            _release(_held.popitem()[1], result)
+        for node in nodes:
+            if stream := _held.pop(node.name, None):
+                _release(stream, result)
+                cast("SshNode", node).keep_open(None)
 
 
 def log_change(node: str, step: str) -> None:
@@ -80,6 +82,7 @@ def _lock(node: "SshNode", facts: Sequence[str]) -> None:
         for line in stream.makefile("r"):  # a login shell may print lines first
             if line == "locked\n":
                 _held[node.name] = stream
+                node.keep_open(stream)
                 return
             if line.startswith("held "):
                 holder = line.removeprefix("held ").strip()

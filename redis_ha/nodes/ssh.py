@@ -191,6 +191,10 @@ class SshNode(Node):
             on_error.pop_all()
         return stream
 
+    def keep_open(self, stream: Stream | None) -> None:
+        """Let this command, or none, outlast `close`, by which the firewall tests a new login."""
+        self._session.kept = stream.get_transport() if stream else None
+
     def _answer_sudo(self, stream: Stream, password: str) -> None:
         """Send the password if sudo asks for it, and wait until the command runs."""
         output = ""

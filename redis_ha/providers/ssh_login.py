@@ -59,6 +59,8 @@ class Session:
         self._client: SSHClient | None = None
         self._open = SingleFlight(self._connect)  # once for all threads
         self._channels = BoundedSemaphore(CHANNELS)
+        self.kept: Transport | None = None
+        """A connection that `close` only stops to use: it holds a lock."""
 
     def transport(self) -> Transport:
         """Return the open connection; connect if there is none.
@@ -113,7 +115,8 @@ class Session:
         """Close the connection. The next command opens a new one."""
         if client := self._client:
             self._client = None
-            client.close()
+            if client.get_transport() is not self.kept:
+                client.close()
 
     def _connect(self) -> None:
         client = self._client

@@ -39,6 +39,13 @@ def test_command_is_logged_as_text(nodes: list[Node], monkeypatch: pytest.Monkey
     assert entry.changes == {"redis1": ["redis.conf"]}
 
 
+def test_lock_outlasts_a_new_login(nodes: list[Node]) -> None:
+    with audit.locked(nodes):
+        nodes[0].close()
+        assert not nodes[0].run("flock", "-n", audit.LOCK, "true", check=False).ok
+    assert results(nodes) == ["ok"]
+
+
 def test_errors_release_the_lock(nodes: list[Node]) -> None:
     for error in (CheckFailed, KeyboardInterrupt):
         with pytest.raises(error), audit.locked(nodes):
