@@ -87,11 +87,22 @@ class Analysis:
 
     def first_write_s(self, kind: str) -> float | None:
         """Return when a write of this kind of client was acknowledged again."""
+        if kind == SITE_PAGE:
+            return self._served_again_s()
         has_node = any(write.acknowledged and write.node for write in self.history.writes(kind))
         if not self.moves or not has_node:
             return self.availability(kind).resumed_s
         fault_s = self.evidence.fault_s
         first = self.history.acknowledged_elsewhere(self.old_master, fault_s, {kind})
+        return self.evidence.since(first.ended_s) if first else None
+
+    def _served_again_s(self) -> float | None:
+        """Return the first page after the last error; a slow site has gaps without any fault."""
+        pages = self.history.writes(SITE_PAGE)
+        errors_s = [page.invoked_s for page in pages if not page.acknowledged]
+        first = self.history.acknowledged_after(
+            max([self.evidence.fault_s, *errors_s]), {SITE_PAGE}
+        )
         return self.evidence.since(first.ended_s) if first else None
 
 

@@ -9,6 +9,7 @@
 declare(strict_types=1);
 
 use Doctrine\DBAL\Platforms\MySQL80Platform;
+use Doctrine\DBAL\Schema\Table;
 use Doctrine\DBAL\Types\StringType;
 use TYPO3\CMS\Core\Core\BootService;
 use TYPO3\CMS\Core\Core\Bootstrap;
@@ -40,7 +41,16 @@ $connection->insert('sys_template', ['uid' => 1, 'pid' => 1, 'title' => 'Main', 
 $statements = $container->get(SqlReader::class)->getCreateTableStatementArray(
     $container->get(SqlReader::class)->getTablesDefinitionString()
 );
-$tables = (fn(): array => $this->parseCreateTableStatements($statements))->call($container->get(SchemaMigrator::class));
+$parts = (fn(): array => $this->parseCreateTableStatements($statements))->call($container->get(SchemaMigrator::class));
+$tables = [];
+foreach ($parts as $part) { // in TYPO3 12 each extension has its own part of a table
+    $first = $tables[$part->getName()] ?? $part;
+    $tables[$part->getName()] = $first === $part ? $part : new Table(
+        $part->getName(),
+        $part->getColumns() + $first->getColumns(),
+        $part->getIndexes() + $first->getIndexes(),
+    );
+}
 $platform = new MySQL80Platform();
 echo "-- MySQL dump 10.13  Distrib 8.0.36, for Linux (x86_64)\nSET @@SESSION.SQL_LOG_BIN= 0;\n";
 echo "CREATE DATABASE /*!32312 IF NOT EXISTS*/ `live` /*!80016 DEFAULT ENCRYPTION='N' */;\nUSE `live`;\n";

@@ -41,6 +41,12 @@ def test_a_site_must_come_back() -> None:
     ]
 
 
+def test_a_site_is_back_with_its_first_page_after_the_last_error() -> None:
+    pages = [operation(FAULT_S + at_s, None, client="site-page-1") for at_s in (1, 3, 9)]
+    failed = operation(FAULT_S + 2, None, Outcome.FAILED, client="site-page-1")
+    assert Analysis(seen(), History([*pages, failed])).first_write_s("site-page") == 3
+
+
 def of_redis1(history: list[Operation]) -> list[Operation]:
     return [op for op in history if op.node == "redis1"]
 
