@@ -20,6 +20,7 @@ use TYPO3\CMS\Core\Database\ConnectionPool;
 use TYPO3\CMS\Core\Session\SessionManager;
 use TYPO3\CMS\Core\Session\UserSessionManager;
 use TYPO3\CMS\Core\Site\SiteFinder;
+use TYPO3\CMS\Core\Utility\GeneralUtility;
 
 require __DIR__ . '/../autoload.php';
 const EDITOR = 'redis-ha-editor';
@@ -32,6 +33,11 @@ const PAGE = 1;
 $loader = require "$folder/vendor/autoload.php";
 SystemEnvironmentBuilder::run(0, SystemEnvironmentBuilder::REQUESTTYPE_CLI);
 $container = Bootstrap::init($loader);
+// The drill reports the last line, where TYPO3's own handler has only a line number.
+set_exception_handler(static function (Throwable $error): never {
+    fwrite(STDERR, strtr($error->getMessage(), "\n", ' ') . "\n");
+    exit(1);
+});
 $container->get(BootService::class)->loadExtLocalconfDatabaseAndExtTables();
 $database = $container->get(ConnectionPool::class)->getConnectionByName('Default');
 
@@ -60,7 +66,7 @@ $common = ['tstamp' => $now, 'crdate' => $now];
 $highest = static fn(string $table): int => (int)$database->executeQuery("SELECT MAX(uid) FROM $table")->fetchOne();
 $first = 1 + max($highest('pages'), $highest('tt_content'));
 $root = null;
-foreach ($container->get(SiteFinder::class)->getAllSites() as $site) {
+foreach (GeneralUtility::makeInstance(SiteFinder::class)->getAllSites() as $site) {
     $root = $site->getBase()->getPath() === '/' || $root === null ? $site->getRootPageId() : $root;
 }
 for ($number = 0; $number <= Stories::COUNT; $number++) {
