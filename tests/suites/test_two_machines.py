@@ -1,4 +1,4 @@
-"""The loss of one of two Redis nodes: the advice of `doctor`, and a drill before and after it."""
+"""The loss of one of two Redis nodes: the advice of `doctor`, and a drill without and with it."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,14 +20,13 @@ TWO_EACH = '{name = "redis1", roles = ["redis"]}'
 ONE_EACH = """
 {name = "redis1", roles = ["redis"], sentinels = [26379]},
 {name = "redis2", sentinels = [26379]},
-{name = "third", host = 42, roles = [], sentinels = [26379]},
+{name = "third", host = 42, roles = ["sentinel"], sentinels = [26379]},
 """
 
 
-@pytest.fixture(scope="module")
-def inv(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Inv]:
-    path: Path = tmp_path_factory.mktemp("inventory") / "two-machines.toml"
-    inv = Inv(path, request.config.getoption("--provider"))
+@pytest.fixture
+def inv(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Inv]:
+    inv = Inv(tmp_path / "two-machines.toml", request.config.getoption("--provider"))
     yield inv
     inv("down", "--purge")
 
