@@ -253,7 +253,7 @@ def _require_no_acl_file(files: LiveFiles) -> None:
     """
     for name, node_files in files.items():
         for file in node_files:
-            current = file.current or "" if file.is_managed else ""
+            current = file.current or "" if file.target.file.is_rewritten else ""
             if path := acl.acl_file(current):
                 raise NotApplicable(
                     f"{name}: {file.path} names the ACL file {path}, and access.users needs the "
