@@ -151,9 +151,9 @@ def test_replicas_can_be_promoted_again_after_their_guards_were_killed(
     for node in replicas:
         node.run("kill", "-KILL", str(node.units.pid("guard")), sudo=True)
         node.units.restart("redis")
-    snapshot = poll(
-        lambda: query.read_snapshot(environment),
-        accept=lambda snapshot: all(view.running_priority == 100 for view in snapshot.replicas),
+    priorities = poll(
+        lambda: [view.running_priority for view in query.read_snapshot(environment).replicas],
+        accept=[100, 100].__eq__,
         timeout_s=30,
     )
-    assert [view.running_priority for view in snapshot.replicas] == [100, 100]
+    assert priorities == [100, 100]
