@@ -46,12 +46,16 @@ def claimed(inventory: str, file: Path) -> str:
     """Return the name of an inventory's state: its own name, unless another file owns that.
 
     The first file with a name owns it until it is deleted. So a moved file keeps its environment.
+    A second file keeps the nodes that it has, whatever happens to the first one.
     """
     path = _state_path(file)
+    second = f"{inventory}-{crc32(str(path).encode()):08x}"
+    if (STATE / second / PROVIDER).exists():
+        return second
     with suppress(FileNotFoundError):
         owner = Path((STATE / inventory / OWNER).read_text(encoding="utf-8"))
         if owner != path and (owner.exists() or _is_sample(owner)):
-            return f"{inventory}-{crc32(str(path).encode()):08x}"
+            return second
     return inventory
 
 

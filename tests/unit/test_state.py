@@ -120,6 +120,15 @@ def test_inventories_with_the_same_name_have_different_states(tmp_path: Path) ->
     assert [opened(one), opened(other), opened(one)] == ["x", apart, "x"]
 
 
+def test_second_inventory_keeps_its_nodes_when_the_first_is_deleted(tmp_path: Path) -> None:
+    one, other = tmp_path / "one" / "x.toml", tmp_path / "other" / "x.toml"
+    opened(one)
+    second = opened(other)
+    state.remember(second, "local")
+    one.unlink()
+    assert opened(other) == second
+
+
 def test_state_without_an_owner_belongs_to_the_inventory(tmp_path: Path) -> None:
     state.folder("x", "local")
     assert opened(tmp_path / "one" / "x.toml") == "x"
