@@ -62,6 +62,8 @@ prepare_packages() {
 	install_in_site composer.json 644 composer.json
 	[ -e "$ROOT$DATA/version" ] || return 0
 	composer update --no-install
+	# Without a digest the next run installs packages, even if it returns to the old ones
+	quietly rm -f "$ROOT$DATA/digest"
 	# Close the site during the upgrade: pages of mixed versions would stay in the cache
 	writing "$ROOT$DATA/closed" touch "$ROOT$DATA/closed"
 }

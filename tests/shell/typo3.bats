@@ -109,7 +109,7 @@ result() { steps | sed -n "s/^:: $1 //p"; }
 	FAILS=upgrade:run configure
 	[ "$status" -eq 2 ]
 	[ -e "$data/closed" ]
-	[ "$(cat "$data/digest")" = 0123 ]
+	[ ! -e "$data/digest" ]
 	configure
 	[ "$status" -eq 0 ]
 	[ "$(result schema)" = changed ]
