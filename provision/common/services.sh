@@ -138,6 +138,7 @@ supervisor_restart() {
 # `supervisorctl stop` sends SIGKILL, as drills need it, so this sends SIGTERM first. It waits for a
 # process that is starting: supervisord would count its end as a failed start.
 supervisor_stop() {
+	! grep -Eq "^$NODE:$1 +STOPPED" <<<"$STATES" || return 0
 	# A process that fails at every start stays in this state
 	supervisor_leaves STARTING "$1" || true
 	if supervisor_active "$1"; then
