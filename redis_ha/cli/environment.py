@@ -18,7 +18,7 @@ from redis_ha.places import CMD
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from redis_ha.cluster.state import Snapshot
     from redis_ha.nodes import Node
@@ -115,7 +115,7 @@ def up(
         print_json(status.status_of(environment, lambda: snapshot).as_json(environment))
     else:
         _show_environment(environment, snapshot, missing)
-    if problems := processes.process_problems(process_states):
+    if problems := [*processes.process_problems(process_states), *_essential(environment, missing)]:
         raise CheckFailed(f"Redis is up, but other services are not: {'; '.join(problems)}")
     if unusable:
         raise CheckFailed(f"{'; '.join(unusable.values())}; then repeat `{CMD} up`")
@@ -126,6 +126,14 @@ def _require_sources(environment: Environment) -> None:
     for role in roles.registry():
         if require_sources := roles.capability("provision", role, "require_sources"):
             require_sources(environment)
+
+
+def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
+    """Yield the reasons for missing roles without which `up` has failed."""
+    for role, reason in missing.items():
+        is_essential = roles.capability("provision", role, "is_essential")
+        if is_essential and is_essential(environment):
+            yield reason
 
 
 def _missing_services(missing: Mapping[str, str]) -> dict[str, str]:

@@ -98,3 +98,12 @@ def test_inventory_opens_the_way_out(copy: Inv) -> None:
     copy.inventory.write_text(text)
     assert {"outgoing", "scheduler"} <= steps(copy)
     assert not state(copy)["reaches"]
+
+
+def test_up_fails_while_the_database_is_not_loaded(copy: Inv) -> None:
+    dump = copy.inventory.parent / "dump.sql"
+    dump.write_text(dump.read_text().replace("INSERT INTO", "INSERT ONTO"))
+    assert copy("typo3.sync").status == 2
+    up = copy("up")
+    assert up.status == 1
+    assert "Redis is up, but other services are not" in up.error
