@@ -429,7 +429,7 @@ def installed_watcher(environment: Environment, node: Node) -> Iterator[None]:
     request = typo3_settings.SettingsRequest(SUPPORTED["13.4"], "proxy")
     files = {
         "watch.sh": typo3_settings.watch_script(environment, request).encode(),
-        "password": environment.secrets["redis"].encode(),
+        "password": environment.accounts.of("redis", "app").password.encode(),
         "typo3": b"",
     }
     site = "/srv/www/shop"
