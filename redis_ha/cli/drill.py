@@ -56,7 +56,7 @@ LOAD_OPTIONS = {
     "requests": Option(
         "page requests per second of all visitors",
         None,
-        "50 of php-session, 20 of a site",
+        "50 of php-session, 20 of a TYPO3 site",
         "N",
         options.whole(1, 1000),
     ),
