@@ -113,13 +113,16 @@ def _of_protocol(words: Iterable[str]) -> str:
 
 
 def _bytecode_cache() -> BytecodeCache:
-    """Keep compiled templates beside the compiled modules: compiling them takes 0.1 s."""
+    """Keep compiled templates beside the compiled modules: compiling them takes 0.1 s.
+
+    An installed package keeps none, because pip would not remove them.
+    """
     from jinja2 import FileSystemBytecodeCache, __version__
 
     class Cache(FileSystemBytecodeCache):
         def dump_bytecode(self, bucket: Bucket) -> None:
-            if not sys.dont_write_bytecode:
-                with suppress(OSError):  # a read-only installation, or a full disk
+            if PROJECT == places.WORKSPACE and not sys.dont_write_bytecode:
+                with suppress(OSError):  # a read-only checkout, or a full disk
                     super().dump_bytecode(bucket)
 
     # Jinja notices a changed template, but not a change of the options in this file.
