@@ -121,7 +121,7 @@ def _bytecode_cache() -> BytecodeCache:
 
     class Cache(FileSystemBytecodeCache):
         def dump_bytecode(self, bucket: Bucket) -> None:
-            if PROJECT == places.WORKSPACE and not sys.dont_write_bytecode:
+            if places.IS_CHECKOUT and not sys.dont_write_bytecode:
                 with suppress(OSError):  # a read-only checkout, or a full disk
                     super().dump_bytecode(bucket)
 
