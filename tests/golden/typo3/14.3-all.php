@@ -9,7 +9,7 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
- * /etc/redis-ha/typo3/redis-password contains only the password of the user typo3. Its mode is 0640, its group that of PHP.
+ * /etc/redis-ha/typo3/redis-password contains only the password. Its mode is 0640, its group that of PHP.
  * Leave it empty if Redis has no password. If it is missing, the site works without Redis.
  * Set default_socket_timeout = 10 in php.ini: longer than the proxy lets a connection wait for a master.
  * Set openssl.cafile in php.ini to the CA that has signed the certificate of 127.0.0.1.
