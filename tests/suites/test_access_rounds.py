@@ -100,7 +100,7 @@ def test_a_change_loses_no_write_and_needs_no_failover(
         end_s = now_s()
     pause_s = availability(load.history.writes(CONFIRMED), start_s).longest_gap_s
     count = sum(op.acknowledged and start_s < op.ended_s < end_s for op in load.history)
-    figures = {"longest_pause_s": round(pause_s, 3), "writes_per_s": count // (end_s - start_s)}
+    figures = {"longest_pause_s": round(pause_s, 3), "requests_per_s": count // (end_s - start_s)}
     save_record("access-rounds", {name: figures}, f"{name}: {figures}")
     assert pause_s < environment.topology.sentinel.down_after_ms / 1000
 
