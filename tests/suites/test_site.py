@@ -261,7 +261,9 @@ def read_logs(running: Environment, role: str) -> list[str]:
 def test_the_scheduler_runs_its_tasks(node: Node) -> None:
     wait_until(
         lambda: console(node, "scheduler:list"),
-        accept=lambda tasks: tasks.count("redis-ha: ") == 2 and "late" not in tasks,
+        accept=lambda tasks: (
+            "of sessions" in tasks and "of caches" in tasks and "late" not in tasks
+        ),
         what="the first run of both tasks",
         timeout_s=150,
     )
@@ -275,10 +277,11 @@ $pages['backend'] = 'OwnBackend';
 
 
 def test_each_cache_class_gets_a_garbage_task(inv: Inv, node: Node) -> None:
+    before = console(node, "scheduler:list").count("redis-ha: ")
     put(node, f"{SYSTEM}/own.php", OWN_CLASS)
     try:
         assert provision_site(inv) == {"content": "changed"}
-        assert console(node, "scheduler:list").count("redis-ha: ") == 3
+        assert console(node, "scheduler:list").count("redis-ha: ") == before + 1
     finally:
         node.run("rm", node.path(f"{SYSTEM}/own.php"), sudo=True)
         sql(node, "DELETE FROM tx_scheduler_task WHERE description LIKE '%OwnBackend'")
@@ -391,7 +394,7 @@ def test_typo3_check_finds_only_a_wrong_setting(running: Environment, inv: Inv, 
     finally:
         node.run("rm", node.path(f"{SYSTEM}/own.php"), sudo=True)
     assert wrong.status == 1
-    assert "pages: database" in finding_names(wrong)
+    assert "sessions FE: database" in finding_names(wrong)
 
 
 def finding_names(result: Result) -> set[str]:

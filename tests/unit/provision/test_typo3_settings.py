@@ -240,4 +240,5 @@ def test_settings_have_the_acl_user_of_applications(mode: str) -> None:
     assert "'shop'" in named
     if mode == "proxy":
         script = typo3_settings.watch_script(with_users, SettingsRequest(V13, mode))
-        assert '"user" => "app"' in script
+        assert '"user" => $argv[5]' in script
+        assert "\"$PASSWORD\" '' app\n" in script
