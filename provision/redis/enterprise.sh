@@ -8,6 +8,7 @@ install_enterprise() {
 	package=$(server_package)
 	install_packages "$package" openssl
 	[ "$package" = redis ] || name_valkey_redis
+	add_sentinel_template
 }
 
 # server_package - print the installed package, or the best one of the repositories
@@ -43,17 +44,27 @@ name_valkey_redis() {
 		[ -e "$PROGRAM_FOLDER/redis-$name" ] || quietly ln -sf "valkey-$name" "$PROGRAM_FOLDER/redis-$name"
 	done
 	write_unit redis-sentinel redis-sentinel sentinel
-	write_unit redis-sentinel@ redis-sentinel sentinel-%i
 	write_unit redis redis-server redis # last: an interrupted run starts again
 	quietly systemctl daemon-reload
 	report valkey changed
+}
+
+# The packages have a unit for one Sentinel only
+add_sentinel_template() {
+	if [ -e "$UNIT_FOLDER/redis-sentinel@.service" ]; then
+		report units ok
+	elif due units; then
+		write_unit redis-sentinel@ redis-sentinel sentinel-%i
+		quietly systemctl daemon-reload
+		report units changed
+	fi
 }
 
 # write_unit NAME PROGRAM CONFIGURATION
 write_unit() {
 	writing "$UNIT_FOLDER/$1.service" replace_file "$UNIT_FOLDER/$1.service" /dev/fd/3 -m 644 3<<-UNIT
 		[Unit]
-		Description=Valkey as $2
+		Description=$2 with $3.conf
 		After=network-online.target
 		Wants=network-online.target
 

@@ -59,6 +59,7 @@ finds_upgrade() {
 @test "Enterprise Linux 9 gets Redis 7.2 from its module, not 6.2" {
 	install_on el9 dnf rpm
 	finds_upgrade 'redis 7.2.7-1 7.2.8-1'
+	[ -s "$machine/etc/systemd/system/redis-sentinel@.service" ]
 }
 
 @test "Enterprise Linux 10 gets Valkey with the programs and units of Redis" {
