@@ -28,6 +28,8 @@ SCRIPT = "provision/redis/put-back.sh"
 PLACED = frozenset({"replicaof", "dir", "replica-priority"})
 """Settings that are not compared: Sentinel sets the master, the guard sets the priority, and a
 folder may have several names."""
+OF_UNIT = frozenset({"daemonize", "supervised"})
+"""Settings that the units of distributions override on the command line, at every start."""
 REWRITE_ERROR = "Rewriting config file: "
 """Comes before the system's error in the reply to CONFIG REWRITE."""
 NOT_SAVED = "what it has only in memory is not saved"
@@ -64,7 +66,7 @@ class ConfigFile:
         changed = [
             (key, values)
             for key, values in self.settings.items()
-            if key[0] not in PLACED
+            if key[0] not in PLACED | OF_UNIT
             and config_file.read_values(settings, key) not in (None, " ".join(values[-1]))
         ]
         return {

@@ -9,7 +9,6 @@ from redis_ha.cluster.redis_replies import MIB
 from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.inventory.model import Client
-from redis_ha.places import CMD
 
 
 def passwords(settings: Settings) -> Iterator[Finding]:
@@ -29,7 +28,7 @@ def _missing_password(process: ProcessSettings) -> Iterator[Finding]:
         setting = "requirepass (Sentinel)"
     elif not process.is_protected:
         now, severity = "not set, with protected-mode no", Severity.WRONG
-    better = f"a generated password, as `{CMD} provision` sets it"
+    better = "a long random password"
     why = "anyone who reaches the port can read and change everything"
     yield Finding(setting, severity, now, better, why)
 

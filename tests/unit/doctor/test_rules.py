@@ -241,19 +241,19 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         one_redis(1, has_password=False),
         "requirepass",
         RISKY,
-        "a generated password, as `./inv provision` sets it",
+        "a long random password",
     ),
     "Redis without a password and protected mode": (
         one_redis(1, has_password=False, is_protected=False),
         "requirepass",
         WRONG,
-        "a generated password, as `./inv provision` sets it",
+        "a long random password",
     ),
     "Sentinel without a password": (
         one_sentinel(has_password=False),
         "requirepass (Sentinel)",
         RISKY,
-        "a generated password, as `./inv provision` sets it",
+        "a long random password",
     ),
     "replica without masterauth": (
         one_redis(2, has_master_password=False),
