@@ -15,6 +15,7 @@ from typing import Any
 from invoke.collection import Collection
 from invoke.config import Config, merge_dicts
 from invoke.exceptions import Exit, ParseError, UnknownFileType
+from invoke.parser import Parser, ParserContext
 from invoke.program import Program
 
 from redis_ha import __version__
@@ -190,6 +191,15 @@ class CommandLine(Program):
             line = self._parse(self.core.unparsed)
             self.core.unparsed[:] = line.finish()
             super().parse_tasks()
+
+    def _make_parser(self) -> Parser:
+        """Return a parser for the typed tasks. Invoke would prepare the options of all tasks."""
+        contexts = [
+            ParserContext(name, aliases, task.get_arguments())
+            for (name, *aliases), task in _with_names(self.collection)
+            if {name, *aliases} & set(self.core.unparsed)
+        ]
+        return Parser(contexts, self.initial_context)
 
     def parse_cleanup(self) -> None:
         """Serve completion, lists and help."""

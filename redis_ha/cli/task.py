@@ -6,6 +6,7 @@ import inspect
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from copy import copy
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import wraps
@@ -98,6 +99,10 @@ class CliTask(Task[Any]):
         self.group, self.flags = group, flags
         by_parameter = {flag.parameter.name: flag for flag in flags}
         self.words = tuple(by_parameter[word] for word in words)
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> CliTask:
+        """Share the options, which never change: Invoke copies all tasks at each start."""
+        return copy(self)
 
     @property
     def summary(self) -> str:
