@@ -291,6 +291,11 @@ SUITES = {
         (NIGHTLY_DOCKER,),
         _own("hosts"),
     ),
+    "by_hand": Suite(
+        "Install machines with the steps that `render --to` writes. Nightly.",
+        (NIGHTLY_DOCKER,),
+        _own("hosts"),
+    ),
     "two_machines": Suite(
         "Test the loss of one of two Redis nodes, without and with a third Sentinel. Nightly.",
         (NIGHTLY_DOCKER,),

@@ -7,16 +7,18 @@ from pathlib import Path
 
 from redis_ha import roles, secrets
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access
+from redis_ha.inventory.access import Access, starts_with_users
 from redis_ha.nodes import Command, Node
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.ssh import SshNode
+from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.proc import Result
 from redis_ha.providers import Ssh
-from redis_ha.provision import files, plan
+from redis_ha.provision import files, firewall, node_certificates, plan
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import KERNEL, as_upload, process_flags
+from redis_ha.roles.redis import ACCOUNT
 from redis_ha.roles.role import Role
 from redis_ha.roles.users import secret
 from redis_ha.secrets import Secrets
@@ -25,6 +27,8 @@ from redis_ha.templates import render, scripts
 PAGE = "README.md"
 TEMPLATE = "hosts/steps.md.j2"
 PLACEHOLDER = "__{}_PASSWORD__"
+PASSWORDS = "provision/hosts/passwords.sh"
+"""The script that replaces the placeholders."""
 PRIVATE = 0o700
 
 
@@ -45,11 +49,13 @@ class Step:
     Args:
         commands: to be run as root, in this order, in the folder of the machine.
         files: what they install.
+        rules: those of its firewall, if it has one.
     """
 
     node: Node
     commands: Sequence[str]
     files: Sequence[NodeFile]
+    rules: firewall.Rules | None
 
 
 def export(environment: Environment, folder: Path) -> list[Path]:
@@ -79,8 +85,11 @@ def export(environment: Environment, folder: Path) -> list[Path]:
         TEMPLATE,
         steps=steps,
         missing=[role.name for role in others],
-        placeholders=sorted(_placeholders(planned, steps)),
-        page=PAGE,
+        passwords=_used_passwords(planned, steps),
+        password_script=PASSWORDS,
+        has_users=planned.accounts.has_users,
+        has_tls=planned.tls.is_used,
+        firewall_script=firewall.SCRIPT,
     )
     (folder / PAGE).write_text(page, encoding="utf-8")
     return [folder / node.name for node in nodes]
@@ -95,14 +104,14 @@ def _without_connections(environment: Environment) -> Environment:
         processes = environment.topology.processes(host.spec)
         nodes[host.spec.name] = _EmptyNode(host, host.access, processes)
     access = environment.topology.table(Access)
-    names = [*secrets.names(), *(secret(user.name) for user in access.applications)]
+    has_users = access.wants_users or starts_with_users(environment.topology)
     planned = replace(
-        environment, planned_phase=Phase.USERS if access.wants_users else Phase.ONE_PASSWORD
+        environment,
+        planned_phase=Phase.USERS if has_users else Phase.ONE_PASSWORD,
+        planned_tls=TlsPhase.TLS if access.tls else TlsPhase.PLAIN,
     )
     planned.__dict__["nodes"] = nodes
-    planned.__dict__["secrets"] = Secrets(
-        {name: PLACEHOLDER.format(name.upper()) for name in names}
-    )
+    planned.__dict__["secrets"] = Secrets(_placeholders(environment))
     return planned
 
 
@@ -120,13 +129,18 @@ def _machine(environment: Environment, node: Node, master: str) -> tuple[dict[st
     selected = [
         role for role in _roles(environment) if role.is_on(node.spec) and _is_complete(role)
     ]
-    contents: dict[str, bytes] = {}
+    contents = {**scripts(PASSWORDS)}
     commands: list[str] = []
     installed: list[NodeFile] = []
     for script in dict.fromkeys(name for role in selected for name in role.prepare):
         contents |= scripts(script)
         commands.append(f"bash {script}")
     commands.append(f"bash {KERNEL}")
+    if environment.tls.is_used:
+        contents |= scripts(node_certificates.SCRIPT)
+        commands += _certificate_commands(node)
+    if rules := firewall.rules_for(environment, node, by_hand=True):
+        contents |= firewall.installer(rules)
     groups = dict.fromkeys(
         tuple(other for other in plan.with_dependencies(role.name) if other in selected)
         for role in selected
@@ -144,24 +158,34 @@ def _machine(environment: Environment, node: Node, master: str) -> tuple[dict[st
         words = ("bash", script, "--files", name, *process_flags(node, processes))
         commands.append(shlex.join(words))
         installed += node_files
-    return contents, Step(node, commands, installed)
+    return contents, Step(node, commands, installed, rules)
+
+
+def _certificate_commands(node: Node) -> Iterator[str]:
+    """Yield the commands that install and check the operator's certificates."""
+    yield f"install -D -m 644 ca.crt {NODE_CA}"
+    if node.servers:
+        yield f"install -m 640 -g {ACCOUNT} node.pem {NODE_CERTIFICATE}"
+        yield f"bash {node_certificates.SCRIPT} --address {node.address}"
 
 
 def _with_placeholders(environment: Environment, content: bytes) -> bytes:
     """Return a file in which ACL users have a placeholder, not its hash."""
-    for password in _values(environment):
+    for password in _placeholders(environment).values():
         content = content.replace(hashed(password).encode(), f">{password}".encode())
     return content
 
 
-def _values(environment: Environment) -> Iterator[str]:
-    access = environment.topology.table(Access)
-    for name in (*secrets.names(), *(secret(user.name) for user in access.applications)):
-        yield environment.secrets[name]
+def _placeholders(environment: Environment) -> dict[str, str]:
+    """Return the placeholder of each password by its name."""
+    applications = environment.topology.table(Access).applications
+    names = (*secrets.names(), *(secret(user.name) for user in applications))
+    return {name: PLACEHOLDER.format(name.upper()) for name in sorted(names)}
 
 
-def _placeholders(environment: Environment, steps: Sequence[Step]) -> Iterator[str]:
-    """Yield the placeholders that occur in the files."""
+def _used_passwords(environment: Environment, steps: Sequence[Step]) -> list[str]:
+    """Return the names of the passwords that occur in the files."""
     texts = [file.new_text.encode() for step in steps for file in step.files]
     contents = b"".join(_with_placeholders(environment, text) for text in texts)
-    yield from (name for name in _values(environment) if name.encode() in contents)
+    placeholders = _placeholders(environment).items()
+    return [name for name, text in placeholders if text.encode() in contents]

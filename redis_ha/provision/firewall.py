@@ -100,14 +100,19 @@ def apply(environment: Environment, on_step: OnStep, log: Log, *, is_check: bool
             on_step(Step(node.name, STEP, result, now_s() - start_s))
 
 
-def rules_for(environment: Environment, node: Node) -> Rules | None:
-    """Return the rules for a node, None for no firewall."""
+def rules_for(environment: Environment, node: Node, *, by_hand: bool = False) -> Rules | None:
+    """Return the rules for a node, None for no firewall.
+
+    Args:
+        by_hand: this machine does not contact the node, and needs no access.
+    """
     allowed = environment.topology.table(Access).allow_from
     closed = ports.closed_ports(environment, node) if allowed else []
     if not closed:
         return None
-    addresses = {other.address for other in environment.nodes.values()} | {_own_address(node)}
-    addresses.discard(ports.ANY_ADDRESS)
+    addresses = {other.address for other in environment.nodes.values()}
+    if not by_hand:
+        addresses |= {_own_address(node)} - {ports.ANY_ADDRESS}
     return Rules(closed, _without_parts({*allowed, *map(ip_network, addresses)}))
 
 
@@ -141,12 +146,13 @@ def _result(node: Node, rules: Rules | None) -> str:
     """Return `ok` or `due`; empty if the node has no firewall and needs none."""
     if rules is None:
         return "due" if any(text is not None for text in node.read(*RULES).values()) else ""
-    with node.upload(_upload(rules)) as folder:
+    with node.upload(installer(rules)) as folder:
         output = Script(node, SCRIPT, folder).run("check", "--files", f"{folder}/files").stdout
     return output.split()[-1]
 
 
-def _upload(rules: Rules | None) -> dict[str, bytes]:
+def installer(rules: Rules | None) -> dict[str, bytes]:
+    """Return the script, and the rules with their service in the folder `files`."""
     texts = {name: read_source(f"access/{name}") for name in FILES}
     if rules:
         texts |= rules.files()
@@ -154,7 +160,7 @@ def _upload(rules: Rules | None) -> dict[str, bytes]:
 
 
 def _change(node: Node, rules: Rules | None) -> None:
-    with node.journaled("provision", STEP), node.upload(_upload(rules)) as folder:
+    with node.journaled("provision", STEP), node.upload(installer(rules)) as folder:
         script = Script(node, SCRIPT, folder)
         if rules:
             _replace(node, script, rules)

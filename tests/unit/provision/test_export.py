@@ -1,5 +1,6 @@
 """redis_ha/provision/export.py: the files for an installation by hand."""
 
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -40,9 +41,44 @@ def test_passwords_are_placeholders_that_the_page_explains(tmp_path: Path) -> No
     config = (folder / "redis1/redis/files/etc/redis/redis.conf").read_text()
     page = (folder / export.PAGE).read_text()
     assert "user shop on >__USER_SHOP_PASSWORD__ " in config
-    assert "s/__USER_SHOP_PASSWORD__/" in page
+    assert " user_shop" in page
     texts = [path.read_text() for path in folder.rglob("*") if path.is_file()]
     assert not any("-password" in text and "redis-password" in text for text in texts)
+
+
+def set_passwords(folder: Path) -> subprocess.CompletedProcess[str]:
+    lines = (folder / export.PAGE).read_text().splitlines()
+    (command,) = (line.split()[1:] for line in lines if line.startswith("$ "))
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+
+def test_passwords_reach_all_files_and_the_checks_of_the_proxy(tmp_path: Path) -> None:
+    folder = tmp_path / "a folder"
+    export.export(environment(tmp_path), folder)
+    (folder / "user_monitor.password").write_bytes(b"mine\r\n")
+    assert set_passwords(folder).returncode == 0
+    text = "".join(path.read_text() for path in folder.glob("*/*/files/**/*") if path.is_file())
+    assert "user monitor on >mine " in text
+    assert b"$4\r\nmine\r\n".hex() in text
+    assert f"user app on >{(folder / 'user_app.password').read_text()} " in text
+    assert "_PASSWORD__" not in text
+    assert b"_PASSWORD__".hex() not in text
+
+
+def test_password_with_a_quote_is_refused_before_any_change(tmp_path: Path) -> None:
+    folder = tmp_path / "out"
+    export.export(environment(tmp_path), folder)
+    (folder / "user_sentinel.password").write_text('a"b')
+    assert "user_sentinel.password: write one line" in set_passwords(folder).stderr
+    assert "__REDIS_PASSWORD__" in (folder / "redis1/redis/files/etc/redis/redis.conf").read_text()
+
+
+def test_steps_include_tls_and_the_firewall(tmp_path: Path) -> None:
+    folder = tmp_path / "out"
+    export.export(environment(tmp_path, Access(tls=True, allow_from=("192.0.2.0/24",))), folder)
+    assert "tls-port 6379" in (folder / "redis1/redis/files/etc/redis/redis.conf").read_text()
+    assert "192.0.2.0/24" in (folder / "redis1/files/firewall.nft").read_text()
+    assert "firewall.sh keep" in (folder / export.PAGE).read_text()
 
 
 def test_existing_files_stay(tmp_path: Path) -> None:

@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Replace the placeholders for passwords in the folders that `render --to` has written.
+# usage: passwords.sh NAME...
+#   NAME  the password in the file NAME.password; without this file, a new one is written there
+# Only bash itself gets a password as an argument, so no list of processes shows it.
+set -euo pipefail
+export LC_ALL=C
+
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+
+hexadecimal() { od -An -v -tx1 | tr -d ' \n'; }
+
+# as_check TEXT - print a word of Redis's protocol as the health checks of HAProxy have it
+as_check() { printf '$%d\r\n%s' "${#1}" "$1" | hexadecimal; }
+
+# read_password NAME
+read_password() {
+	local file=$1.password password
+	[ -s "$file" ] || (umask 077 && head -c 24 /dev/urandom | hexadecimal >"$file")
+	password=$(tr -d '\r' <"$file")
+	[[ $password =~ ^[[:alnum:]]+$ ]] || die "$file: write one line with only letters and digits, in ASCII"
+	printf %s "$password"
+}
+
+# replace_everywhere OLD NEW
+replace_everywhere() {
+	local file text
+	while IFS= read -r -d '' file; do
+		IFS= read -r -d '' text <"$file" || true # it ends with the file
+		printf %s "${text//"$1"/$2}" >"$file"
+	done < <(grep -rlZF -- "$1" ./*/)
+}
+
+main() {
+	local name placeholder
+	local -A passwords
+	for name; do passwords[$name]=$(read_password "$name"); done
+	for name; do
+		placeholder=__${name^^}_PASSWORD__
+		replace_everywhere "$placeholder" "${passwords[$name]}"
+		replace_everywhere "$(as_check "$placeholder")" "$(as_check "${passwords[$name]}")"
+	done
+}
+
+main "$@"
