@@ -93,9 +93,10 @@ open_plain() {
 
 open_tls() {
 	[ -n "${SETTING[ca]-}" ] || return
+	# IPv6 needs the brackets, and IPv4 may have them
 	coproc TLS {
 		exec openssl s_client -quiet -verify_return_error -CAfile "${SETTING[ca]}" \
-			-connect "${SETTING[address]}:${SETTING[port]}" 2>/dev/null
+			-connect "[${SETTING[address]}]:${SETTING[port]}" 2>/dev/null
 	}
 	# bash closes its own descriptors when the program ends
 	{ exec {INPUT}<&"${TLS[0]}" {OUTPUT}>&"${TLS[1]}"; } 2>/dev/null || return

@@ -165,7 +165,7 @@ final class Connection
         $address = $settings->address;
         if ($settings->ca !== '') {
             $address = "tls://{$address}";
-            $options[] = ['stream' => ['cafile' => $settings->ca]];
+            $options[] = ['stream' => ['cafile' => $settings->ca, 'peer_name' => $settings->address]];
         }
         if (!@$redis->connect($address, $settings->port, ...$options)) {
             throw new RedisException('no connection');

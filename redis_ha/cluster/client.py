@@ -19,6 +19,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import routes
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.text import endpoint
 
 CONFIG_HINT = "was it brought up with REDIS_HA_REDIS_PASSWORD or REDIS_HA_SENTINEL_PASSWORD set?"
 TLS = "TLS"
@@ -366,7 +367,9 @@ def connection(
     try:
         yield client
     except redis.RedisError as error:
-        raise _converted(error, client, f"{server} ({address}:{port})", address, port) from None
+        raise _converted(
+            error, client, f"{server} ({endpoint(address, port)})", address, port
+        ) from None
     finally:
         client.close()
 

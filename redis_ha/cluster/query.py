@@ -16,6 +16,7 @@ from redis_ha.errors import ServerRefused, SeveralFailed, Unreachable, WrongPass
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.users import DEFAULT, SENTINEL
+from redis_ha.text import endpoint
 
 
 @dataclass(frozen=True)
@@ -123,7 +124,7 @@ def _redis_state(environment: Environment, node: Node) -> RedisState:
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account)
-        server = f"{node.name} ({node.address}:{down.port})"
+        server = f"{node.name} ({endpoint(node.address, down.port)})"
         _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:
         is_busy = error.reply.startswith(redis_replies.BUSY)
@@ -183,7 +184,7 @@ def _sentinel_state(environment: Environment, node: Node, port: int) -> Sentinel
     try:
         with sentinel_client(environment, node, port) as sentinel:
             info = sentinel.info()
-        server = f"Sentinel {node.name}:{port} ({node.address}:{port})"
+        server = f"Sentinel {node.name}:{port} ({endpoint(node.address, port)})"
         _check_default_user(environment, "sentinel", server, info.users)
     except ServerRefused as error:
         state = SentinelState(node.name, port, None, False, error=str(error), refusal=str(error))

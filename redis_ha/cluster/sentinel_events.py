@@ -13,6 +13,7 @@ from redis_ha.cluster.sentinel import SentinelInfo, sentinel_client
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError, SeveralFailed
 from redis_ha.nodes import Node
+from redis_ha.text import endpoint
 
 DOWN = "+sdown"
 KINDS = ("master", "slave", "sentinel")
@@ -31,7 +32,7 @@ class _Sentinel:
             return client.info()
 
     def event(self, at: datetime, event: str, detail: str) -> SentinelEvent:
-        text = event_text(event, detail, lambda address, port: f"{address}:{port}")
+        text = event_text(event, detail, endpoint)
         return SentinelEvent(at.isoformat(timespec="milliseconds"), self.name, event, detail, text)
 
     def listen(self, queue: "SimpleQueue[SentinelEvent | RedisHaError]") -> None:

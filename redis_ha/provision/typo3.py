@@ -35,7 +35,7 @@ from redis_ha.secrets import KINDS
 from redis_ha.services import typo3
 from redis_ha.services import web as services_web
 from redis_ha.templates import read_source
-from redis_ha.text import shorten
+from redis_ha.text import bracketed, shorten
 from redis_ha.typo3 import extension
 from redis_ha.typo3.versions import VERSIONS
 
@@ -286,7 +286,7 @@ def variables(
         "timeout_s": is_direct
         and typo3_settings.address_of(environment, site.mode, node).timeout_s,
         "settings": typo3_settings.settings_file(environment, request, node),
-        "hosts": (*hosts, "localhost", node.name),
+        "hosts": (*map(bracketed, hosts), "localhost", node.name),
         "unlimited": ",".join(hosts),
         "pages_database": typo3_settings.databases(environment.topology)["pages"],
         "watcher": _watcher_digest(),

@@ -82,7 +82,7 @@ final class Writer
         [$host, $port] = $master;
         $redis = new Redis();
         try {
-            $options = [self::TIMEOUT_S, null, 0, self::TIMEOUT_S, ...$this->context()];
+            $options = [self::TIMEOUT_S, null, 0, self::TIMEOUT_S, ...$this->context($host)];
             $redis->connect($this->scheme() . $host, (int) $port, ...$options);
             $redis->auth($this->login('redis_password'));
             if ($redis->set($key, $key, ['EX' => self::EXPIRE_S])) {
@@ -128,9 +128,15 @@ final class Writer
     }
 
     /** @return list<array<string, array<string, string>>> the last argument of a connection with TLS */
-    private function context(): array
+    private function context(string $host): array
     {
-        return $this->scheme() === '' ? [] : [['stream' => ['cafile' => self::CA]]];
+        return $this->scheme() === '' ? [] : [['stream' => self::tls($host)]];
+    }
+
+    /** @return array<string, string> without the name, PHP compares an IPv6 address with its brackets */
+    private static function tls(string $host): array
+    {
+        return ['cafile' => self::CA, 'peer_name' => $host];
     }
 
     private function sentinel(string $host, int $port): RedisSentinel
@@ -148,6 +154,6 @@ final class Writer
             'connectTimeout' => self::TIMEOUT_S,
             'readTimeout' => self::TIMEOUT_S,
             'auth' => $password,
-        ] + ($this->scheme() === '' ? [] : ['ssl' => ['cafile' => self::CA]]));
+        ] + ($this->scheme() === '' ? [] : ['ssl' => self::tls($host)]));
     }
 }
