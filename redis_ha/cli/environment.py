@@ -271,12 +271,17 @@ def switchover(environment: Environment, to: str = "") -> None:
 
 @environment_task(
     TaskGroup.CHANGE,
-    help={"rolling": "one node at a time, the master last, without losing a write"},
+    help={
+        "rolling": "one node at a time, the master last, without losing a write",
+        "confirm": CONFIRM,
+    },
 )
-def restart(environment: Environment, rolling: bool = False) -> None:
+def restart(environment: Environment, rolling: bool = False, confirm: str = "") -> None:
     """Restart Redis and Sentinel on all nodes."""
     from redis_ha.cluster import restart as cluster_restart
 
+    if not rolling:
+        require_permission(environment, "restart", confirm)
     environment.require_up()
     with environment.changing(), output.spinner("restarting") as log:
         if rolling:

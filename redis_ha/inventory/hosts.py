@@ -104,6 +104,7 @@ DisturbingCommand = Literal[
     "drill",
     "failover",
     "memory --fill",
+    "restart",
     "write-and-read",
 ]
 

@@ -77,6 +77,10 @@ def test_drill_needs_permission_and_confirmation(inv: Inv) -> None:
     assert f"`--confirm {NAME}`" in unconfirmed.error
 
 
+def test_restart_of_all_servers_at_once_needs_permission(inv: Inv) -> None:
+    assert "not allowed on the machines" in inv("restart").error
+
+
 def test_allowed_drill_loses_no_write(inv: Inv) -> None:
     result = inv("failover", "--confirm", NAME, "--load", "0.2")
     assert result.status == 0, result.err
