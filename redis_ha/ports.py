@@ -14,9 +14,11 @@ from redis_ha import roles
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.inventory.hosts import Hosts
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import Ssh
+from redis_ha.places import CMD
+from redis_ha.providers import HOSTS, Ssh
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.role import Role
 from redis_ha.text import endpoint, unknown_name
@@ -25,6 +27,7 @@ SCRIPT = "provision/access/ports.sh"
 ATTEMPT_S = 3.0
 """After this time without an answer a connection counts as filtered; ports.sh has the same."""
 ANY_ADDRESS = "any"
+JUMP_HOST = "jump host"
 
 
 class Result(StrEnum):
@@ -74,9 +77,17 @@ def routes(environment: Environment) -> list[Route]:
 def _ssh_routes(environment: Environment) -> Iterator[Route]:
     for host in environment.provider.hosts():
         if isinstance(host.access, Ssh):
-            address, port = host.access.address, host.access.port
-            source = str(Outside.OPERATOR), own_address(address)
-            yield Route(*source, host.spec.name, address, port, "SSH")
+            yield from _hops(host.spec.name, host.access)
+
+
+def _hops(name: str, ssh: Ssh) -> Iterator[Route]:
+    """Yield the connections of a login, through all its jump hosts."""
+    if ssh.jump:
+        yield from _hops(JUMP_HOST, ssh.jump)
+        source = JUMP_HOST, ssh.jump.address
+    else:
+        source = str(Outside.OPERATOR), own_address(ssh.address)
+    yield Route(*source, name, ssh.address, ssh.port, "SSH")
 
 
 def _role_routes(environment: Environment) -> Iterator[Route]:
@@ -110,6 +121,8 @@ def _sources(
         case None:
             nodes = environment.nodes_with(role.name)
             return [(node.name, node.address) for node in nodes if node is not target]
+        case Outside.OPERATOR if not _needs_direct_access(environment):
+            return []
         case Outside.OPERATOR:
             return [(str(Outside.OPERATOR), own_address(target.address))]
         case Outside.ANYBODY:
@@ -120,6 +133,30 @@ def _sources(
             networks = (network,)
     version = ip_address(target.address).version
     return [(str(Outside.NETWORKS), str(net)) for net in networks if net.version == version]
+
+
+def _needs_direct_access(environment: Environment) -> bool:
+    """Say whether this machine needs more than SSH. On existing machines only drills do."""
+    allowed = environment.topology.table(Hosts).allow
+    return environment.choice.name != HOSTS or "failover" in allowed or "drill" in allowed
+
+
+def require_direct_access(environment: Environment) -> None:
+    """Check that the clients of a drill reach the servers of existing machines.
+
+    Raises:
+        RedisHaError: a port is closed for this machine.
+    """
+    if environment.choice.name != HOSTS:
+        return
+    own = [route for route in _role_routes(environment) if route.source == Outside.OPERATOR]
+    for route in try_routes(environment, own):
+        if route.result is not Result.OPEN:
+            raise RedisHaError(
+                f"a drill connects to {route.endpoint} without SSH, which is {route.result}: "
+                f"if `{CMD} status` is healthy, let this machine through `access.allow_from` and "
+                "other firewalls"
+            )
 
 
 def own_address(address: str) -> str:

@@ -13,6 +13,8 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.ports import Result, Route
+from redis_ha.providers import HOSTS
+from redis_ha.roles.connection import Outside
 
 TABLE = ("nft", "list", "table", "inet", "redis_ha_firewall")
 SET = re.compile(r"set (\w+) \{.*?elements = \{([^}]*)\}", re.DOTALL)
@@ -34,6 +36,8 @@ def firewall_checks(environment: Environment) -> Iterator[Requirement]:
             route
             for route in ports.routes(environment)
             if route.port in closed.get(route.target, ())
+            # This machine manages existing ones through SSH.
+            and (route.source, environment.choice.name) != (Outside.OPERATOR, HOSTS)
         ]
         routes = ports.try_routes(environment, routes)
     except RedisHaError:  # the nodes are not reachable; `./inv status` says so

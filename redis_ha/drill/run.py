@@ -11,7 +11,7 @@ from typing import Any, cast
 
 import redis
 
-from redis_ha import archive, faults, recover
+from redis_ha import archive, faults, ports, recover
 from redis_ha.cluster import health, processes, query, switchover, wait
 from redis_ha.cluster.client import chunks, redis_client
 from redis_ha.cluster.sentinel import PING_S
@@ -92,6 +92,7 @@ def run_drill(
     """
     check_drill(environment, plan)
     ddev.require_fault(environment, plan.fault)
+    ports.require_direct_access(environment)
     versions = drill_load.require_clients(environment, plan.clients)
     started = _timestamp()
     rounds: list[Round] = []

@@ -1,6 +1,7 @@
 """The connections that an environment needs, from the roles of its inventory."""
 
 import socket
+from dataclasses import replace
 from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.ports import Result, Route
+from redis_ha.providers import HOSTS, Choice
 from redis_ha.roles.commander import Commander
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role
@@ -120,3 +122,15 @@ def test_connections_are_tried_from_their_sources(tmp_path: Path) -> None:
             ],
         )
     assert [route.result for route in tried] == ["open", "refused", "open", "refused", None, None]
+
+
+def test_behind_a_jump_host_this_machine_needs_one_connection(tmp_path: Path) -> None:
+    topology = inventory.load("default")
+    hosts = [builders.ssh_host(spec) for spec in topology.nodes]
+    jump = replace(hosts[0].access, address="127.0.0.9", port=2222)
+    hosts = [replace(host, access=replace(host.access, jump=jump)) for host in hosts]
+    built = replace(builders.environment(hosts, topology, tmp_path), choice=Choice(HOSTS, ""))
+    assert "jump host > redis1:22 SSH" in lines(built)
+    assert [line for line in lines(built) if "this machine" in line] == [
+        "this machine > jump host:2222 SSH"
+    ]
