@@ -51,7 +51,9 @@ LOAD_OPTIONS = {
         "URL",
     ),
     "mode": Option(
-        "how the TYPO3 site connects to Redis during the drill", options.MODES, "the inventory's"
+        "how the TYPO3 site connects to Redis during the drill; its users are the default clients",
+        options.MODES,
+        "the inventory's",
     ),
     "requests": Option(
         "page requests per second of all visitors",
@@ -82,6 +84,14 @@ def _on_nodes_of_site(body: Body) -> Body:
             body(environment, site=site, **values)
 
     return with_environment
+
+
+def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
+    """Return the additional clients. Only the users of the site notice its mode."""
+    from redis_ha.drill.plan import split_names
+    from redis_ha.drill.web_clients import EDITOR, PAGE, VISITOR
+
+    return tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
 
 
 @contextmanager
@@ -141,11 +151,11 @@ def failover(
     Exit status 1 if a write is lost or the cluster does not recover.
     """
     from redis_ha.drill import run as drill_run
-    from redis_ha.drill.plan import DrillPlan, split_names
+    from redis_ha.drill.plan import DrillPlan
 
     require_permission(environment, "failover", confirm)
     environment.require_up()
-    kinds = tuple(split_names(clients))
+    kinds = _client_kinds(clients, mode)
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
     plan = replace(plan, site=_explore(environment, site, requests))
     with (
@@ -208,7 +218,7 @@ def drill(
 
     Exit status 1 if a drill is not valid; comparisons do not count.
     """
-    from redis_ha.drill.plan import series_plans, split_names
+    from redis_ha.drill.plan import series_plans
     from redis_ha.report import load as load_records
 
     if list_faults:
@@ -224,7 +234,7 @@ def drill(
         folder,
         compare=compare,
         load=load,
-        clients=split_names(clients),
+        clients=_client_kinds(clients, mode),
         requests_per_s=requests,
     )
     visited = _explore(environment, site, requests)
