@@ -129,7 +129,7 @@ def follow_processes(
 
 def process_problems(states: list[ProcessState]) -> list[str]:
     """Return the problems of processes in words."""
-    return [state.problem for state in states if state.problem]
+    return list(dict.fromkeys(state.problem for state in states if state.problem))
 
 
 def _process_state(

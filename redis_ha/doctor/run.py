@@ -83,7 +83,7 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
     provider = environment.choice.name
     checks = [
         Requirement("python", True, sys.version.split()[0], True, ""),
-        *(_tool_check(tool, provider) for tool in examine_tools()),
+        *_tool_checks(provider),
         _engine_check(provider),
         _compose_check(provider),
         _redis_server_check(provider),
@@ -98,6 +98,15 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
     if provider == "vagrant":
         checks += host.examine_host(environment.topology)
     return sorted(checks, key=lambda check: (not check.is_blocking, check.ok))
+
+
+def _tool_checks(provider: str) -> list[Requirement]:
+    """Return one check for each program. Of several uses, one that the provider needs counts."""
+    checks: dict[str, Requirement] = {}
+    for tool in examine_tools():
+        if tool.name not in checks or provider in tool.providers:
+            checks[tool.name] = _tool_check(tool, provider)
+    return list(checks.values())
 
 
 def _tool_check(tool: Tool, provider: str) -> Requirement:
