@@ -291,6 +291,11 @@ SUITES = {
         (NIGHTLY_DOCKER,),
         _own("hosts"),
     ),
+    "production": Suite(
+        "Test daily work on existing machines with users, TLS, a firewall and a site. Nightly.",
+        (NIGHTLY_DOCKER,),
+        _own("hosts"),
+    ),
     "by_hand": Suite(
         "Install machines with the steps that `render --to` writes. Nightly.",
         (NIGHTLY_DOCKER,),

@@ -33,6 +33,7 @@ jobs:
           - adopt_all(docker)
           - firewalld(docker)
           - obstacles(docker)
+          - production(docker)
           - by_hand(docker)
           - two_machines(docker)
           - killed_everywhere(local)
