@@ -15,7 +15,8 @@ from typing import Any
 from invoke.collection import Collection
 from invoke.config import Config, merge_dicts
 from invoke.exceptions import Exit, ParseError, UnknownFileType
-from invoke.parser import Parser, ParserContext
+from invoke.parser.context import ParserContext
+from invoke.parser.parser import Parser
 from invoke.program import Program
 
 from redis_ha import __version__
