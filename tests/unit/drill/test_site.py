@@ -8,8 +8,10 @@ from threading import Event
 import pytest
 
 from redis_ha.drill.history import History
-from redis_ha.drill.site import Site, find_pages, host_of
+from redis_ha.drill.site import Site, _browser, find_pages, host_of
 from redis_ha.errors import RedisHaError
+from redis_ha.nodes.certificates import Store
+from tests.unit import builders
 from tests.web_server import serving
 
 PAGES = {
@@ -74,6 +76,17 @@ def test_the_login_comes_from_netrc(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     statuses = {"Basic YTpi": 200, None: 401}
     with serving(lambda sent: (statuses[sent.headers["Authorization"]], ""), "127.0.0.3") as url:
         assert find_pages(url) == (f"{url}/",)
+
+
+def test_https_needs_a_trusted_ca(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    store, node = Store(tmp_path, "site"), builders.folders(tmp_path).node("redis1")
+    store.trust(store.complete([node]))
+    with serving(lambda _: (200, ""), pem=store.path.with_name("redis1.pem")) as url:
+        with pytest.raises(RedisHaError, match="set SSL_CERT_FILE"):
+            find_pages(url)
+        monkeypatch.setenv("SSL_CERT_FILE", str(store.path))
+        _browser.cache_clear()  # as in the next command
+        assert next(Site(url, find_pages(url), 1000).visit(0, Event())).acknowledged
 
 
 def test_a_visitor_records_pages_and_no_writes(url: str) -> None:
