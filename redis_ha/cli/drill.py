@@ -51,7 +51,7 @@ LOAD_OPTIONS = {
         "URL",
     ),
     "mode": Option(
-        "how the TYPO3 site connects to Redis during the drill; its users are the default clients",
+        "how the TYPO3 site connects to Redis during the drill; without --clients, adds its users",
         options.MODES,
         "the inventory's",
     ),
