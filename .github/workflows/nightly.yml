@@ -15,7 +15,7 @@ jobs:
   session:
     name: nox -s ${{ matrix.session }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ startsWith(matrix.session, 'killed_everywhere') && 350 || 90 }}
     permissions:
       contents: read
     strategy:

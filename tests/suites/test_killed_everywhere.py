@@ -19,7 +19,7 @@ from tests.suites.killed_command import (
     kill_when,
 )
 
-pytestmark = pytest.mark.timeout(3600)  # `up` has a dozen entries, and runs once for each
+pytestmark = pytest.mark.timeout(7200)  # a change of access runs once for each of 60 entries
 
 NOT_APPLICABLE = 2
 COMMANDS = [
