@@ -8,7 +8,7 @@ from pathlib import Path
 from redis_ha import append_only, backup, encryption
 from redis_ha.append_only import AppendOnlyFiles
 from redis_ha.backup import BackupFile
-from redis_ha.cluster import health, persist, query
+from redis_ha.cluster import persist, query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -91,13 +91,23 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
         data.load_append_only(run, master, FOLDER, file.manifest)
     else:
         data.load_snapshot(run, master, f"{FOLDER}/{FILE}")
-    _start_all(run, master, can_start=health.all_servers_up(before))
+    _start_all(run, master, can_start=_all_follow(before, master))
     _delete_upload(master)
     return apply.provision_required(environment, on_step, log, master.name)
 
 
 def _master(environment: Environment, snapshot: Snapshot) -> Node:
     return environment.node(snapshot.master or environment.topology.first_master.name)
+
+
+def _all_follow(snapshot: Snapshot, master: Node) -> bool:
+    """Say whether all servers name this master. It may refuse writes."""
+    others = (node for node in snapshot.nodes if node.name != master.name)
+    return (
+        snapshot.master == master.name
+        and all((node.follows, node.link) == (master.address, "up") for node in others)
+        and all(sentinel.master == master.name for sentinel in snapshot.sentinels)
+    )
 
 
 def _start_all(run: ScriptRun, master: Node, *, can_start: bool) -> None:

@@ -1,0 +1,31 @@
+"""redis_ha/provision/restore.py: when servers may start with their present files."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from redis_ha.provision import restore
+from tests.unit import builders
+
+
+@pytest.mark.parametrize(
+    ("replica", "sentinel", "can_start"),
+    [
+        ({}, {}, True),
+        ({"follows": "192.0.2.1"}, {}, False),
+        ({"link": "down"}, {}, False),
+        ({"role": "master"}, {}, False),
+        ({}, {"master": "redis2"}, False),
+        ({}, {"master": None}, False),
+    ],
+)
+def test_all_servers_have_to_name_the_master(replica, sentinel, can_start) -> None:
+    healthy = builders.snapshot()
+    changed = replace(
+        healthy,
+        nodes=(*healthy.nodes[:-1], replace(healthy.nodes[-1], **replica)),
+        sentinels=(*healthy.sentinels[:-1], replace(healthy.sentinels[-1], **sentinel)),
+    )
+    master = SimpleNamespace(name=healthy.master, address=healthy.masters[0].address)
+    assert restore._all_follow(changed, master) is can_start
