@@ -19,6 +19,7 @@ from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.doctor.finding import Finding
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
+from redis_ha.text import endpoint
 from redis_ha.wait import ticks
 
 if TYPE_CHECKING:
@@ -191,7 +192,7 @@ def redis_table(snapshot: Snapshot) -> Table:
         (
             (
                 server.name,
-                f"{server.address}:{server.port}",
+                endpoint(server.address, server.port),
                 Text(server.role, style=ROLE_COLOURS[server.role]),
                 server.priority,
                 server.link,

@@ -28,7 +28,7 @@ from redis_ha.providers import Host, Ssh, ssh_login
 from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, Stream, connection_errors
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import Processes
-from redis_ha.text import last_line
+from redis_ha.text import endpoint, last_line
 from redis_ha.wait import wait_until
 
 UPLOAD_TIMEOUT_S = 60
@@ -304,13 +304,13 @@ class SshNode(Node):
     def forwarded(self, address: str, port: int) -> Iterator[tuple[str, int]]:
         for preferred in (port, *ANY_PORT):
             local = _free_port(preferred)
-            with self._tunnel(local, f"{address}:{port}") as message:
+            with self._tunnel(local, endpoint(address, port)) as message:
                 if message == TUNNEL_READY:
                     yield LOOPBACK, local
                     return
             if message != PORT_IN_USE:
                 break
-        raise Unreachable(f"{self.name}: no tunnel to {address}:{port}: {message}")
+        raise Unreachable(f"{self.name}: no tunnel to {endpoint(address, port)}: {message}")
 
     @contextmanager
     def _tunnel(self, local: int, target: str) -> Iterator[str]:
