@@ -63,13 +63,14 @@ class Machines:
     def jump(self) -> Node:
         return self.environment.node(JUMP)
 
-    def inventory(self, more: str = "", allow: str = '["failover"]', **changes: str) -> Inv:
+    def inventory(self, more: str = "", **changes: str) -> Inv:
         """Write an inventory with more lines after those of [hosts]; return the command for it."""
-        values = {"user": USER, "folder": self.folder, "jump": self.jump.address, **changes}
+        values = {"user": USER, "folder": self.folder, "jump": self.jump.address}
+        values |= {"allow": '["failover"]', **changes}
         servers = [address for name, address in self.addresses.items() if name != JUMP]
         nodes = (NODE.format(number=n, address=address) for n, address in enumerate(servers, 1))
         path = self.folder / f"{NAME}.toml"
-        path.write_text(SETTINGS.format(allow=allow, **values) + more + "".join(nodes))
+        path.write_text(SETTINGS.format(**values) + more + "".join(nodes))
         return Inv(path, "hosts")
 
     def accept_host_keys(self) -> None:
