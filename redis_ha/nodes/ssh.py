@@ -29,7 +29,7 @@ from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, Stream, connection_e
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import Processes
 from redis_ha.text import endpoint, last_line
-from redis_ha.wait import wait_until
+from redis_ha.wait import poll, wait_until
 
 UPLOAD_TIMEOUT_S = 60
 """The longest time for which a node may accept no data of an upload."""
@@ -37,6 +37,8 @@ CHUNK = 1 << 20
 """Bytes per call of Paramiko, which copies the rest of its buffer after each packet."""
 END_S = 5
 """The timeout of the command that ends another one."""
+CLOSE_S = 0.1
+"""Paramiko closes a broken connection a moment after its commands."""
 ANY_PORT = (0, 0)
 """Two more attempts with a free port: another program may take it before the tunnel does."""
 TUNNEL_READY = "redis-ha: the tunnel is ready"
@@ -113,12 +115,6 @@ class SshNode(Node):
         # Without the user's SSH configuration: the login has what is needed of it.
         return Connection(self._ssh.address, config=Config(runtime_ssh_path=os.devnull))
 
-    def _open(self) -> Connection:
-        """Return the connection; it is open."""
-        connection = self._connection
-        connection.transport = self._session.transport()
-        return connection
-
     def execute(self, command: Command) -> Result:
         has_sudo = command.argv[: len(SUDO)] == SUDO
         argv = command.argv[len(SUDO) :] if has_sudo else command.argv
@@ -136,8 +132,10 @@ class SshNode(Node):
         ):
             password = self._session.sudo_password if is_root else None
             sudo = self._sudo(password) if is_root else ()
+            connection = self._connection
+            connection.transport = transport = self._session.transport()
             try:
-                result = self._open().run(
+                result = connection.run(
                     shlex.join([*sudo, *limited]),
                     hide=not command.on_line,
                     out_stream=_Lines(command.on_line) if command.on_line else None,
@@ -154,6 +152,9 @@ class SshNode(Node):
                 raise CommandFailed(self.name, command.argv, proc.LATE, reason) from None
             except Failure:
                 raise self._refusal() from None
+        # A command that a signal has ended has no exit status either.
+        if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
+            raise Unreachable(f"{self.name}: the connection ended during a command")
         errors = _decode(result.stderr).rpartition(PROMPT)[2]
         return Result(command.argv, result.exited, _decode(result.stdout), errors)
 

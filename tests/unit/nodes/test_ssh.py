@@ -16,7 +16,7 @@ from redis_ha.concurrency import run_each
 from redis_ha.errors import CommandFailed, Unreachable, Unwritable
 from redis_ha.nodes import ssh as nodes_ssh
 from redis_ha.nodes.ssh import SshNode
-from redis_ha.providers import Host, Ssh, ssh_keys
+from redis_ha.providers import Host, Ssh, ssh_keys, ssh_login
 from tests.unit.builders import program
 from tests.unit.interrupts import interrupted_when
 from tests.unit.nodes.sshd import served
@@ -274,6 +274,14 @@ def test_closed_node_connects_again(node: SshNode) -> None:
     node.close()
     assert node.run("true").ok
     assert node._connection is not first
+
+
+def test_connection_that_ends_during_a_command_is_unreachable(node: SshNode, ssh: Ssh) -> None:
+    def disconnect(_line: str) -> None:
+        ssh_login.session(ssh).transport().sock.shutdown(socket.SHUT_RDWR)
+
+    with pytest.raises(Unreachable, match="the connection ended during a command"):
+        node.run("sh", "-c", "echo started; sleep 3", on_line=disconnect)
 
 
 def test_error_of_a_failed_tunnel_has_the_reason(ssh: Ssh) -> None:
