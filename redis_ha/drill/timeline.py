@@ -82,7 +82,8 @@ def phase_times(
         odown_s=first("+odown", "master "),
         elected_s=first("+elected-leader"),
         promoted_s=first("role", "master", not_of=old_master),
-        visible_s=first("+switch-master"),
+        # The leader names the new master from `+promoted-slave` on, the others after its hello.
+        visible_s=first("+promoted-slave") or first("+switch-master"),
         first_write_s=None if first_write_s is None else first_write_s - since_s,
     )
 

@@ -95,6 +95,14 @@ def test_a_phase_that_did_not_happen_is_none() -> None:
     assert phase_times([], 10.0, "redis1", None) == Phases()
 
 
+def test_new_master_is_visible_as_soon_as_the_leader_names_it() -> None:
+    events = [
+        Event(13.0, "redis2:26379", "+promoted-slave"),
+        Event(14.0, "redis2:26379", "+switch-master"),
+    ]
+    assert phase_times(events, 10.0, "redis1", 13.1).visible_s == 3.0
+
+
 NO_PHASES = {
     "before the fault": [replace(event, at_s=event.at_s - 5) for event in EVENTS],
     "of replicas and Sentinels": [
