@@ -11,6 +11,8 @@ from redis_ha.text import shorten
 
 LOST = re.compile(r"(\b|_)lost(\b|_)")
 """The text of a failure about lost data."""
+TEST_NAME = re.compile(r"\btest_\w+")
+"""A traceback has the name of its test, whichever assertion has failed."""
 
 
 @dataclass
@@ -38,7 +40,7 @@ class TestSummary:
         ) is not None:
             self.failed.append(f"{name}: {shorten(_message(error))}")
             text = f"{error.get('message')} {error.text}"
-            self.has_lost_data |= bool(LOST.search(text))
+            self.has_lost_data |= bool(LOST.search(TEST_NAME.sub("", text)))
         else:
             self.passed += 1
 

@@ -30,7 +30,7 @@ SESSIONS = {
 
 
 JUNIT = """<testsuites><testsuite>
-<testcase name="test {name}"><failure message="{message}"/></testcase>
+<testcase name="test {name}"><failure message="{message}">in test_none_is_lost</failure></testcase>
 </testsuite></testsuites>"""
 
 
