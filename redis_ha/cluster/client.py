@@ -414,6 +414,11 @@ def disconnect_clients(environment: Environment, node: Node) -> int:
         return sum(bool(send(client, "CLIENT", "KILL", "ID", id_)) for id_ in ids)
 
 
+def client_address(entry: ClientConnection) -> str:
+    """Return the address that a connection comes from, without its port."""
+    return entry["addr"].rpartition(":")[0].strip("[]")
+
+
 def is_client(entry: ClientConnection) -> bool:
     """Say whether a connection belongs to a client, not to this tool, Sentinel or replication."""
     name = entry["name"]

@@ -21,7 +21,15 @@ import redis
 from redis_ha import secrets
 from redis_ha.cluster import query
 from redis_ha.cluster.acl import client_fields, log_entries
-from redis_ha.cluster.client import LINKS, OWN_NAME, Server, all_servers, send, server_connection
+from redis_ha.cluster.client import (
+    LINKS,
+    OWN_NAME,
+    Server,
+    all_servers,
+    client_address,
+    send,
+    server_connection,
+)
 from redis_ha.cluster.health import silent_servers
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
@@ -167,7 +175,7 @@ class _Trial:
     """All servers refuse the old passwords, unless a client still uses one.
 
     Args:
-        start_s: older connections may have used an old password, and are closed.
+        start_s: when the nodes began to get the new passwords.
     """
 
     def __init__(
@@ -185,7 +193,7 @@ class _Trial:
         self._trial_s = now_s()
         try:
             self._set_old(self._selected, is_valid=False)
-            self._close_older()
+            self._close_old_logins()
             poll(self._look, accept=lambda _: False, timeout_s=WATCH_S, interval_s=POLL_S)
         except BaseException:
             self._set_old(self._selected, is_valid=True)
@@ -226,19 +234,22 @@ class _Trial:
 
         for_each(self._servers, change)
 
-    def _close_older(self) -> None:
-        """Close the connections that are older than the new passwords."""
+    def _close_old_logins(self) -> None:
+        """Close the connections that may have used an old password."""
         master = query.read_snapshot(self._environment).master
         replica = self._environment.accounts.of(REDIS, users.REPLICA)
         if master and (replica.user or users.DEFAULT) in self._selected:
             renew_links(self._environment, self._environment.nodes[master], replica, is_old=True)
         others = {*self._selected} - {users.REPLICA}
+        nodes = {node.address for node in self._environment.nodes.values()}
 
         def close(server: Server) -> None:
             with self._connect(server) as client:
-                age_s = now_s() - self._start_s
+                age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
                 for entry in client.client_list():
-                    is_old = entry["user"] in others and int(entry["age"]) > age_s
+                    # A service of a node has connected again because it got the new password.
+                    has_moved = client_address(entry) in nodes and int(entry["age"]) < age_s
+                    is_old = entry["user"] in others and not has_moved
                     if is_old and entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}:
                         send(client, "CLIENT", "KILL", "ID", entry["id"])
 
@@ -264,5 +275,4 @@ def _refused_logins(log: object, age_s: float) -> Iterator[tuple[str, str]]:
     """Yield the user and the address of each refused login that is not older than this."""
     for entry in log_entries(log):
         if float(entry["age-seconds"]) <= age_s and entry["reason"] == "auth":
-            address = client_fields(entry["client-info"])["addr"]
-            yield entry["username"], address.rpartition(":")[0]
+            yield entry["username"], client_address(client_fields(entry["client-info"]))

@@ -18,7 +18,7 @@ import redis
 
 from redis_ha import proc
 from redis_ha.cluster import persist, query
-from redis_ha.cluster.client import ClientConnection, is_client, redis_client, send
+from redis_ha.cluster.client import client_address, is_client, redis_client, send
 from redis_ha.cluster.config_file import TLS_DEFAULTS
 from redis_ha.cluster.health import silent_servers
 from redis_ha.cluster.state import Snapshot
@@ -157,15 +157,11 @@ def other_clients(environment: Environment, snapshot: Snapshot) -> list[str]:
 
     def read(node: Node) -> set[str]:
         with redis_client(environment, node) as client:
-            return {_address(entry) for entry in client.client_list() if is_client(entry)}
+            return {client_address(entry) for entry in client.client_list() if is_client(entry)}
 
     names = [state.name for state in snapshot.nodes if not state.has_error]
     found = for_each([environment.nodes[name] for name in names], read)
     return sorted({address for addresses in found.values() for address in addresses} - own)
-
-
-def _address(entry: ClientConnection) -> str:
-    return entry["addr"].rpartition(":")[0].strip("[]")
 
 
 def _show(run: ScriptRun, phase: TlsPhase) -> None:

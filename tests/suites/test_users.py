@@ -1,8 +1,10 @@
 """A running set changes from one password to ACL users and back while clients write."""
 
 import json
+import time
 from contextlib import suppress
 from dataclasses import dataclass
+from threading import Thread
 
 import pytest
 import redis
@@ -19,6 +21,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import rotation
 from redis_ha.provision.apply import provision_required
 from redis_ha.provision.rotation import Rotation
+from redis_ha.provision.scripts import OnStep, Step
 from redis_ha.roles import users
 from tests.suites.writes_under_load import under_load
 
@@ -221,12 +224,14 @@ def test_missing_rights_are_named_and_restored(changed: Result) -> None:
     assert problems() == []
 
 
-def rotate_twice(environment: Environment, user: str) -> tuple[Rotation, Rotation]:
+def rotate_twice(
+    environment: Environment, user: str, on_step: OnStep = print
+) -> tuple[Rotation, Rotation]:
     """Change all passwords while clients write with that of a user, and again afterwards."""
     results = list[Rotation]()
 
     def rotate() -> None:
-        results.append(rotation.rotate(environment.with_secrets(), "", print, print))
+        results.append(rotation.rotate(environment.with_secrets(), "", on_step, print))
         environment.__dict__["secrets"] = environment.with_secrets().secrets
 
     before = environment.secrets[user]
@@ -245,11 +250,31 @@ def test_rotation_keeps_an_old_password_that_is_in_use(
     monkeypatch.setattr(rotation, "WATCH_S", 2.0)
     with_users = changed.environment
     before = with_users.secrets
-    first, second = rotate_twice(with_users, "user_app")
-    assert [*first.waiting] == ["app"]
-    assert {*first.done} == {*users.USERS, "default", "shop"} - {"app"}
-    assert second == Rotation(("app",))
+    address = with_users.redis_nodes[0].address
+    shop = connect(address, 6379, before["user_shop"], name=None, user="shop")
+    late_client = Thread(target=read_until_refused, args=(shop,), daemon=True)
+
+    def connect_late(step: Step) -> None:
+        if (step.node, step.step) == ("redis1", "guard") and not late_client.ident:
+            late_client.start()
+
+    first, second = rotate_twice(with_users, "user_app", connect_late)
+    assert {*first.waiting} == {"app", "shop"}
+    assert {*first.done} == {*users.USERS, "default"} - {"app"}
+    assert second == Rotation(("app", "shop"))
     assert all(before[name] != with_users.secrets[name] for name in users.SECRETS)
+
+
+def read_until_refused(client: redis.Redis) -> None:
+    """Read through one connection, as an application that does not know the new password."""
+    while True:
+        try:
+            client.get("shop:1")
+        except AuthenticationError:
+            return
+        except redis.RedisError:
+            pass
+        time.sleep(0.05)
 
 
 def accepts(environment: Environment, secret: str, password: str) -> bool:
