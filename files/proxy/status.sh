@@ -5,7 +5,8 @@ set -euo pipefail
 
 main() {
 	exec 3<>"/dev/tcp/$1/$2"
-	printf 'GET /;csv HTTP/1.0\r\n\r\n' >&3
+	# cat sends one packet. printf would send one for each line, and the second would wait 40 ms.
+	cat <<<$'GET /;csv HTTP/1.0\r\n\r' >&3
 	# HAProxy 2.6 uses chunked encoding even for HTTP/1.0. Only HTTP lines end with \r\n, those of the CSV do not.
 	awk 'BEGIN { RS = "\r\n"; ORS = "" }
 		is_body && (!is_chunked || ++n % 2 == 0)

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass
+from itertools import chain
 from typing import Any
 
 from redis_ha import roles, version
@@ -90,23 +91,20 @@ def read_processes(
     Args:
         snapshot: the cluster, for roles that compare their own view with it.
     """
-    targets = [
-        _ProcessOnNode(node, process)
-        for role in roles.registry().values()
-        if not role.is_clustered
-        for node in environment.nodes_with(role.name)
-        for process in node.processes.of(role.name)
-    ]
-    results = run_each(targets, lambda target: _process_state(environment, target, snapshot))
-    states = []
-    for target in targets:
-        state = results[target.name]
-        if isinstance(state, RedisHaError):
-            node, process = target.node, target.process
-            detail = process_detail(environment, node, process.role)
-            state = ProcessState(node.name, process.role, process.name, UNKNOWN, detail)
-        states.append(state)
-    return states
+    others = [role.name for role in roles.registry().values() if not role.is_clustered]
+
+    def read(node: Node) -> list[ProcessState]:
+        present = [role for role in others if node in environment.nodes_with(role)]
+        names = [process.name for role in present for process in node.processes.of(role)]
+        states = _unit_states(node, names) if names else {}
+        return [
+            state
+            for role in present
+            for state in _role_states(environment, node, role, states, snapshot)
+        ]
+
+    by_node = for_each(environment.nodes.values(), read)
+    return sorted(chain(*by_node.values()), key=lambda state: others.index(state.role))
 
 
 def follow_processes(
@@ -132,17 +130,36 @@ def process_problems(states: list[ProcessState]) -> list[str]:
     return list(dict.fromkeys(state.problem for state in states if state.problem))
 
 
-def _process_state(
-    environment: Environment, target: _ProcessOnNode, snapshot: Snapshot | None
-) -> ProcessState:
-    node, role, process = target.node, target.process.role, target.process.name
-    is_running = node.units.is_active(process)
-    role_health = roles.capability("services", role, "tell") if is_running and snapshot else None
-    if role_health:
-        health: ProcessHealth = role_health(environment, node, snapshot)
-        return ProcessState(node.name, role, process, RUNNING, health.detail, health.problem)
-    state = RUNNING if is_running else STOPPED
-    return ProcessState(node.name, role, process, state, process_detail(environment, node, role))
+def _unit_states(node: Node, units: Collection[str]) -> dict[str, str]:
+    try:
+        active = node.units.active(*units)
+    except RedisHaError:
+        return dict.fromkeys(units, UNKNOWN)
+    return {unit: RUNNING if unit in active else STOPPED for unit in units}
+
+
+def _role_states(
+    environment: Environment,
+    node: Node,
+    role: str,
+    states: Mapping[str, str],
+    snapshot: Snapshot | None,
+) -> Iterator[ProcessState]:
+    """Yield the states of a role's processes on a node. The role reports its health once."""
+    read_health = roles.capability("services", role, "tell") if snapshot else None
+    health: ProcessHealth | None = None
+    for process in node.processes.of(role):
+        state = states[process.name]
+        if state == RUNNING and read_health:
+            try:
+                health = health or read_health(environment, node, snapshot)
+            except RedisHaError:
+                state = UNKNOWN
+        if state == RUNNING and health:
+            yield ProcessState(node.name, role, process.name, state, health.detail, health.problem)
+        else:
+            detail = process_detail(environment, node, role)
+            yield ProcessState(node.name, role, process.name, state, detail)
 
 
 def process_detail(environment: Environment, node: Node, role: str) -> str:

@@ -115,6 +115,9 @@ class Units(Protocol):
     def is_active(self, unit: str) -> bool:
         """Say whether a unit runs."""
 
+    def active(self, *units: str) -> set[str]:
+        """Return those of the units that run."""
+
     def obstacle(self, unit: str) -> str:
         """Return the service manager's reason why a unit does not start; empty for none."""
 

@@ -63,6 +63,9 @@ class SupervisorUnits:
     def is_active(self, unit: str) -> bool:
         return self._supervisor.runs(self._process(unit))
 
+    def active(self, *units: str) -> set[str]:
+        return set(filter(self.is_active, units))
+
     def obstacle(self, unit: str) -> str:
         process = self._process(unit)
         return "" if self._supervisor.runs(process) else self._supervisor.obstacle(process)

@@ -1,6 +1,7 @@
 """The services of a machine: systemd units."""
 
 from contextlib import AbstractContextManager
+from itertools import compress
 from math import ceil
 from typing import Protocol
 
@@ -69,12 +70,12 @@ class SystemdUnits:
             result.checked(self._node.name)
 
     def is_active(self, unit: str) -> bool:
+        return unit in self.active(unit)
+
+    def active(self, *units: str) -> set[str]:
         properties = ("--property=ActiveState", "--property=NRestarts")
-        output = self._node.run("systemctl", "show", *properties, self._name(unit)).stdout
-        values = dict(line.split("=", 1) for line in output.splitlines())
-        # Timers have no number of restarts.
-        state, restarts = values["ActiveState"], int(values.get("NRestarts", 0))
-        return state in RUNNING and not (state == STARTING and restarts >= RESTART_LOOP)
+        output = self._node.run("systemctl", "show", *properties, *map(self._name, units)).stdout
+        return set(compress(units, map(_is_running, output.split("\n\n"))))
 
     def obstacle(self, unit: str) -> str:
         """Return nothing, after the last automatic restart: the journal has all reasons."""
@@ -126,3 +127,10 @@ class SystemdUnits:
     def _name(self, unit: str) -> str:
         """Return the name of a process's unit."""
         return self._processes.named(unit).unit
+
+
+def _is_running(properties: str) -> bool:
+    values = dict(line.split("=", 1) for line in properties.splitlines())
+    # Timers have no number of restarts.
+    state, restarts = values["ActiveState"], int(values.get("NRestarts", 0))
+    return state in RUNNING and not (state == STARTING and restarts >= RESTART_LOOP)

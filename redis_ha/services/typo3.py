@@ -25,6 +25,8 @@ from redis_ha.wait import wait_until
 SERVED = "served"
 FIRST_PAGE_S = 60
 """The timeout for the first page with empty caches."""
+STATUS_PAGE_S = 15
+"""`status` waits this long for the first page: after a cache flush TYPO3 needs seconds."""
 HTTP_PORT = 80
 ADMIN = "admin"
 BACKEND = "typo3/"
@@ -60,7 +62,7 @@ def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHea
     del snapshot
     try:
         with web.tunnel(environment, node) as first_page:
-            is_served = responds(first_page)
+            is_served = responds(first_page, STATUS_PAGE_S)
     except RedisHaError:
         is_served = False
     problem = None if is_served else f"{node.name}: the site does not serve its first page"

@@ -52,10 +52,10 @@ def get_text(url: str) -> str | None:
         return None
 
 
-def responds(url: str) -> bool:
+def responds(url: str, timeout_s: float = 2) -> bool:
     """Say whether a request is answered with status 200."""
     try:
-        with open_page(url, timeout_s=2) as response:
+        with open_page(url, timeout_s=timeout_s) as response:
             return bool(response.status == HTTPStatus.OK)
     except OSError:
         return False

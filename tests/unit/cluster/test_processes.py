@@ -23,11 +23,11 @@ class Units:
     def __init__(self, is_active: bool | None) -> None:
         self._is_active = is_active
 
-    def is_active(self, unit: str) -> bool:
-        assert unit in ("commander", "guard")
+    def active(self, *units: str) -> set[str]:
+        assert {*units} == {"commander", "guard"}
         if self._is_active is None:
             raise Unreachable("redis1: no SSH")
-        return self._is_active
+        return {*units} if self._is_active else set()
 
 
 @pytest.mark.parametrize(

@@ -129,6 +129,14 @@ def test_unit_is_active_in_these_states(state: str, restarts: int, active: bool)
     assert SystemdUnits(Answers(), PROCESSES).is_active("commander") is active
 
 
+def test_one_command_reads_several_units() -> None:
+    class Answers(RecordingNode):
+        def run(self, *argv: str, **_: object) -> Result:
+            return Result(argv, 0, "NRestarts=0\nActiveState=failed\n\nActiveState=active\n")
+
+    assert SystemdUnits(Answers(), PROCESSES).active("redis", "commander") == {"commander"}
+
+
 def test_timer_is_active_without_a_number_of_restarts() -> None:
     class Timer(RecordingNode):
         def run(self, *argv: str, sudo: bool = False, check: bool = True) -> Result:

@@ -186,8 +186,8 @@ def test_problem_of_a_running_proxy_is_a_problem_of_the_environment(
     local = folders(tmp_path)
 
     class Runs:
-        def is_active(self, unit: str) -> bool:
-            return True
+        def active(self, *units: str) -> set[str]:
+            return {*units}
 
     for node in local.nodes.values():
         node.units = Runs()  # type: ignore[assignment]
