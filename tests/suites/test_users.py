@@ -183,7 +183,7 @@ def test_wrong_login_is_refused(changed: Result, role: str, login: str) -> None:
     node = environment.redis_nodes[0]
     port = {"redis": 6379, "sentinel": node.spec.sentinels[0]}[role]
     words = [word.format(user_app=environment.secrets["user_app"]) for word in WRONG_LOGINS[login]]
-    with redis.Redis(node.address, port) as client:
+    with connect(node.address, port, "", name=None) as client:
         if words:
             with pytest.raises(AuthenticationError):
                 client.execute_command("AUTH", *words)
