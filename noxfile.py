@@ -33,7 +33,7 @@ VAGRANT = PROVIDERS[-1]
 EXTENSION_SITES = "tests/extension/test_site.py"
 SITES = (12, 13, 14)
 """The versions of TYPO3; each has an inventory."""
-NIGHTLY = tuple(nox.param(each.id, id=each.id, tags=["nightly"]) for each in PROVIDERS)
+NIGHTLY = tuple(nox.param(param.id, id=param.id, tags=["nightly"]) for param in PROVIDERS)
 NIGHTLY_LOCAL, NIGHTLY_DOCKER, _ = NIGHTLY
 OWN = tuple(nox.param(name, id=name, tags=[name, OWN_NODES]) for name in ("local", "docker"))
 """For suites that start nodes of their own."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lock the requirements anew: hashes, no index address. Needs uv (`pip install uv`).
+# Lock the requirements with hashes and without an index address. Needs uv (`pip install uv`).
 # usage: requirements/lock.sh [--upgrade]
 set -euo pipefail
 

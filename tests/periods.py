@@ -8,7 +8,7 @@ from redis_ha.cluster.client import connection, send
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 
-STOCK = {"INFO-PERIOD": "2000", "PUBLISH-PERIOD": "2000", "TILT-PERIOD": "30000"}
+DEFAULT = {"INFO-PERIOD": "2000", "PUBLISH-PERIOD": "2000", "TILT-PERIOD": "30000"}
 QUICK = {"INFO-PERIOD": "1000", "PUBLISH-PERIOD": "500", "TILT-PERIOD": "4000"}
 """Intervals in ms.
 
@@ -18,7 +18,7 @@ turns an old master that returns into a replica. TILT-PERIOD: it does not act af
 AGAIN_S = 0.5
 
 
-def tell(environment: Environment, periods: dict[str, str]) -> None:
+def apply(environment: Environment, periods: dict[str, str]) -> None:
     """Set the intervals of every Sentinel that answers, until it restarts."""
     words = [word for pair in periods.items() for word in pair]
     for node in environment.sentinel_nodes:
@@ -32,7 +32,7 @@ def tell(environment: Environment, periods: dict[str, str]) -> None:
                 send(client, "SENTINEL", "DEBUG", *words)
 
 
-def told(environment: Environment) -> list[dict[str, str]]:
+def read(environment: Environment) -> list[dict[str, str]]:
     """Return the intervals of every Sentinel."""
     values = []
     for node in environment.sentinel_nodes:
@@ -42,25 +42,25 @@ def told(environment: Environment) -> list[dict[str, str]]:
             ) as client:
                 flat = [str(word) for word in send(client, "SENTINEL", "DEBUG")]
                 settings = dict(zip(flat[::2], flat[1::2], strict=True))
-                values.append({name: settings[name] for name in STOCK})
+                values.append({name: settings[name] for name in DEFAULT})
     return values
 
 
 @contextmanager
 def quick(environment: Environment) -> Iterator[None]:
     """Shorten the intervals during the block, also for Sentinels that start in the meantime."""
-    tell(environment, QUICK)
+    apply(environment, QUICK)
     ended = Event()
-    thread = Thread(target=_tell_repeatedly, args=(environment, ended))
+    thread = Thread(target=_apply_repeatedly, args=(environment, ended))
     thread.start()
     try:
         yield
     finally:
         ended.set()
         thread.join()
-        tell(environment, STOCK)
+        apply(environment, DEFAULT)
 
 
-def _tell_repeatedly(environment: Environment, ended: Event) -> None:
+def _apply_repeatedly(environment: Environment, ended: Event) -> None:
     while not ended.wait(AGAIN_S):
-        tell(environment, QUICK)
+        apply(environment, QUICK)

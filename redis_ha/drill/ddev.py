@@ -139,7 +139,9 @@ def require_fault(environment: Environment, fault: str) -> None:
 
 def _add_on(containers: Sequence[Description]) -> AddOn:
     project = containers[0]["Labels"][PROJECT]
-    running = {each["Labels"][SERVICE]: each for each in containers if each["State"] == "running"}
+    running = {
+        entry["Labels"][SERVICE]: entry for entry in containers if entry["State"] == "running"
+    }
     if stopped := [spec.name for spec in NODES if spec.name not in running]:
         raise Unreachable(f"{project}: not running: {', '.join(stopped)}; {RESTART}")
     topology = Inventory(project, NODES, {table.kind: table.kind() for table in tables().values()})
@@ -149,7 +151,7 @@ def _add_on(containers: Sequence[Description]) -> AddOn:
         cast(Provider, ExistingProvider(frozenset(running))),
         state.folder(f"{NAME}-{project}", NAME),
     )
-    _require_healed(add_on, min(each["Created"] for each in containers))
+    _require_healed(add_on, min(entry["Created"] for entry in containers))
     nodes = {spec.name: _node(topology, spec, running[spec.name]) for spec in NODES}
     add_on.__dict__.update(nodes=nodes, secrets=Secrets({"redis": "", "sentinel": ""}))
     return add_on

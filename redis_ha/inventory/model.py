@@ -52,7 +52,7 @@ class Backup:
     """The files of `backup`."""
 
     folder: Annotated[str, Field(min_length=1, max_length=1000)] = "backups"
-    """Where they are, seen from the folder in which you run the command."""
+    """The folder for backups, relative to the one in which you run the command."""
     keep: Annotated[int, Field(ge=1, le=10_000)] = 7
     """How many of this environment are kept."""
     recipient: Recipient | None = None

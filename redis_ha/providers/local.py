@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -46,6 +47,8 @@ from redis_ha.templates import render
 from redis_ha.version import Version
 from redis_ha.wait import poll, wait_until
 
+COMMENT = re.compile(r"^;.*\n", re.MULTILINE)
+"""A line of supervisord.conf whose change needs no restart."""
 SERVER_NAMES = ("redis-server", "valkey-server")
 CHECKER = "redis-check-"
 """The beginning of the names of the tools that check files."""
@@ -212,7 +215,8 @@ class LocalProvider:
         )
         self._check_ports(nodes, {new: old for old, new in renamed.items()})
         if self.is_up():
-            if not renamed and self._config.read_text(encoding="utf-8") == text:
+            current = self._config.read_text(encoding="utf-8")
+            if not renamed and COMMENT.sub("", current) == COMMENT.sub("", text):
                 return
             log("the set of processes changed: restarting supervisord")
             self._shutdown(log)

@@ -72,7 +72,7 @@ def variables(
     sockets = SOCKETS if node.is_machine else SOCKETS_IN_FOLDER
     kinds = proxy.kinds(environment.tls)
     times = TLS_TIMES if environment.tls.is_used else TIMES
-    names = [f"{each.name}{kind['suffix']}" for each in environment.redis_nodes for kind in kinds]
+    names = [f"{redis.name}{kind['suffix']}" for redis in environment.redis_nodes for kind in kinds]
     return {
         "listen": proxy.address(node),
         "nodes": [

@@ -350,8 +350,10 @@ def _local_files(folder: Path | None) -> dict[str, Path]:
         return files
     try:
         for root, folders, names in os.walk(folder, onerror=_raise, followlinks=True):
-            seen = {Path(root).resolve(), *Path(root).resolve().parents}
-            folders[:] = [name for name in folders if (Path(root) / name).resolve() not in seen]
+            ancestors = {Path(root).resolve(), *Path(root).resolve().parents}
+            folders[:] = [
+                name for name in folders if (Path(root) / name).resolve() not in ancestors
+            ]
             for path in (Path(root) / name for name in names):
                 if not path.is_file():
                     continue

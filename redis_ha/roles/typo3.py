@@ -40,7 +40,7 @@ OUTGOING_UNIT = "redis-site-outgoing.service"
 Source = Annotated[
     str,
     TextPattern(
-        r"^([^\x00-\x1f\x7f ][^\x00-\x1f\x7f]{0,1000})?$", "a path, seen from the inventory"
+        r"^([^\x00-\x1f\x7f ][^\x00-\x1f\x7f]{0,1000})?$", "a path relative to the inventory"
     ),
 ]
 

@@ -70,7 +70,7 @@ def running_environment(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ru
         up = inv("up")
         inv("provision")
         with opened(str(inv.inventory), "local") as environment:
-            periods.tell(environment, periods.QUICK)
+            periods.apply(environment, periods.QUICK)
     finally:
         ended.set()
         sampler.join()

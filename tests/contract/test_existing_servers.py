@@ -284,13 +284,13 @@ def test_events_have_servers_that_are_down_and_new_events(servers: Servers) -> N
         servers.plain.sentinel_client(0) as client,
     ):
         assert process.stdout
-        _change_until_told(client, process.stdout.fileno())
+        _change_until_reported(client, process.stdout.fileno())
         line = process.stdout.readline()
         process.terminate()
     assert "changed a setting of master" in line
 
 
-def _change_until_told(client: redis.Redis, descriptor: int) -> None:
+def _change_until_reported(client: redis.Redis, descriptor: int) -> None:
     """Set a value that is set already, until the event arrives."""
     words = ("SENTINEL", "SET", "mymaster", "failover-timeout", "10000")
     for _ in range(100):

@@ -23,7 +23,7 @@ from tests.runner import machine_lock
 from tests.runner.machine_lock import MachineLock
 from tests.runner.run import INVENTORY
 from tests.stash import MACHINE_LOCK
-from tests.suites.other_machine import CLIENT, STRANGER, Container
+from tests.suites.other_machine import CLIENT, OUTSIDER, Container
 from tests.suites.visitor_drills import LIGHT_LOAD
 
 SUMMARY = pytest.StashKey[list[str]]()
@@ -98,7 +98,7 @@ def settled(environment: Environment) -> None:
     """Wait until the Sentinels know all servers; they have their default periods."""
     with periods.quick(environment):
         wait.wait_settled(environment)
-    assert all(values == periods.STOCK for values in periods.told(environment))
+    assert all(values == periods.DEFAULT for values in periods.read(environment))
 
 
 @pytest.fixture
@@ -160,7 +160,7 @@ def containers(environment: Environment) -> Iterator[tuple[Container, Container]
     """Return a machine that a firewall refuses, and one that it allows."""
     made: list[Container] = []
     try:
-        for host in (STRANGER, CLIENT):
+        for host in (OUTSIDER, CLIENT):
             made.append(Container(environment, host))
         yield made[0], made[1]
     finally:

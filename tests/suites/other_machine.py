@@ -6,7 +6,7 @@ from typing import Any
 from redis_ha import proc
 from redis_ha.nodes.environment import Environment
 
-STRANGER, CLIENT = 100, 200
+OUTSIDER, CLIENT = 100, 200
 """Host numbers of containers in the network of the nodes."""
 ASK = """
 exec 3<>"/dev/tcp/{address}/{port}" || exit

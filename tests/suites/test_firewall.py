@@ -40,16 +40,16 @@ def protected(
     environment: Environment, containers: tuple[Container, Container]
 ) -> Iterator[Environment]:
     """Return the environment with a firewall that allows the client; remove it afterwards."""
-    stranger, client = containers
+    outsider, client = containers
     node = environment.node("redis1")
-    assert stranger.ask(node.address, 6379).startswith("-NOAUTH")
+    assert outsider.ask(node.address, 6379).startswith("-NOAUTH")
     limited = environment.with_tables(Access(allow_from=(ip_network(client.address),)))
     steps: list[Step] = []
     apply.provision(limited, SERVERS, steps.append, print)
     assert [step.result for step in steps if step.step == firewall.STEP] == 3 * ["changed"]
     yield limited
     assert set(change(environment).values()) == {"changed"}
-    assert stranger.ask(node.address, 6379).startswith("-NOAUTH")
+    assert outsider.ask(node.address, 6379).startswith("-NOAUTH")
     assert not is_loaded(node)
     assert change(environment) == {}
 
@@ -78,7 +78,7 @@ def reply(container: Container, environment: Environment, port: int, *login: str
 
 
 @pytest.mark.parametrize("port", PORTS)
-def test_stranger_is_refused_without_a_password(
+def test_outsider_is_refused_without_a_password(
     protected: Environment, containers: tuple[Container, Container], port: str
 ) -> None:
     assert reply(containers[0], protected, PORTS[port]) == {REFUSED}
@@ -86,7 +86,7 @@ def test_stranger_is_refused_without_a_password(
 
 
 @pytest.mark.parametrize("port", ["redis", "sentinel"])
-def test_stranger_is_refused_with_the_right_password(
+def test_outsider_is_refused_with_the_right_password(
     protected: Environment, containers: tuple[Container, Container], port: str
 ) -> None:
     login = "AUTH", protected.secrets[port]

@@ -11,7 +11,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import firewall
-from tests.suites.other_machine import CLIENT, REFUSED, STRANGER, Container
+from tests.suites.other_machine import CLIENT, OUTSIDER, REFUSED, Container
 
 pytestmark = pytest.mark.timeout(900)
 INSTALL = "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy firewalld"
@@ -28,19 +28,19 @@ def node(environment: Environment) -> Iterator[Node]:
 
 
 def test_policy_replaces_the_table(environment: Environment, node: Node) -> None:
-    stranger, client = (Container(environment, host) for host in (STRANGER, CLIENT))
+    outsider, client = (Container(environment, host) for host in (OUTSIDER, CLIENT))
     limited = environment.with_tables(Access(allow_from=(ip_network(client.address),)))
     try:
         for _ in range(2):
             firewall.apply(limited, print, print, is_check=False)
-            assert stranger.ask(node.address, 6379) == REFUSED
+            assert outsider.ask(node.address, 6379) == REFUSED
             assert client.ask(node.address, 6379).startswith("-NOAUTH")
-            assert stranger.ask(node.address, 22).startswith("SSH-2.0")
+            assert outsider.ask(node.address, 22).startswith("SSH-2.0")
             assert all(check.ok for check in firewall_checks(limited))
             wait.wait_healthy(limited)
             node.run("firewall-cmd", "--reload", sudo=True)
         firewall.apply(environment, print, print, is_check=False)
         assert "redis_ha" not in node.run("firewall-cmd", "--get-policies", sudo=True).stdout
     finally:
-        stranger.remove()
+        outsider.remove()
         client.remove()

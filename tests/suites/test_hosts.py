@@ -22,7 +22,7 @@ def test_unknown_host_key_stops_up_and_is_shown(machines: Machines) -> None:
 
 def test_refused_login_has_one_line(machines: Machines) -> None:
     machines.accept_host_keys()
-    result = machines.inventory(user="stranger")("up")
+    result = machines.inventory(user="outsider")("up")
     assert result.status == 1
     assert "no key is accepted" in result.error
 

@@ -88,11 +88,11 @@ def ping(environment: Environment, server: Server, context: ssl.SSLContext | Non
 
 def test_only_clients_with_tls_and_the_ca_can_connect(changed: tuple[Environment, Writes]) -> None:
     environment, _ = changed
-    stranger = client_context(pem(new_authority("other").certificate))
+    outsider = client_context(pem(new_authority("other").certificate))
     for server in all_servers(environment):
         assert ping(environment, server, client_context(environment.tls.trusted))
         with pytest.raises(redis.ConnectionError, match="certificate verify failed"):
-            ping(environment, server, stranger)
+            ping(environment, server, outsider)
         with pytest.raises(redis.ConnectionError):
             ping(environment, server, None)
 

@@ -33,7 +33,7 @@ def secrets_with(*more: str) -> Secrets:
 
 
 class StaticProvider:
-    """A provider whose nodes are just there."""
+    """A provider whose nodes always run."""
 
     name = "local"
 
@@ -60,7 +60,7 @@ Record = TypeVar("Record")
 
 
 def changed(record: Record, **changes: Any) -> Record:
-    """Return a part of an inventory, or all of it, with other values; tables go by their names."""
+    """Return a copy of an inventory or of a part with other values; tables are given by name."""
     if isinstance(record, Inventory):
         given = [changes.pop(name) for name in list(changes) if name in tables()]
         return cast(Record, replace(record.with_tables(*given), **changes))
@@ -94,17 +94,17 @@ def folders(root: Path, topology: Inventory | None = None) -> Environment:
 
 
 def make_folders(built: Environment) -> None:
-    """Make what the local provider makes of a node before anything runs on it."""
+    """Create the folders of a local node before its first start."""
     for node in built.nodes.values():
         for part in ("/etc/redis", "/var/lib/redis", "/var/log", "/tmp"):
             Path(node.path(part)).mkdir(parents=True, exist_ok=True)
 
 
 def program(folder: Path, name: str, body: str) -> Path:
-    """Put a shell script on a folder that a test puts on PATH."""
+    """Write a shell script to a folder that the test adds to PATH."""
     folder.mkdir(parents=True, exist_ok=True)
     path = folder / name
-    # A rename: what was just written may still be busy for another thread's fork.
+    # Rename the file: a fork in another thread may still have it open for writing.
     draft = folder / f".{name}"
     draft.write_text(f"#!/bin/sh\n{body}\n")
     draft.chmod(0o755)
@@ -191,11 +191,11 @@ def writes(
 
 
 def keys(operations: Iterable[Operation]) -> list[str]:
-    return [each.key for each in operations]
+    return [write.key for write in operations]
 
 
 def scene(built: Environment, fault: str, spec: str = "", master: str = "redis1") -> Target:
-    """Return the scene of a fault with its own target, or another one."""
+    """Return the context of a fault, with its default target or another one."""
     found = faults.named(fault)
     return make_target(built, spec or found.target, found.affects, master)
 
@@ -204,7 +204,7 @@ WRITES = Writes(1000, 900, 90, 10, lost=0, recovered=1)
 
 
 def figures(writes: Writes = WRITES, first_write_s: float | None = 3.3) -> ClientFigures:
-    """Return what a kind of client saw in a failover of 3.3 s."""
+    """Return the results of one kind of client in a failover of 3.3 s."""
     return ClientFigures(
         **vars(writes), first_write_s=first_write_s, longest_gap_s=3.3, longest_wait_s=0.25
     )

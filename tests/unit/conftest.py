@@ -1,4 +1,4 @@
-"""What every unit test gets: a state folder of its own and no word of the caller's environment."""
+"""Every unit test has its own state folder, and ignores the caller's environment variables."""
 
 from pathlib import Path
 
@@ -19,7 +19,7 @@ FOREIGN = (
 
 @pytest.fixture(autouse=True)
 def own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Keep tests away from the real state folder and from what the caller has set."""
+    """Hide the real state folder and the caller's environment variables."""
     for variable in FOREIGN:
         monkeypatch.delenv(variable, raising=False)
     runtime = tmp_path / "run"
@@ -31,7 +31,7 @@ def own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 ROUNDS = 4
-"""As few as bcrypt allows: those of the product are meant to take time."""
+"""Use the fewest rounds that bcrypt allows, to save time."""
 
 
 @pytest.fixture(autouse=True)
@@ -41,6 +41,6 @@ def _quick_hashes(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture(autouse=True)
 def _quick_looks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Look again soon where the product has time: what is waited for here is there at once."""
+    """Poll at short intervals: doubles are ready at once."""
     for waiting in (wait.poll, wait.wait_until):
         monkeypatch.setitem(waiting.__kwdefaults__ or {}, "interval_s", 0.01)

@@ -1,4 +1,4 @@
-"""A server that speaks enough RESP for a test: each command's answer is a function's."""
+"""A minimal RESP server for tests: a function returns the reply to each command."""
 
 import socketserver
 import ssl
@@ -30,7 +30,7 @@ def array(*items: bytes) -> bytes:
 
 
 def pairs(**values: object) -> bytes:
-    """Return the flat array in which a Sentinel describes something."""
+    """Return fields as the flat array of a Sentinel's reply."""
     flat = [
         bulk(str(word)) for key, value in values.items() for word in (key.replace("_", "-"), value)
     ]
@@ -38,7 +38,7 @@ def pairs(**values: object) -> bytes:
 
 
 class Sentinel:
-    """Answers as a Sentinel that knows one master on this machine; its port is told later."""
+    """A Sentinel that monitors one master on this machine; the test sets the port later."""
 
     def __init__(self) -> None:
         self.port = 0
@@ -99,7 +99,7 @@ class _Server(socketserver.ThreadingTCPServer):
         return self._answer(words)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Say nothing: clients of tests go away as they like."""
+        """Ignore the error: clients of tests disconnect at any time."""
 
 
 @contextmanager

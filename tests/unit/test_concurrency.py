@@ -115,7 +115,7 @@ THREADS = 8
 
 
 class Work:
-    """Takes a moment, counts how often it is done, and fails where it is told to."""
+    """Slow work that counts its calls, and fails on request."""
 
     def __init__(self, error: Exception | None = None) -> None:
         self.done, self._error = 0, error
@@ -151,7 +151,7 @@ def test_later_call_runs_again() -> None:
 
 
 class Slow:
-    """Something that takes a moment to make, and counts how often it is made."""
+    """Has a slow property, and counts how often it is computed."""
 
     def __init__(self) -> None:
         self.count = 0

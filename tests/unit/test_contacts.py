@@ -12,7 +12,7 @@ from redis_ha.cli import doctor, logs, memory, provision, status
 from redis_ha.cli import environment as cli_environment
 from redis_ha.cluster import query
 from redis_ha.nodes.environment import Environment
-from tests.unit import builders, looks
+from tests.unit import builders, queries
 
 COMMANDS: dict[str, tuple[Any, dict[str, object]]] = {
     "status": (status.status, {}),
@@ -60,16 +60,16 @@ def test_a_command_contacts_nobody_where_no_node_runs(
     monkeypatch.setattr(environment.provider, "running", frozenset)
     monkeypatch.setattr(environment.provider, "is_up", lambda: False)
     with suppress(Exit):
-        looks.run(task, environment, monkeypatch, **options)
+        queries.run(task, environment, monkeypatch, **options)
     assert contacts == []
 
 
 def test_a_look_contacts_the_nodes_that_run(
     environment: Environment, contacts: list[object]
 ) -> None:
-    seen = query.read_snapshot(environment, {"redis2"})
+    result = query.read_snapshot(environment, {"redis2"})
     assert set(contacts) == {("127.0.0.12", 6379), ("127.0.0.12", 26379)}
-    assert seen.stopped == environment.nodes.keys() - {"redis2"}
-    assert {view.role for view in seen.nodes} == {"down"}
-    errors = [str(view.error) for view in seen.sentinels if view.node != "redis2"]
+    assert result.stopped == environment.nodes.keys() - {"redis2"}
+    assert {view.role for view in result.nodes} == {"down"}
+    errors = [str(view.error) for view in result.sentinels if view.node != "redis2"]
     assert errors[0] == "Sentinel redis1:26379 does not answer: redis1 does not run"

@@ -82,7 +82,7 @@ def test_new_journal_is_empty(tmp_path: Path) -> None:
 
 
 class Marked:
-    """A node that keeps marks; one that is `gone` takes none."""
+    """A node that stores markers, unless it is `gone`."""
 
     def __init__(self, *, gone: bool = False) -> None:
         self.marks: dict[str, tuple[str, bool]] = {}

@@ -1,4 +1,4 @@
-"""Sentinels' periods: shorter for a while, kept so over a restart, and put back."""
+"""Short periods of Sentinels survive a restart, and are restored at the end."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,13 +13,13 @@ from tests.unit import builders, resp
 
 
 class Sentinel:
-    """One that has periods, and forgets what it was told when it is started anew."""
+    """A Sentinel that returns to its default periods at a restart."""
 
     def __init__(self) -> None:
         self.start()
 
     def start(self) -> None:
-        self.periods = {**periods.STOCK, "PING-PERIOD": "1000"}
+        self.periods = {**periods.DEFAULT, "PING-PERIOD": "1000"}
 
     def answer(self, words: list[str]) -> bytes:
         if words[:2] != ["SENTINEL", "DEBUG"]:
@@ -43,30 +43,30 @@ def environment(sentinel: Sentinel, tmp_path: Path) -> Iterator[Environment]:
         yield builders.environment([host], topology, tmp_path)
 
 
-def test_they_are_shorter_for_a_while_and_put_back(environment: Environment) -> None:
-    assert periods.told(environment) == [periods.STOCK]
+def test_periods_are_shortened_and_restored(environment: Environment) -> None:
+    assert periods.read(environment) == [periods.DEFAULT]
     with periods.quick(environment):
-        assert periods.told(environment) == [periods.QUICK]
-    assert periods.told(environment) == [periods.STOCK]
+        assert periods.read(environment) == [periods.QUICK]
+    assert periods.read(environment) == [periods.DEFAULT]
 
 
-def test_a_sentinel_that_is_started_anew_is_told_again(
+def test_restarted_sentinel_gets_short_periods_again(
     environment: Environment, sentinel: Sentinel, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(periods, "AGAIN_S", 0.01)
     with periods.quick(environment):
         sentinel.start()
         wait_until(
-            lambda: periods.told(environment),
-            accept=lambda told: told == [periods.QUICK],
+            lambda: periods.read(environment),
+            accept=lambda values: values == [periods.QUICK],
             what="it is told again",
             timeout_s=5,
         )
 
 
-def test_one_that_does_not_answer_is_passed_over(environment: Environment) -> None:
+def test_unreachable_sentinel_is_skipped(environment: Environment) -> None:
     spec = builders.changed(environment.node("redis1").spec, sentinels=(1024,))
     topology = builders.changed(environment.topology, nodes=(spec,))
     host = builders.folder_host(spec, environment.folder, "127.0.0.1")
-    periods.tell(builders.environment([host], topology, environment.folder), periods.QUICK)
-    assert periods.told(environment) == [periods.STOCK]
+    periods.apply(builders.environment([host], topology, environment.folder), periods.QUICK)
+    assert periods.read(environment) == [periods.DEFAULT]

@@ -120,7 +120,7 @@ def now() -> str:
 
 
 def leave(built: Environment, kind: str, detail: str = "redis", since: str = "") -> None:
-    """Write down what a command that has ended changed on redis1."""
+    """Add a journal entry about redis1 from a command that has ended."""
     intent = Change(since or now(), kind, "redis1", detail, "failover --fault hang")
     home = built.folder / FOLDER
     home.mkdir(exist_ok=True)
@@ -135,7 +135,7 @@ def _nothing_runs(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def commands(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Let every Redis run with a priority of 1 and need 3 replicas; note what it is told."""
+    """Let every Redis have priority 1 and need 3 replicas; record its commands."""
     words: list[str] = []
 
     @contextmanager
@@ -289,7 +289,7 @@ def test_power_is_undone_first(commands: list[str]) -> None:
 
 
 def mark(built: Environment, kind: str, detail: str = "redis") -> None:
-    """Leave only what the node itself keeps of a command that has ended."""
+    """Leave only the node's marker of a command that has ended."""
     intent = Change(now(), kind, "redis1", detail, "failover --fault hang")
     built.nodes["redis1"].mark(token_hex(8), intent.as_text(), survives_restart=False)
 

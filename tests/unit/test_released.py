@@ -20,7 +20,7 @@ def now() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("part", RELEASED)
-def test_what_was_released_is_there(part: str, now: dict[str, Any]) -> None:
+def test_released_interface_still_exists(part: str, now: dict[str, Any]) -> None:
     assert RELEASED[part]
     assert list(released.missing(RELEASED[part], now[part])) == []
 
@@ -30,7 +30,7 @@ def test_words_that_need_no_name_keep_their_order(now: dict[str, Any]) -> None:
         assert now["tasks"][name]["words"][: len(task["words"])] == task["words"], name
 
 
-def test_what_is_gone_or_another_thing_is_found() -> None:
+def test_removed_or_changed_interface_is_reported() -> None:
     now = deepcopy(RELEASED)
     del now["tasks"]["status"]["options"]["--json"]
     now["tasks"]["up"]["options"]["--provider"]["default"] = "docker"

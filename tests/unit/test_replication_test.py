@@ -22,7 +22,7 @@ from redis_ha.replication_test import (
 )
 from tests.unit import builders
 from tests.unit.builders import redis_view, sentinel_view, snapshot
-from tests.unit.looks import Looks
+from tests.unit.queries import Queries
 
 
 def refusals(cluster: Snapshot) -> list[tuple[str, str]]:
@@ -91,9 +91,9 @@ def test_record_of_sentinel_has_all_checks(tmp_path: Path, monkeypatch: pytest.M
 
 
 class Stores:
-    """A master whose writes are on every replica at once, but for what one replica lacks."""
+    """A master that replicates at once; one replica may lack some keys."""
 
-    looks: Looks
+    queries: Queries
 
     def __init__(self) -> None:
         self.data: dict[str, str] = {}
@@ -133,7 +133,7 @@ def stores(monkeypatch: pytest.MonkeyPatch) -> Stores:
 
     monkeypatch.setattr(replication_test, "redis_client", redis_of)
     monkeypatch.setattr(replication_test, "ARRIVES_S", 0)
-    stores.looks = Looks(monkeypatch, snapshot())
+    stores.queries = Queries(monkeypatch, snapshot())
     return stores
 
 
@@ -151,7 +151,7 @@ def test_all_replicas_get_all_writes(environment: Environment, stores: Stores) -
         ("redis3", 10),
     ]
     assert stores.data == {}
-    assert stores.looks.count == 1
+    assert stores.queries.count == 1
 
 
 @pytest.mark.parametrize("number", [0, 1], ids=["one it was asked for", "one it was not asked for"])
@@ -199,6 +199,6 @@ def test_write_and_read_needs_master_and_replica(
     stores: Stores,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    Looks(monkeypatch, snapshot(nodes))
+    Queries(monkeypatch, snapshot(nodes))
     with pytest.raises(CheckFailed, match=message):
         replication_test.write_and_read(environment)

@@ -188,8 +188,8 @@ def test_module_masks_its_input(tmp_path: Path) -> None:
 
 
 def test_text_without_passwords_is_not_changed() -> None:
-    said = "redis1: masterauth and requirepass need a restart; its `auth-pass` is wrong there"
-    assert THREE.masked(said) == said
+    message = "redis1: masterauth and requirepass need a restart; its `auth-pass` is wrong there"
+    assert THREE.masked(message) == message
 
 
 def test_current_hash_is_reused_if_it_matches() -> None:

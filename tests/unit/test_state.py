@@ -103,7 +103,7 @@ def test_fingerprint_is_constant_for_a_checkout(
 
 
 def opened(file: Path) -> str:
-    """Do what a command does; return the name that the inventory's state goes by."""
+    """Open the state as a command does; return its name."""
     file.parent.mkdir(exist_ok=True)
     file.touch()
     name = state.claimed(file.stem, file)

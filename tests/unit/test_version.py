@@ -52,8 +52,8 @@ def test_oldest_versions_are_redis_7_0_and_valkey_8(
 
 
 def test_problem_has_the_oldest_supported_version() -> None:
-    said = "Redis 6.2.14; this needs Redis 7.0 or Valkey 8 or newer"
-    assert Version("Redis", "6.2.14").problem == said
+    message = "Redis 6.2.14; this needs Redis 7.0 or Valkey 8 or newer"
+    assert Version("Redis", "6.2.14").problem == message
 
 
 def test_old_versions_are_reported_with_their_nodes() -> None:

@@ -19,7 +19,7 @@ WORKFLOWS = sorted((PROJECT / ".github" / "workflows").glob("*.yml"))
 SESSION = re.compile(r"nox -s ['\"]?([\w(),]+|\$SESSION)['\"]?")
 PREPARES = ("./inv --version", "./inv vagrant.install", "sudo apt-get ", "apt-get ")
 PINNED = re.compile(r"^[\w./-]+@[0-9a-f]{40}$")
-OF_THE_NIGHT = ("nightly", "vagrant")
+NIGHTLY_TAGS = ("nightly", "vagrant")
 FROM_NOX = "${{ fromJson(needs.sessions.outputs.sessions) }}"
 
 
@@ -31,8 +31,8 @@ def nox(*words: str) -> str:
 @pytest.fixture(scope="module")
 def tagged() -> dict[str, set[str]]:
     """Return the tags of every session that has one."""
-    said = nox("--list-sessions", "--json", "--tags", *ALL_TAGS, *OF_THE_NIGHT)
-    return {each["session"]: set(each["tags"]) for each in json.loads(said)}
+    output = nox("--list-sessions", "--json", "--tags", *ALL_TAGS, *NIGHTLY_TAGS)
+    return {entry["session"]: set(entry["tags"]) for entry in json.loads(output)}
 
 
 @pytest.fixture(scope="module")
@@ -49,12 +49,12 @@ def jobs(path: Path) -> dict[str, Any]:
 
 
 def problems(jobs: dict[str, Any], known: set[str]) -> list[str]:
-    """Return what a workflow does beside calling sessions that exist."""
+    """Return the problems of a workflow, which may only call existing sessions."""
     found = []
     for name, job in jobs.items():
         sessions = job.get("strategy", {}).get("matrix", {}).get("session", [])
         if isinstance(sessions, list):
-            found += [f"{name}: no session {each}" for each in sessions if each not in known]
+            found += [f"{name}: no session {entry}" for entry in sessions if entry not in known]
         elif sessions != FROM_NOX:
             found.append(f"{name}: its sessions are not Nox's own list")
         for step in job["steps"]:
@@ -69,7 +69,7 @@ def problems_of(line: str, known: set[str]) -> list[str]:
     called = SESSION.findall(line)
     if not called and not line.startswith(PREPARES):
         return [f"`{line}` is neither a session nor a preparation"]
-    return [f"no session {each}" for each in called if each not in known | {"$SESSION"}]
+    return [f"no session {entry}" for entry in called if entry not in known | {"$SESSION"}]
 
 
 @pytest.mark.parametrize("path", WORKFLOWS, ids=lambda path: path.name)
@@ -78,11 +78,11 @@ def test_jobs_call_sessions_that_exist_and_nothing_else(path: Path, known: set[s
 
 
 def test_the_checks_run_every_session_of_ci(tagged: dict[str, set[str]]) -> None:
-    said = nox("-s", "matrix")
-    line = next(line for line in said.splitlines() if line.startswith("sessions="))
+    output = nox("-s", "matrix")
+    line = next(line for line in output.splitlines() if line.startswith("sessions="))
     alone = having(tagged, "vagrantfile")
     of_the_matrix = set(json.loads(line.removeprefix("sessions=")))
-    assert of_the_matrix == tagged.keys() - alone - having(tagged, *OF_THE_NIGHT)
+    assert of_the_matrix == tagged.keys() - alone - having(tagged, *NIGHTLY_TAGS)
     checks = jobs(WORKFLOWS[0])
     matrices = [job.get("strategy", {}).get("matrix") for job in checks.values()]
     assert {"session": FROM_NOX} in matrices
@@ -101,7 +101,7 @@ def test_the_checks_run_every_session_of_ci(tagged: dict[str, set[str]]) -> None
         ({"steps": [], "strategy": {"matrix": {"session": "${{ x }}"}}}, "not Nox's own list"),
     ],
 )
-def test_what_a_workflow_must_not_do_is_found(job: Any, problem: str, known: set[str]) -> None:
+def test_invalid_workflow_is_reported(job: Any, problem: str, known: set[str]) -> None:
     (found,) = problems({"job": job}, known)
     assert problem in found
 
@@ -110,13 +110,13 @@ def test_the_workflows_are_found() -> None:
     assert [path.name for path in WORKFLOWS] == ["checks.yml", "nightly.yml"]
 
 
-def test_the_night_runs_every_session_that_is_for_it(tagged: dict[str, set[str]]) -> None:
+def test_nightly_workflow_runs_every_nightly_session(tagged: dict[str, set[str]]) -> None:
     matrices = [job["strategy"]["matrix"] for job in jobs(WORKFLOWS[1]).values()]
-    rows = [each["session"] for each in matrices if "session" in each]
-    assert sorted(each for row in rows for each in row) == sorted(having(tagged, *OF_THE_NIGHT))
+    rows = [entry["session"] for entry in matrices if "session" in entry]
+    assert sorted(entry for row in rows for entry in row) == sorted(having(tagged, *NIGHTLY_TAGS))
 
 
-def test_the_night_tries_every_python_on_both_processors() -> None:
+def test_nightly_workflow_tests_every_python_on_both_architectures() -> None:
     job = jobs(WORKFLOWS[1])["pythons"]
     tried = job["strategy"]["matrix"]
     pyproject = tomllib.loads((PROJECT / "pyproject.toml").read_text(encoding="utf-8"))

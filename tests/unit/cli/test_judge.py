@@ -10,7 +10,7 @@ from redis_ha import archive
 from redis_ha.cli.report import judge
 from redis_ha.drill import evidence
 from tests import drills
-from tests.unit.kept import keep, lacking, seen
+from tests.unit.saved_round import failover_evidence, keep, lacking
 
 
 def test_valid_drills_have_status_0(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -26,7 +26,7 @@ def test_changed_verdict_has_status_1_and_names_fields(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     keep(tmp_path)
-    tampered = seen(survivors=lacking("before:7", nodes=["redis2"]))
+    tampered = failover_evidence(survivors=lacking("before:7", nodes=["redis2"]))
     archive.save_packed(tmp_path / tampered.file, evidence.to_bytes(tampered))
     with pytest.raises(
         Exit, match="kill master: valid as recorded, invalid today: 1 of 190"
@@ -39,7 +39,7 @@ def test_changed_verdict_has_status_1_and_names_fields(
 
 
 def test_invalid_drill_has_status_1(tmp_path: Path) -> None:
-    keep(tmp_path, seen(survivors=lacking("before:7")))
+    keep(tmp_path, failover_evidence(survivors=lacking("before:7")))
     with pytest.raises(Exit, match="invalid: 1 drill: 1 invalid") as error:
         judge(Context(), folder=str(tmp_path))
     assert error.value.code == 1

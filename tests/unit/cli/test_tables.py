@@ -35,7 +35,7 @@ BIG = 123_456_789
 
 
 def large() -> Snapshot:
-    """Return a cluster with figures as large as they get, and a long name."""
+    """Return a cluster with the largest possible figures and a long name."""
     view = redis_view("redis1", offset=BIG * 100, lag_bytes=BIG, server="Valkey", version="9.1.2")
     return changed(snapshot(), nodes=(view, *snapshot().nodes[1:]))
 

@@ -1,4 +1,4 @@
-"""The pages of the documentation, and what they say in code."""
+"""The pages of the documentation and the code in them."""
 
 import re
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ COMMENT = re.compile(r"(^|\s{2,})#.*")
 
 @dataclass(frozen=True)
 class Page:
-    """A page: where it is, and its Markdown."""
+    """The path and the Markdown of a page."""
 
     name: str
     text: str
@@ -57,6 +57,6 @@ def page(name: str) -> Page:
 
 
 def pages() -> list[Page]:
-    """Return every page that people write; what is generated has tests of its own."""
+    """Return all pages except generated ones, which have their own tests."""
     written = {path.relative_to(PROJECT) for path in (PROJECT / "docs").rglob("*.md")}
     return [page(str(name)) for name in ("README.md", "CONTRIBUTING.md", *sorted(written - MADE))]

@@ -47,9 +47,9 @@ def libraries(row: Iterable[Drill]) -> str:
 
 
 def _client(done: Round, kind: str) -> str:
-    seen = done.clients[kind]
-    errors = _number(seen.failed + seen.indeterminate)
-    return f"{_seconds(seen.longest_gap_s)} s; {errors}; {_number(seen.lost)}"
+    client = done.clients[kind]
+    errors = _number(client.failed + client.indeterminate)
+    return f"{_seconds(client.longest_gap_s)} s; {errors}; {_number(client.lost)}"
 
 
 def _named(drill: Drill) -> str:
@@ -74,7 +74,7 @@ def _seconds(value: float | None) -> str:
 
 
 def _number(value: int) -> str:
-    """Return a number with its thousands apart."""
+    """Return a number with thousands separators."""
     return f"{value:,}".replace(",", " ")
 
 

@@ -15,7 +15,7 @@ COMMAND = re.compile(r"(?:\./inv|\binvoke)\s+([^&|]*)")
 SESSION = re.compile(r"\bnox -s ['\"]?([\w(),]+)")
 OPTION = re.compile(r"(--[a-z][a-z0-9-]*)")
 PLACEHOLDER = re.compile(r"[A-Z]{2}|…")
-"""How a word begins that stands for another one."""
+"""The prefixes of placeholders."""
 OF_INVOKE = {"--list", "--help", "--version", "--print-completion-script", "help"}
 OF_OTHERS = {
     "--keep": "tests/suites",
@@ -23,7 +23,7 @@ OF_OTHERS = {
     "--root": "provision/",
     "--no-recreate": "docker compose",
 }
-"""Options that pages name by themselves and that are no task's."""
+"""Options of other programs that pages mention without a command."""
 
 
 @cache
@@ -31,7 +31,7 @@ def tasks() -> dict[str, set[str]]:
     """Return the options of every task, by each name that it has."""
     top, known = namespace(), dict[str, set[str]]()
     for name, others in top.task_names.items():
-        flags = {f"--{flag}" for each in top[name].get_arguments() for flag in each.names}
+        flags = {f"--{flag}" for item in top[name].get_arguments() for flag in item.names}
         known |= dict.fromkeys((name, *others), flags)
     return known
 
@@ -44,15 +44,15 @@ def sessions() -> set[str]:
     del noxfile  # it has registered them
     known = set()
     for name, session in nox.registry.get().items():
-        known |= {name, *(f"{name}({each})" for each in getattr(session, "parametrize", ()))}
+        known |= {name, *(f"{name}({item})" for item in getattr(session, "parametrize", ()))}
     return known
 
 
-def wrong_commands(written: Page) -> Iterator[str]:
+def wrong_commands(document: Page) -> Iterator[str]:
     """Yield the tasks, and the options of tasks, that a page names and that do not exist."""
-    for code in written.code:
+    for code in document.code:
         for words in COMMAND.findall(code):
-            yield from (f"{written.name}: {why}" for why in _wrong(words))
+            yield from (f"{document.name}: {why}" for why in _wrong(words))
 
 
 def _wrong(words: str) -> Iterator[str]:
@@ -70,26 +70,26 @@ def _wrong(words: str) -> Iterator[str]:
             yield f"`{task}` has no option {option}"
 
 
-def wrong_options(written: Page) -> Iterator[str]:
-    """Yield the options that a page names by themselves and that no task has."""
+def wrong_options(document: Page) -> Iterator[str]:
+    """Yield the unknown options that a page mentions without a command."""
     known = set().union(*tasks().values(), OF_INVOKE, OF_OTHERS)
-    for code in written.spans:
+    for code in document.spans:
         if (found := OPTION.match(code)) and found[1] not in known:
-            yield f"{written.name}: no task has the option {found[1]}"
+            yield f"{document.name}: no task has the option {found[1]}"
 
 
-def wrong_sessions(written: Page) -> Iterator[str]:
+def wrong_sessions(document: Page) -> Iterator[str]:
     """Yield the sessions of Nox that a page names and that do not exist."""
-    for code in written.code:
+    for code in document.code:
         for name in SESSION.findall(code):
             if name not in sessions() and not PLACEHOLDER.match(name):
-                yield f"{written.name}: no session `{name}`"
+                yield f"{document.name}: no session `{name}`"
 
 
-@pytest.mark.parametrize("written", pages(), ids=lambda each: each.name)
-def test_what_a_page_tells_to_type_exists(written: Page) -> None:
+@pytest.mark.parametrize("document", pages(), ids=lambda item: item.name)
+def test_documented_commands_exist(document: Page) -> None:
     checks = (wrong_commands, wrong_options, wrong_sessions)
-    assert [problem for check in checks for problem in check(written)] == []
+    assert [problem for check in checks for problem in check(document)] == []
 
 
 def test_commands_are_found_in_the_pages() -> None:
@@ -97,14 +97,14 @@ def test_commands_are_found_in_the_pages() -> None:
     assert {"up", "failover"} < {words.split()[0] for words in named}
 
 
-def test_every_task_stands_in_the_page_of_commands() -> None:
+def test_command_reference_lists_every_task() -> None:
     named = " ".join(page("docs/commands.md").spans)
     assert [name for name in namespace().task_names if not _stands_in(name, named)] == []
 
 
-def test_the_page_of_commands_has_the_headings_of_the_list() -> None:
+def test_command_reference_has_the_groups_of_the_task_list() -> None:
     sections = re.split(r"^## ", page("docs/commands.md").text, flags=re.MULTILINE)
-    texts = {title: text for title, _, text in (each.partition("\n") for each in sections)}
+    texts = {title: text for title, _, text in (item.partition("\n") for item in sections)}
     assert [title for title in texts if title.lower() in set(TaskGroup)] == [
         group.capitalize() for group in TaskGroup
     ]
@@ -126,7 +126,7 @@ def test_every_record_that_a_task_prints_is_described() -> None:
     assert without_record(text.replace("`events`", "")) == ["events"]
 
 
-def test_every_session_stands_in_contributing() -> None:
+def test_contributing_lists_every_session() -> None:
     text = page("CONTRIBUTING.md").text
     names = {name for name in sessions() if "(" not in name} - {"matrix"}
     assert {"lint", "unit"} < names
@@ -153,9 +153,9 @@ def _stands_in(task: str, text: str) -> bool:
         ("`--nosuch NAME` chooses", "no task has the option --nosuch"),
     ],
 )
-def test_what_does_not_exist_is_found(text: str, problem: str) -> None:
-    written = Page("a.md", text)
-    (found,) = [*wrong_commands(written), *wrong_options(written), *wrong_sessions(written)]
+def test_unknown_command_is_reported(text: str, problem: str) -> None:
+    document = Page("a.md", text)
+    (found,) = [*wrong_commands(document), *wrong_options(document), *wrong_sessions(document)]
     assert found == f"a.md: {problem}"
 
 
@@ -168,11 +168,11 @@ def test_what_does_not_exist_is_found(text: str, problem: str) -> None:
         "`.venv/bin/nox -s 'failover(docker)'`, `nox -s unit`, `nox -s SESSION`, `--provider NAME`",
     ],
 )
-def test_what_exists_is_not_found(text: str) -> None:
-    written = Page("a.md", text)
-    assert [*wrong_commands(written), *wrong_options(written), *wrong_sessions(written)] == []
+def test_existing_command_is_accepted(text: str) -> None:
+    document = Page("a.md", text)
+    assert [*wrong_commands(document), *wrong_options(document), *wrong_sessions(document)] == []
 
 
-def test_a_task_that_is_not_in_the_page_is_missed() -> None:
+def test_undocumented_task_is_reported() -> None:
     assert not _stands_in("up", "./inv up.nosuch ./inv upgrade")
     assert _stands_in("up", "./inv upgrade ./inv up")

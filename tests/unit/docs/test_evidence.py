@@ -1,4 +1,4 @@
-"""The kept row of docs/evidence/: judged again, and again with a write taken away."""
+"""The reference run in docs/evidence/ passes a new check, and fails without one of its writes."""
 
 import shutil
 from dataclasses import replace
@@ -17,35 +17,37 @@ from redis_ha.templates import PROJECT
 
 FOLDER = PROJECT / "docs/evidence"
 MOST_BYTES = 2_000_000
-KEPT = load.read_drills(FOLDER)
+DRILLS = load.read_drills(FOLDER)
 
 
-def test_it_is_small_enough_to_be_kept() -> None:
+def test_reference_run_is_small_enough_for_the_repository() -> None:
     assert sum(path.stat().st_size for path in FOLDER.iterdir()) <= MOST_BYTES
 
 
-def test_every_verdict_comes_out_as_recorded() -> None:
+def test_verdicts_match_the_records() -> None:
     row = compare.read_series(FOLDER)
-    assert [outcomes(each.today) for each in row.rechecks] == [outcomes(each) for each in KEPT]
+    assert [outcomes(result.today) for result in row.rechecks] == [
+        outcomes(result) for result in DRILLS
+    ]
     assert row.is_valid
 
 
 def outcomes(drill: Drill) -> list[tuple[object, ...]]:
-    """Return what may not change when a prediction gets better: verdicts, losses, problems."""
+    """Return verdicts, losses and problems: a better prediction must not change them."""
     return [
-        (drill.title, each.verdict, each.writes, each.new_master, each.problems)
-        for each in drill.rounds
+        (drill.title, result.verdict, result.writes, result.new_master, result.problems)
+        for result in drill.rounds
     ]
 
 
-def test_it_shows_faults_of_machines_and_one_that_loses_writes() -> None:
-    assert {"kill", "hang", "power", "partition"} <= {each.fault for each in KEPT}
-    lossy = [each for each in KEPT if each.verdict is Verdict.INVALID]
+def test_reference_run_has_machine_faults_and_a_drill_that_loses_writes() -> None:
+    assert {"kill", "hang", "power", "partition"} <= {result.fault for result in DRILLS}
+    lossy = [result for result in DRILLS if result.verdict is Verdict.INVALID]
     assert lossy
-    assert all(each.comparison for each in lossy)
+    assert all(result.comparison for result in lossy)
 
 
-def test_the_report_beside_it_is_of_these_records() -> None:
+def test_report_matches_the_records() -> None:
     made = report.report_texts(load.record_files(FOLDER), FOLDER)
     assert len(made) == 3
     stale = [path.name for path, text in made.items() if path.read_text(encoding="utf-8") != text]
@@ -54,7 +56,7 @@ def test_the_report_beside_it_is_of_these_records() -> None:
 
 def alone(fault: str, folder: Path) -> Drill:
     """Copy the files of one drill; return it."""
-    drill = next(each for each in KEPT if each.fault == fault and not each.comparison)
+    drill = next(result for result in DRILLS if result.fault == fault and not result.comparison)
     (record,) = (path for path in FOLDER.glob(f"*-{fault}-{drill.target}.json"))
     for name in (record.name, drill.rounds[0].history, drill.rounds[0].evidence):
         shutil.copy(FOLDER / str(name), folder)
@@ -62,24 +64,24 @@ def alone(fault: str, folder: Path) -> Drill:
 
 
 def acknowledged(history: Path) -> str:
-    """Return the key of a careful client's write that was acknowledged."""
+    """Return the key of an acknowledged write of the client with WAIT."""
     read = History()
     read.read(archive.read_packed(history).decode().splitlines())
     return next(one.key for one in read.writes(CONFIRMED) if one.acknowledged)
 
 
-def without(key: str, seen: Evidence) -> Evidence:
-    return replace(seen, survivors={name: has - {key} for name, has in seen.survivors.items()})
+def without(key: str, saved: Evidence) -> Evidence:
+    return replace(saved, survivors={name: has - {key} for name, has in saved.survivors.items()})
 
 
 @pytest.mark.parametrize("fault", ["kill", "partition", "switchover"])
-def test_one_acknowledged_write_less_and_the_judge_says_lost(fault: str, tmp_path: Path) -> None:
+def test_missing_acknowledged_write_is_reported_as_lost(fault: str, tmp_path: Path) -> None:
     drill = alone(fault, tmp_path)
     assert compare.read_series(tmp_path).is_valid
     path = tmp_path / str(drill.rounds[0].evidence)
-    seen = evidence.from_bytes(archive.read_packed(path))
+    saved = evidence.from_bytes(archive.read_packed(path))
     key = acknowledged(tmp_path / str(drill.rounds[0].history))
-    archive.save_packed(path, evidence.to_bytes(without(key, seen)))
+    archive.save_packed(path, evidence.to_bytes(without(key, saved)))
     (review,) = compare.read_series(tmp_path).rechecks
     assert (review.recorded.lost, review.today.lost) == (0, 1)
     assert (review.differs, review.today.verdict) == (True, "invalid")

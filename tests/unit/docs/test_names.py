@@ -1,4 +1,4 @@
-"""Faults, keys, variables, files and messages: what the documentation names is there."""
+"""The faults, keys, variables, files and messages in the documentation exist."""
 
 import re
 import subprocess
@@ -36,12 +36,12 @@ FILE_ENDINGS = {
 VARIABLE = re.compile(r"\b([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)(?==|$)")
 OURS = re.compile(r"\bREDIS_HA_[A-Z_]+\b")
 INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SESSIONS"}
-"""What programs are told by `./inv`, and by the files that it renders."""
+"""Variables that `./inv` and its rendered files pass to other programs."""
 PASSWORDS = {f"REDIS_HA_{name.upper()}_PASSWORD" for name in secrets.names()}
 FOLDERS = ("benchmarks", "docker", "docs", "files", "inventories", "provision", "redis_ha")
 FILE = re.compile(rf"(?:{'|'.join((*FOLDERS, 'requirements', 'tests', 'vagrant'))})/[\w./*-]+")
 PLACEHOLDER = re.compile(r"\b[A-Z]{2,}\b")
-SEEN = "# A\n\n| what you see | what to do |\n|---|---|\n"
+SYMPTOMS = "# A\n\n| what you see | what to do |\n|---|---|\n"
 
 
 @cache
@@ -54,7 +54,7 @@ def keys() -> set[str]:
 
 @cache
 def sources() -> str:
-    """Return the text of all files that are no documentation and no test."""
+    """Return the text of all files except documentation and tests."""
     listed = subprocess.run(
         ("git", "ls-files", "--", ":!*.md", ":!docs", ":!tests", ":!requirements", ":!files"),
         cwd=PROJECT,
@@ -67,48 +67,48 @@ def sources() -> str:
     return text.replace("{ROOT_CMD}", "sudo ./inv").replace("{CMD}", "./inv")
 
 
-def wrong_names(written: Page) -> Iterator[str]:
+def wrong_names(document: Page) -> Iterator[str]:
     """Yield words with a dot that look like a key or a task and are neither."""
     tasks = set(namespace().task_names)
     groups = {
-        name.partition(".")[0] for name in (*keys(), *(each for each in tasks if "." in each))
+        name.partition(".")[0] for name in (*keys(), *(item for item in tasks if "." in item))
     }
-    for span in written.spans:
+    for span in document.spans:
         found = DOTTED.fullmatch(span)
         looks_so = found and found[1] in groups and found[2] not in FILE_ENDINGS
         if looks_so and span not in keys() | tasks:
-            yield f"{written.name}: `{span}` is no key of an inventory and no task"
+            yield f"{document.name}: `{span}` is no key of an inventory and no task"
 
 
-def wrong_variables(written: Page) -> Iterator[str]:
-    """Yield variables of the environment that nothing reads."""
-    for span in written.spans:
+def wrong_variables(document: Page) -> Iterator[str]:
+    """Yield the environment variables that no program reads."""
+    for span in document.spans:
         for name in VARIABLE.findall(span):
             if name not in PASSWORDS and name not in sources():
-                yield f"{written.name}: nothing reads {name}"
+                yield f"{document.name}: nothing reads {name}"
 
 
-def wrong_files(written: Page) -> Iterator[str]:
-    """Yield paths of the checkout where nothing is."""
-    for span in written.spans:
+def wrong_files(document: Page) -> Iterator[str]:
+    """Yield the paths that do not exist in the checkout."""
+    for span in document.spans:
         named = FILE.fullmatch(span) and not PLACEHOLDER.search(span)
         if named and not any(PROJECT.glob(span.rstrip("/"))):
-            yield f"{written.name}: there is no {span}"
+            yield f"{document.name}: there is no {span}"
 
 
-def wrong_messages(written: Page) -> Iterator[str]:
-    """Yield messages of the tables of what one sees that no source has; `…` is anything."""
-    for row in written.rows("what you see"):
+def wrong_messages(document: Page) -> Iterator[str]:
+    """Yield the documented messages that are not in the source; `…` matches any text."""
+    for row in document.rows("what you see"):
         for message in re.findall(r"`([^`]*)`", row[0]):
             for part in re.split(r"…|\b[A-Z]{2,}(?::PORT)?\b", message):
                 if len(words := part.strip(" :()")) > 3 and words not in sources():
-                    yield f"{written.name}: no source says `{words}`"
+                    yield f"{document.name}: no source says `{words}`"
 
 
-@pytest.mark.parametrize("written", pages(), ids=lambda each: each.name)
-def test_what_a_page_names_is_there(written: Page) -> None:
+@pytest.mark.parametrize("document", pages(), ids=lambda item: item.name)
+def test_documented_names_exist(document: Page) -> None:
     checks = (wrong_names, wrong_variables, wrong_files, wrong_messages)
-    assert [problem for check in checks for problem in check(written)] == []
+    assert [problem for check in checks for problem in check(document)] == []
 
 
 @pytest.mark.parametrize(
@@ -118,29 +118,29 @@ def test_what_a_page_names_is_there(written: Page) -> None:
         ("`logs.nosuch`", "`logs.nosuch` is no key of an inventory and no task"),
         ("`REDIS_HA_NOSUCH=1 ./inv up`", "nothing reads REDIS_HA_NOSUCH"),
         ("`redis_ha/nosuch.py`", "there is no redis_ha/nosuch.py"),
-        (f"{SEEN}| `no such moon …` | c |\n", "no source says `no such moon`"),
+        (f"{SYMPTOMS}| `no such moon …` | c |\n", "no source says `no such moon`"),
     ],
 )
-def test_what_is_not_there_is_found(text: str, problem: str) -> None:
-    written = Page("a.md", text)
+def test_unknown_name_is_reported(text: str, problem: str) -> None:
+    document = Page("a.md", text)
     checks = (wrong_names, wrong_variables, wrong_files, wrong_messages)
-    found = [each for check in checks for each in check(written)]
+    found = [item for check in checks for item in check(document)]
     assert f"a.md: {problem}" in found
 
 
-def test_what_is_there_is_not_found() -> None:
+def test_existing_name_is_accepted() -> None:
     spans = "`redis.port` `redis.conf` `logs.redis` `redis_ha/` `inventories/NAME.toml`"
-    written = Page("a.md", spans)
-    assert [*wrong_names(written), *wrong_files(written)] == []
+    document = Page("a.md", spans)
+    assert [*wrong_names(document), *wrong_files(document)] == []
 
 
-def faults_in(written: Page) -> dict[str, tuple[str, str]]:
-    """Return each fault's default target, and whether local nodes can have it, by its name."""
-    rows = written.rows("fault")
+def faults_in(document: Page) -> dict[str, tuple[str, str]]:
+    """Return the default target of each fault, and whether local nodes support the fault."""
+    rows = document.rows("fault")
     return {row[0].strip("`"): (row[2].strip("`"), row[3]) for row in rows}
 
 
-def test_the_table_of_faults_is_the_catalogue() -> None:
+def test_table_of_faults_matches_the_code() -> None:
     everywhere = (None, planned.planned_obstacle, processes.cold_obstacle)
     assert faults_in(page("docs/drills.md")) == {
         name: (fault.target, "yes" if fault.obstacle in everywhere else "no")
@@ -148,15 +148,15 @@ def test_the_table_of_faults_is_the_catalogue() -> None:
     }
 
 
-def named_faults(written: Page) -> set[str]:
+def named_faults(document: Page) -> set[str]:
     """Return the faults that a page's commands ask for."""
-    words = " ".join(written.code)
+    words = " ".join(document.code)
     asked = re.findall(r"--faults? ([a-z][a-z,-]*)", words)
-    return {name for each in asked for name in each.split(",")}
+    return {name for item in asked for name in item.split(",")}
 
 
-def test_the_faults_that_commands_ask_for_exist() -> None:
-    named = {name for each in pages() for name in named_faults(each)}
+def test_faults_in_documented_commands_exist() -> None:
+    named = {name for item in pages() for name in named_faults(item)}
     assert named
     assert named <= set(FAULTS)
     assert named_faults(Page("a.md", "`./inv drill --faults kill,nosuch`")) - set(FAULTS) == {
@@ -169,18 +169,18 @@ def test_the_inventories_that_ship_are_described() -> None:
     assert {row[0].strip("`") for row in rows} == {path.stem for path in INVENTORIES.glob("*.toml")}
 
 
-def test_every_variable_of_ours_is_described() -> None:
+def test_every_environment_variable_is_documented() -> None:
     rows = page("docs/configuration.md").rows("variable")
     described = {name for row in rows for name in re.findall(r"`(\w+)`", row[0])}
     assert set(OURS.findall(sources())) - INTERNAL <= described
 
 
-def judged(written: Page) -> str:
-    """Return what the table of the doctor's rules says that they look at."""
-    return "\n".join(row[0] for row in written.rows("looked at"))
+def judged(document: Page) -> str:
+    """Return the settings in the table of the doctor's rules."""
+    return "\n".join(row[0] for row in document.rows("looked at"))
 
 
-def test_the_doctors_page_has_every_setting_that_a_rule_names_and_no_other() -> None:
+def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
     shown = judged(page("docs/redis-settings.md"))
     files = ("rules.py", "server_rules.py", "web.py")
     text = "\n".join((PROJECT / "redis_ha" / "doctor" / name).read_text() for name in files)
@@ -197,7 +197,7 @@ def unlisted(index: Page, names: list[str]) -> list[str]:
 
 
 def test_every_page_is_listed() -> None:
-    assert unlisted(page("README.md"), [each.name for each in pages()]) == []
+    assert unlisted(page("README.md"), [item.name for item in pages()]) == []
     assert unlisted(Page("README.md", "[a](docs/a.md)"), ["docs/a.md", "docs/b.md"]) == [
         "docs/b.md"
     ]

@@ -14,7 +14,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Choice, local
 from redis_ha.version import Version
 from tests.unit.builders import StaticProvider, changed, folders, program, redis_view, snapshot
-from tests.unit.looks import Looks
+from tests.unit.queries import Queries
 
 
 @pytest.fixture
@@ -122,11 +122,11 @@ def test_stopped_nodes_are_not_queried(tmp_path: Path, monkeypatch: pytest.Monke
     def no_node(_: StaticProvider) -> frozenset[str]:
         return frozenset()
 
-    looks = Looks(monkeypatch, snapshot())
+    queries = Queries(monkeypatch, snapshot())
     for running in (no_node, no_engine):
         monkeypatch.setattr(StaticProvider, "running", running)
         assert doctor.examine_environment(environment(tmp_path)) is None
-    assert looks.count == 0
+    assert queries.count == 0
 
 
 def test_failover_blocker_is_reported(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from redis_ha.drill.expected import Expected
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Round
 from tests.unit.builders import WRITES, drill, drill_round, figures, operation
-from tests.unit.kept import FAULT_S, STRIKE, operations, seen
+from tests.unit.saved_round import FAULT_S, INJECTION, failover_evidence, operations
 
 FINE = drill_round()
 
@@ -45,14 +45,14 @@ def test_verdict_depends_on_writes_and_problems(round_: Round, verdict: Verdict)
     assert record["verdict"] == str(verdict)
 
 
-PLANNED = replace(STRIKE, leads_to="switchover")
-OF_A_REPLICA = replace(STRIKE, targets=("redis2",))
+PLANNED = replace(INJECTION, leads_to="switchover")
+OF_A_REPLICA = replace(INJECTION, targets=("redis2",))
 
 
 @pytest.mark.parametrize(
     ("strike", "expected", "moves", "rto_s", "is_predicted"),
     [
-        (STRIKE, Expected.FAILOVER, True, 3.0, True),
+        (INJECTION, Expected.FAILOVER, True, 3.0, True),
         (PLANNED, Expected.SWITCHOVER, True, 3.01, True),
         (OF_A_REPLICA, Expected.STAYS, False, 3.0, False),
     ],
@@ -61,12 +61,14 @@ OF_A_REPLICA = replace(STRIKE, targets=("redis2",))
 def test_recovery_time_depends_on_expected_result(
     strike: Injection, expected: Expected, moves: bool, rto_s: float, is_predicted: bool
 ) -> None:
-    analysis = Analysis(seen(strike=strike), History(operations()))
+    analysis = Analysis(failover_evidence(strike=strike), History(operations()))
     assert (analysis.expected, analysis.moves) == (expected, moves)
     assert analysis.rto_s == pytest.approx(rto_s)
     assert (analysis.predicted is not None) is is_predicted
 
 
 def test_no_recovery_without_write_on_another_node() -> None:
-    analysis = Analysis(seen(), History([operation(FAULT_S - 1), operation(FAULT_S + 5)]))
+    analysis = Analysis(
+        failover_evidence(), History([operation(FAULT_S - 1), operation(FAULT_S + 5)])
+    )
     assert (analysis.rto_s, analysis.phases.first_write_s) == (None, None)

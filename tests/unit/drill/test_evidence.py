@@ -8,36 +8,38 @@ import pytest
 from pydantic import ValidationError
 
 from redis_ha.drill.evidence import ClusterMember, Verdict, from_bytes, middle, to_bytes, worst
-from tests.unit.kept import STRIKE, lacking, seen
+from tests.unit.saved_round import INJECTION, failover_evidence, lacking
 
 
 def test_evidence_is_read_as_written() -> None:
-    evidence = seen(fault_s=8123.000000123, converged_s=None, survivors=lacking("before:7"))
+    evidence = failover_evidence(
+        fault_s=8123.000000123, converged_s=None, survivors=lacking("before:7")
+    )
     assert from_bytes(to_bytes(evidence)) == evidence
 
 
 def test_keys_are_sorted_for_compression() -> None:
-    keys = json.loads(to_bytes(seen()))["survivors"]["redis2"]
+    keys = json.loads(to_bytes(failover_evidence()))["survivors"]["redis2"]
     assert keys == sorted(keys)
 
 
 def test_unknown_evidence_fields_are_ignored() -> None:
-    data = {**json.loads(to_bytes(seen())), "weather": "fine"}
-    assert from_bytes(json.dumps(data).encode()) == seen()
+    data = {**json.loads(to_bytes(failover_evidence())), "weather": "fine"}
+    assert from_bytes(json.dumps(data).encode()) == failover_evidence()
 
 
 @pytest.mark.parametrize("key", ["strike", "before", "after", "survivors", "fault_s"])
 def test_evidence_with_missing_field_is_refused(key: str) -> None:
-    data: dict[str, Any] = json.loads(to_bytes(seen()))
+    data: dict[str, Any] = json.loads(to_bytes(failover_evidence()))
     del data[key]
     with pytest.raises(ValidationError, match=key):
         from_bytes(json.dumps(data).encode())
 
 
 def test_older_evidence_without_unasked_is_read() -> None:
-    data: dict[str, Any] = json.loads(to_bytes(seen()))
+    data: dict[str, Any] = json.loads(to_bytes(failover_evidence()))
     del data["unasked"]
-    assert from_bytes(json.dumps(data).encode()) == seen()
+    assert from_bytes(json.dumps(data).encode()) == failover_evidence()
 
 
 PASSWORD = "a-password"
@@ -45,7 +47,7 @@ USER = f"user default on #{PASSWORD} ~* +@all"
 
 
 def test_evidence_has_no_passwords() -> None:
-    evidence = seen()
+    evidence = failover_evidence()
     secret = replace(
         evidence.before,
         nodes=tuple(
@@ -90,7 +92,7 @@ def test_median_without_values_is_none() -> None:
 
 
 def test_spared_nodes_are_all_but_targets() -> None:
-    assert STRIKE.spared == ("redis2", "redis3")
+    assert INJECTION.spared == ("redis2", "redis3")
 
 
 @pytest.mark.parametrize(
@@ -100,6 +102,6 @@ def test_spared_nodes_are_all_but_targets() -> None:
 )
 def test_total_outage_needs_all_redis_nodes(targets: tuple[str, ...], dark: bool) -> None:
     watcher = ClusterMember("watcher", sentinels=1, priority=None)
-    strike = replace(STRIKE, targets=targets, members=(*STRIKE.members, watcher))
+    strike = replace(INJECTION, targets=targets, members=(*INJECTION.members, watcher))
     assert strike.is_total_outage is dark
     assert (strike.sentinels(), strike.sentinels(("watcher",))) == (4, 1)

@@ -11,7 +11,7 @@ from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory
 from tests.unit import builders
 from tests.unit.builders import changed
-from tests.unit.kept import STRIKE
+from tests.unit.saved_round import INJECTION
 
 
 def nodes(count: int, min_replicas: int = 1, quorum: int = 2) -> Inventory:
@@ -200,7 +200,7 @@ PAIR = (ClusterMember("redis1", 0, 50), ClusterMember("redis2", 0, 75))
 
 
 def test_isolated_sentinels_start_no_failover() -> None:
-    cut = replace(STRIKE, cuts=True, takes_sentinels=True, members=(*PAIR, *WATCHERS))
+    cut = replace(INJECTION, cuts=True, takes_sentinels=True, members=(*PAIR, *WATCHERS))
     assert expected_result(replace(cut, targets=("redis1", "redis2"))) is Expected.STAYS
     assert (
         expected_result(replace(cut, targets=tuple(item.name for item in WATCHERS)))
@@ -214,8 +214,8 @@ def test_isolated_sentinels_start_no_failover() -> None:
     [(False, 0, "outage"), (True, 0, "stays"), (True, 1, "refuses")],
 )
 def test_no_failover_without_promotable_replica(cuts: bool, needed: int, expected: str) -> None:
-    members = tuple(replace(item, priority=0) for item in STRIKE.members)
-    strike = replace(STRIKE, members=members, cuts=cuts, min_replicas=needed)
+    members = tuple(replace(item, priority=0) for item in INJECTION.members)
+    strike = replace(INJECTION, members=members, cuts=cuts, min_replicas=needed)
     assert expected_result(replace(strike, takes_sentinels=cuts)) is Expected(expected)
 
 

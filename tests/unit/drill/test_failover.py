@@ -49,7 +49,7 @@ class Stage:
 
     def __init__(self) -> None:
         self.snapshots = [snapshot(), after_failover()]
-        self.looks = 0
+        self.queries = 0
         self.operations = steady()
         self.first = operation(103.0, "redis2")
         self.lacks: dict[str, set[str]] = {}
@@ -77,7 +77,7 @@ class Stage:
             self.fault_started.append(["after"])
 
     def look(self, _: Environment) -> Snapshot:
-        self.looks += 1
+        self.queries += 1
         return self.snapshots.pop(0) if len(self.snapshots) > 1 else self.snapshots[0]
 
 
@@ -234,7 +234,7 @@ def test_round_has_times_since_fault_and_all_writes(tmp_path: Path, stage: Stage
     assert len(stage.removed) == 198
     assert (result.problems, result.verdict) == ((), Verdict.VALID)
     assert (result.ping_s, result.load_share) == (PING_S, SHARE)
-    assert stage.looks == len(["before", "after"])
+    assert stage.queries == len(["before", "after"])
 
 
 def test_unhealthy_cluster_after_time_limit_is_invalid(
@@ -246,14 +246,14 @@ def test_unhealthy_cluster_after_time_limit_is_invalid(
     result = drilled(tmp_path)
     assert (result.converged_s, result.verdict) == (None, Verdict.INVALID)
     assert "redis1 is down" in result.problems
-    assert stage.looks == len(["before", "after"])
+    assert stage.queries == len(["before", "after"])
 
 
 def test_saved_evidence_gives_same_result(tmp_path: Path, stage: Stage) -> None:
     stage.lacks = {"redis2": {"before:7"}}
     result = drilled(tmp_path)
-    seen = evidence.from_bytes(archive.read_packed(tmp_path / str(result.evidence)))
-    assert analyze(seen, stage.history) == result
+    saved = evidence.from_bytes(archive.read_packed(tmp_path / str(result.evidence)))
+    assert analyze(saved, stage.history) == result
     assert result.verdict is Verdict.INVALID
 
 

@@ -18,7 +18,7 @@ from tests.unit.builders import operation
 
 
 def history_lines(operations: list[Operation]) -> list[str]:
-    """Return the lines of the file that a drill keeps of these operations."""
+    """Return the lines of the history file for these operations."""
     text = io.StringIO()
     rows = csv.writer(text)
     rows.writerow(COLUMNS)

@@ -28,7 +28,7 @@ print(len(series.rechecks), series.is_valid)
 
 
 def run_isolated(folder: Path, text: str) -> subprocess.CompletedProcess[str]:
-    """Run a program that may read a folder and its own modules, and reaches nothing."""
+    """Run a program without network access that may read only one folder and its modules."""
     readable = (sys.prefix, sys.base_prefix, str(PROJECT / "redis_ha"))
     return subprocess.run(
         [sys.executable, "-c", SANDBOX + text, str(folder), *readable],

@@ -14,7 +14,14 @@ from redis_ha.drill.timeline import Event
 from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
 from redis_ha.services.typo3 import EditedPage
 from tests.unit.builders import NAMES, operation, snapshot
-from tests.unit.kept import FAULT_S, HEALED_S, STRIKE, lacking, operations, seen
+from tests.unit.saved_round import (
+    FAULT_S,
+    HEALED_S,
+    INJECTION,
+    failover_evidence,
+    lacking,
+    operations,
+)
 
 Spoil = Callable[[list[Operation]], list[Operation]]
 
@@ -24,19 +31,19 @@ def problems(evidence: Evidence, history: list[Operation]) -> list[str]:
 
 
 def test_normal_failover_has_no_problem() -> None:
-    assert problems(seen(), operations()) == []
+    assert problems(failover_evidence(), operations()) == []
 
 
 def test_late_reply_to_third_party_client_is_no_problem() -> None:
     late = operation(103.5, "redis1", client="ioredis-1")
-    assert problems(seen(), [*operations(), late]) == []
+    assert problems(failover_evidence(), [*operations(), late]) == []
 
 
 def test_a_site_must_come_back() -> None:
     failed = operation(HEALED_S + 1, None, Outcome.FAILED, client="site-page-1")
     served = operation(HEALED_S + 2, None, client="site-page-1")
-    assert problems(seen(), [*operations(), failed, served]) == []
-    assert problems(seen(), [*operations(), failed]) == [
+    assert problems(failover_evidence(), [*operations(), failed, served]) == []
+    assert problems(failover_evidence(), [*operations(), failed]) == [
         "the site served no page after the fault had healed"
     ]
 
@@ -44,7 +51,7 @@ def test_a_site_must_come_back() -> None:
 def test_a_site_is_back_with_its_first_page_after_the_last_error() -> None:
     pages = [operation(FAULT_S + at_s, None, client="site-page-1") for at_s in (1, 3, 9)]
     failed = operation(FAULT_S + 2, None, Outcome.FAILED, client="site-page-1")
-    assert Analysis(seen(), History([*pages, failed])).first_write_s("site-page") == 3
+    assert Analysis(failover_evidence(), History([*pages, failed])).first_write_s("site-page") == 3
 
 
 def of_redis1(history: list[Operation]) -> list[Operation]:
@@ -67,57 +74,60 @@ def refused(ended_s: float, reply: str) -> Operation:
     return replace(operation(ended_s, "redis2", Outcome.FAILED), error=reply)
 
 
-ALONE = replace(STRIKE, targets=("redis2", "redis3"))
-DARK = replace(STRIKE, targets=NAMES, loses_cache=True)
+ALONE = replace(INJECTION, targets=("redis2", "redis3"))
+DARK = replace(INJECTION, targets=NAMES, loses_cache=True)
 WRONG: dict[str, tuple[Evidence, Spoil, str]] = {
     "nobody takes over": (
-        seen(),
+        failover_evidence(),
         of_redis1,
         "no other node took a write while the fault lasted",
     ),
     "a split vote": (
-        replace(seen(), events=(Event(102.0, "redis2:26379", "-failover-abort-not-elected"),)),
+        replace(
+            failover_evidence(),
+            events=(Event(102.0, "redis2:26379", "-failover-abort-not-elected"),),
+        ),
         of_redis1,
         "split vote: no Sentinel got a majority; the next election follows after 2 x "
         "failover-timeout",
     ),
     "no failover": (
-        seen(after=snapshot()),
+        failover_evidence(after=snapshot()),
         as_it_is,
         "redis1 is still master: there was no failover",
     ),
     "silence in the end": (
-        seen(),
+        failover_evidence(),
         until_healed,
         "no write was acknowledged after the fault had healed",
     ),
     "nobody takes over, and a node said why": (
-        seen(),
+        failover_evidence(),
         lambda history: [*of_redis1(history), refused(104.0, "OOM"), refused(103.0, "MISCONF")],
         "no other node took a write while the fault lasted: redis2 replied OOM",
     ),
     "silence in the end, and a node said why": (
-        seen(),
+        failover_evidence(),
         lambda history: [*until_healed(history), refused(107.0, "OOM"), refused(108.0, NO_MASTER)],
         "no write was acknowledged after the fault had healed: redis2 replied OOM",
     ),
     "two masters": (
-        seen(),
+        failover_evidence(),
         with_an_answer_of_redis1,
         "redis1 acknowledged 1 writes after redis2 had begun to",
     ),
     "a replica lacks writes": (
-        seen(survivors=lacking("before:7", nodes=["redis3"])),
+        failover_evidence(survivors=lacking("before:7", nodes=["redis3"])),
         as_it_is,
         "redis3 lacks 1 writes that redis2 has",
     ),
     "writes that had to be refused": (
-        seen(strike=ALONE, after=snapshot()),
+        failover_evidence(strike=ALONE, after=snapshot()),
         lambda history: [*of_redis1(history), operation(104.0), operation(107.0)],
         "1 writes were acknowledged that redis1 should have refused",
     ),
     "no disk had them": (
-        seen(strike=DARK, after=snapshot(), survivors=lacking("before:7")),
+        failover_evidence(strike=DARK, after=snapshot(), survivors=lacking("before:7")),
         lambda history: [*of_redis1(history), operation(107.0)],
         "all nodes lost power before the last 0.07 s were on disk (appendfsync)",
     ),
@@ -131,11 +141,14 @@ def test_problem_is_reported(evidence: Evidence, spoil: Spoil, problem: str) -> 
 
 def test_isolated_master_may_write_until_max_lag() -> None:
     history = [*of_redis1(operations()), operation(FAULT_S + 2.9), operation(107.0)]
-    assert problems(seen(strike=ALONE, after=snapshot()), history) == []
+    assert problems(failover_evidence(strike=ALONE, after=snapshot()), history) == []
 
 
 def test_static_client_on_old_master_is_no_problem() -> None:
-    assert problems(seen(), [*operations(), operation(103.5, "redis1", client="naive-1")]) == []
+    assert (
+        problems(failover_evidence(), [*operations(), operation(103.5, "redis1", client="naive-1")])
+        == []
+    )
 
 
 # --- visitors of the web node
@@ -154,7 +167,7 @@ def held(from_s: float, holder: str) -> Operation:
 
 def with_session(sessions: str | None = "redis-ha", **changes: Any) -> Evidence:
     """Return evidence in which every node has the visitor's write."""
-    evidence = seen(sessions=sessions, strike=replace(STRIKE, **changes))
+    evidence = failover_evidence(sessions=sessions, strike=replace(INJECTION, **changes))
     keys_by_node = {name: frozenset({*keys, KEY}) for name, keys in evidence.survivors.items()}
     return replace(evidence, survivors=keys_by_node)
 
@@ -199,8 +212,8 @@ def of_site(client: str, error: str | None = None, key: str = "drill:page:1") ->
 
 
 def edited(record: str | None, page: str | None, *, served: bool = True) -> Evidence:
-    """Return evidence of what a page and its record had long after the end."""
-    return seen(stories={"/story-4": EditedPage(record, page, served)})
+    """Return evidence with the texts of a page and of its record long after the drill."""
+    return failover_evidence(stories={"/story-4": EditedPage(record, page, served)})
 
 
 SAVED = [of_site("typo3-editor-1", key=EDIT)]
@@ -223,12 +236,12 @@ SITE: dict[str, tuple[Evidence, list[Operation], list[str]]] = {
     ),
     "a lost edit": (edited(None, None), SAVED, ["1 acknowledged edits are lost"]),
     "a visitor logged out": (
-        seen(),
+        failover_evidence(),
         [of_site("typo3-visitor-1", LOGGED_OUT)],
         ["visitors were logged out 1 times"],
     ),
     "the editor logged out": (
-        seen(),
+        failover_evidence(),
         [of_site("typo3-backend-1", LOGGED_OUT)],
         ["the editor was logged out 1 times"],
     ),

@@ -10,7 +10,7 @@ from redis_ha.drill.analysis import analyze
 from redis_ha.drill.evidence import Evidence, Verdict
 from redis_ha.drill.history import History
 from tests.unit.builders import NAMES, redis_view, sentinel_view, snapshot
-from tests.unit.kept import lacking, operations, seen
+from tests.unit.saved_round import failover_evidence, lacking, operations
 
 ALL = len(operations())
 NOTHING = frozenset[str]()
@@ -29,7 +29,7 @@ def ended(
     """
     nodes = [redis_view(name, "master" if name[-1] in masters else "replica") for name in NAMES]
     lacks = dict.fromkeys(NAMES, NOTHING) if lacks is None else lacks
-    return seen(
+    return failover_evidence(
         after=snapshot(
             nodes, [_sentinel(*pair) for pair in zip(NAMES, voted or "---", strict=True)]
         ),
@@ -149,13 +149,15 @@ def test_undecided_writes_are_explained(evidence: str, problems: list[str]) -> N
 
 
 def test_undecided_writes_have_error_of_master() -> None:
-    evidence = seen(survivors={}, unasked={"redis2": "redis2 loads its data (LOADING)"})
+    evidence = failover_evidence(
+        survivors={}, unasked={"redis2": "redis2 loads its data (LOADING)"}
+    )
     assert str(checks.why_undecided(evidence)).endswith(
         "could not be read: redis2 loads its data (LOADING)"
     )
-    assert checks.why_undecided(seen()) is None
+    assert checks.why_undecided(failover_evidence()) is None
 
 
 def test_no_majority_without_sentinels() -> None:
     empty = Snapshot(snapshot().nodes, (), 2)
-    assert (empty.majority_master, seen(after=empty).authority) == (None, "redis1")
+    assert (empty.majority_master, failover_evidence(after=empty).authority) == (None, "redis1")

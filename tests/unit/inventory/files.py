@@ -1,4 +1,4 @@
-"""A complete inventory in a file, and what is said of one that is not."""
+"""Helpers that write an inventory to a file, and return the error of an invalid one."""
 
 from pathlib import Path
 

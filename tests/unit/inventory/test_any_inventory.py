@@ -1,4 +1,4 @@
-"""Whatever an inventory holds: it can be used, or is refused in one line."""
+"""Any inventory is either usable or refused in one line."""
 
 import tempfile
 from dataclasses import fields
@@ -19,7 +19,7 @@ from tests.unit.inventory import toml
 
 NAMES = ["redis1", "redis2", "web1"]
 WORDS = st.text(st.characters(exclude_categories=["Cs"]), max_size=8)
-"""Also controls of terminals, marks of direction, line breaks of Unicode."""
+"""Includes terminal controls, direction marks and Unicode line breaks."""
 SCALARS = st.one_of(
     WORDS,
     st.booleans(),
@@ -33,7 +33,7 @@ VALUES = SCALARS | st.lists(SCALARS, max_size=3) | st.dictionaries(WORDS, SCALAR
 
 
 def table(kind: type[Any]) -> st.SearchStrategy[dict[str, Any]]:
-    """Return some of the keys of a table, and now and then one that it does not have."""
+    """Return some keys of a table, and sometimes an unknown one."""
     names = [item.name for item in fields(kind)]
     return st.dictionaries(st.sampled_from(names) | WORDS, VALUES, max_size=3)
 
@@ -80,11 +80,11 @@ CHANGED = st.builds(
     st.sampled_from(KEYS),
     st.integers(0, 3) | st.integers(1024, 70000) | st.booleans() | VALUES,
 )
-"""The same with another value of one key; some of them can be used as well."""
+"""Inventories with one changed value; some of them are valid."""
 
 
 def judged(text: str) -> bool:
-    """Read an inventory as a command does, and use what is read; say whether it can be."""
+    """Load and use an inventory as a command does; say whether it is valid."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "any.toml"
         path.write_text(text, encoding="utf-8")

@@ -20,7 +20,7 @@ ALONE = {"redis": {"min_replicas_to_write": 0}, "sentinel": {"quorum": 1}}
 
 
 def planned(folder: Path, table: str, directives: dict[str, object]) -> str:
-    """Return what the server of a table is configured with by these directives."""
+    """Return the configuration of a table's server with these directives."""
     path = folder / "some.toml"
     tables = {**ALONE, table: {**ALONE[table], "directives": directives}}
     path.write_text(toml.document({**tables, "nodes": [NODE]}), encoding="utf-8")

@@ -13,7 +13,7 @@ from tests.unit.inventory.files import FINE, written
 
 
 def refusal(folder: Path, text: str) -> str:
-    """Return what the refusal says after the file's path."""
+    """Return the error message without the file's path."""
     path = written(folder, text)
     with pytest.raises(InventoryError) as caught:
         inventory.load(path)

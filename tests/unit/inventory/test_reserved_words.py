@@ -1,4 +1,4 @@
-"""No node is called what means something else in commands."""
+"""A node must not have a name that commands use as a keyword."""
 
 import json
 from pathlib import Path

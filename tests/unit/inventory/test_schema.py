@@ -1,4 +1,4 @@
-"""The JSON Schema says of an inventory what reading it says."""
+"""The JSON Schema accepts the same inventories as the loader."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""One inventory out of several files: what goes before, and what is refused."""
+"""An inventory from several files: precedence and errors."""
 
 import shutil
 from pathlib import Path
@@ -38,7 +38,7 @@ def load(folder: Path, text: str, name: str = "mine") -> inventory.Inventory:
 
 
 def refusal(folder: Path, text: str) -> str:
-    """Return what is said, without the folder of the files."""
+    """Return the error message without the folder of the files."""
     with pytest.raises(InventoryError) as caught:
         load(folder, text)
     assert "\n" not in str(caught.value)

@@ -27,5 +27,5 @@ def value(item: Any) -> str:
 
 
 def text(item: str) -> str:
-    """Return a text in quotes; of what JSON leaves as it is, TOML refuses the delete character."""
+    """Return a text in quotes. Unlike JSON, TOML needs an escape for the delete character."""
     return json.dumps(item, ensure_ascii=False).replace("\x7f", "\\u007f")

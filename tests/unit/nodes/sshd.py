@@ -19,7 +19,7 @@ from paramiko.common import (
 
 
 class _Transport(paramiko.Transport):
-    """Runs a command once the client has been told that it is accepted, as OpenSSH does.
+    """Runs a command after it has confirmed the request, as OpenSSH does.
 
     One that ends at once would else close its channel before that.
     """
@@ -89,7 +89,7 @@ def _pass_on(pipe: IO[bytes], send: Callable[[bytes], object]) -> None:
 
 
 def _feed(channel: paramiko.Channel, given: int) -> None:
-    """Hand on what the client sends until it has no more, or nobody reads it."""
+    """Forward the client's input until it ends or the command stops reading."""
     with os.fdopen(given, "wb", buffering=0) as file, suppress(BrokenPipeError):
         while sent := channel.recv(1 << 15):
             file.write(sent)

@@ -26,7 +26,7 @@ AWKWARD = ("a b", "it's", '"quoted"', "$HOME", "`id`", "*", "", "back\\slash", "
 
 @pytest.fixture
 def ssh(tmp_path: Path) -> Iterator[Ssh]:
-    """Run a server whose key is known; its `sudo` tells that it was used."""
+    """Run a server with a known host key and a `sudo` that reports its use."""
     _, host_key = ssh_keys.ensure_key(tmp_path / "host")
     ssh_keys.ensure_key(tmp_path / "login")
     program(tmp_path / "bin", "sudo", '[ "$1" = -n ] || exit 9; shift; SUDO=yes exec "$@"')
@@ -101,7 +101,7 @@ def test_host_without_ssh_is_unreachable(ssh: Ssh) -> None:
 
 
 def test_unused_node_can_be_closed(tmp_path: Path) -> None:
-    """Nothing of it may exist yet: the environment was not brought up."""
+    """The keys do not exist before the first `up`."""
     node_of(Ssh("127.0.0.1", "ops", tmp_path / "no", tmp_path / "none")).close()
 
 
@@ -162,15 +162,15 @@ def test_ctrl_c_ends_a_resumable_upload(node: SshNode, tmp_path: Path) -> None:
 
 
 def test_output_is_passed_on_line_by_line(node: SshNode, capfd: pytest.CaptureFixture[str]) -> None:
-    told: list[str] = []
-    result = node.run("printf", "one\ntwo\n", on_line=told.append)
-    assert told == ["one", "two"]
+    received: list[str] = []
+    result = node.run("printf", "one\ntwo\n", on_line=received.append)
+    assert received == ["one", "two"]
     assert result.stdout == "one\ntwo\n"
     assert capfd.readouterr() == ("", "")
 
 
 def test_characters_of_several_bytes_are_not_split(node: SshNode, tmp_path: Path) -> None:
-    """Whatever the pieces are in which they come."""
+    """The output may be split at any byte."""
     text = f"a{'ä→' * 5000}\n"
     file = tmp_path / "letters"
     file.write_text(text, encoding="utf-8")
@@ -338,8 +338,8 @@ def test_old_upload_is_removed_with_the_next_one(node: SshNode) -> None:
     for item in (old, others):
         os.utime(item, (0, 0))
     try:
-        told = node.read_marks().uploads
-        assert [item for item in (old, new, others) if str(item) in told] == [old]
+        received = node.read_marks().uploads
+        assert [item for item in (old, new, others) if str(item) in received] == [old]
         with node.upload({"a": b"one"}):
             pass
         assert [item.exists() for item in (old, new, others)] == [False, True, True]

@@ -126,7 +126,7 @@ ANEW = (
     "on redis2"
 )
 CHECK_RDB = f"`sudo redis-check-rdb {FOLDER}/*.base.rdb` on redis2 shows the damage"
-MENDS = {
+FIXES = {
     AOF: f"`sudo redis-check-aof --fix {FOLDER}/appendonly.aof.2.incr.aof` on redis2 truncates it",
     AOF.replace("incr.aof", "base.rdb"): CHECK_RDB,
     RDB: CHECK_RDB,
@@ -136,11 +136,11 @@ MENDS = {
 }
 
 
-@pytest.mark.parametrize(("said", "fix"), MENDS.items(), ids=[each[:30] for each in MENDS])
-def test_damaged_data_have_two_fixes(said: str, fix: str) -> None:
-    node = Node(f"1:M {AT} # {said}")
+@pytest.mark.parametrize(("log_line", "fix"), FIXES.items(), ids=[text[:30] for text in FIXES])
+def test_damaged_data_have_two_fixes(log_line: str, fix: str) -> None:
+    node = Node(f"1:M {AT} # {log_line}")
     words = start_failure.start_reason(node, node, REDIS)
-    assert words.startswith(f"redis2: redis does not run, its log ends: {said}; {fix}")
+    assert words.startswith(f"redis2: redis does not run, its log ends: {log_line}; {fix}")
     assert words.count(ANEW) == 1
     assert "\n" not in words
 

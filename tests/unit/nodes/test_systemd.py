@@ -17,7 +17,7 @@ PROCESSES = TOPOLOGY.processes(TOPOLOGY.node("redis1"))
 
 
 class RecordingNode:
-    """Notes each command; uploads land in /upload and have to be gone in the end."""
+    """Records each command. Uploads go to /upload and must be removed at the end."""
 
     name = "redis1"
 

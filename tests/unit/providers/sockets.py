@@ -1,4 +1,4 @@
-"""Sockets on which an engine answers, or seems to."""
+"""Sockets of working and broken container engines."""
 
 import json
 import socketserver

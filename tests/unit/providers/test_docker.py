@@ -13,7 +13,7 @@ from tests.unit.providers.sockets import answering
 
 
 class Engine:
-    """What the provider asks an engine for."""
+    """The part of an engine that the provider uses."""
 
     def __init__(self) -> None:
         self.existing: list[SimpleNamespace] = []

@@ -71,7 +71,7 @@ NOBODY = 65534
 
 @contextmanager
 def somebody_else() -> Iterator[str]:
-    """Have no right to the files of root, where that runs the tests; yield the user's name."""
+    """Drop the rights of root if it runs the tests; yield the user's name."""
     before = os.geteuid()
     if before == 0:
         os.seteuid(NOBODY)

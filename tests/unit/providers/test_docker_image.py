@@ -14,7 +14,7 @@ from redis_ha.templates import PROJECT
 
 
 class Images:
-    """The images of an engine: those there are, and what is asked of it."""
+    """The images of an engine; records the requests."""
 
     def __init__(self, *present: str) -> None:
         self.present = set(present)

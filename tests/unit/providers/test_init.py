@@ -1,4 +1,4 @@
-"""redis_ha/providers/__init__.py: which provider is taken, and why."""
+"""The choice of the provider, and its reason."""
 
 from collections.abc import Callable
 from dataclasses import replace

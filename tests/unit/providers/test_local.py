@@ -20,7 +20,7 @@ from redis_ha.version import Version
 from tests.unit.builders import program
 
 OURS = f"127.7.{os.getpid() % 250}"
-"""Apart from what another checkout tests at the same time."""
+"""Differs from that of other checkouts, whose tests may run at the same time."""
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def without_supervisord(monkeypatch: pytest.MonkeyPatch, provider: LocalProvider) -> list[str]:
-    """Let supervisord only be called, not run; it answers from its first call on."""
+    """Record calls of supervisord instead of running it; it answers after the first one."""
     calls: list[str] = []
     monkeypatch.setattr(proc, "run", lambda *argv, **_: calls.append(" ".join(argv)))
     found = Path("/usr/bin/redis-server"), Version("Redis", "8.0.2")
@@ -113,7 +113,7 @@ def test_supervisord_conf_has_every_process(
 
 @pytest.fixture
 def started(own_state: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[LocalProvider, list[str]]:
-    """Return a provider whose nodes are up, and how supervisord was called for that."""
+    """Return a provider with running nodes, and its calls of supervisord."""
     provider = LocalProvider(inventory.load("default"))
     calls = without_supervisord(monkeypatch, provider)
     provider.up(lambda line: None)
@@ -125,6 +125,13 @@ def test_up_does_not_restart_a_current_supervisord(
 ) -> None:
     provider, calls = started
     provider.up(pytest.fail)  # it has nothing to tell
+    assert len(calls) == 1
+
+
+def test_changed_comment_restarts_nothing(started: tuple[LocalProvider, list[str]]) -> None:
+    provider, calls = started
+    provider._config.write_text(f"; of an older version\n{provider._config.read_text()}")
+    provider.up(pytest.fail)
     assert len(calls) == 1
 
 
@@ -265,7 +272,7 @@ def test_orphaned_server_that_does_not_stop_is_killed(
 
 
 def test_kernel_process_is_no_orphan(own_state: Path) -> None:
-    """What a process looks like that is just ending, or that belongs to the kernel."""
+    """An exiting process and a kernel thread look like this."""
     process = own_state / "4711"
     process.mkdir(parents=True)
     (process / "exe").symlink_to("/")
@@ -309,7 +316,7 @@ def own_network(folder: Path) -> Path:
 def test_changed_address_of_a_node_is_refused(
     own_state: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The Sentinels would keep what they know of the old one, as replicas that are down."""
+    """The Sentinels would remember the old addresses as replicas that are down."""
     path = own_network(tmp_path)
     provider = LocalProvider(inventory.load(str(path)))
     without_supervisord(monkeypatch, provider)

@@ -12,7 +12,7 @@ from tests.unit.builders import program
 def put_on_path(
     folder: Path, monkeypatch: pytest.MonkeyPatch, output: str, name: str = "redis-server"
 ) -> Path:
-    """Put a server that says this of its version on a PATH without any other."""
+    """Put a server with this version text on an otherwise empty PATH."""
     monkeypatch.setenv("PATH", str(folder / "bin"))
     return program(folder / "bin", name, f"echo '{output}'")
 
@@ -74,7 +74,7 @@ def test_old_server_is_an_error_with_a_fix(
 
 
 def test_old_server_is_located(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who has one on PATH can still ask how its nodes are, and take them down."""
+    """`status` and `down` still work with such a server on PATH."""
     server = put_on_path(tmp_path, monkeypatch, "Redis server v=6.2.14 sha=0:0")
     assert local.locate_server() == server
 

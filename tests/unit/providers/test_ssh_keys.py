@@ -44,7 +44,7 @@ def test_known_hosts_has_the_key_of_each_address(tmp_path: Path) -> None:
 
 @pytest.fixture
 def keys(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """Return what servers show by their address; to be filled by the test."""
+    """Return the host keys by address; the test adds them."""
     host_keys: dict[str, str] = {}
     monkeypatch.setattr(ssh_keys, "read_host_key", lambda address, port: host_keys[address])
     return host_keys
@@ -79,7 +79,7 @@ def test_key_stays_if_the_address_changes(keys: dict[str, str], tmp_path: Path) 
 
 @contextmanager
 def greeting(words: bytes) -> Iterator[int]:
-    """Greet whoever connects, once; yields the port."""
+    """Send a greeting to the first client; yield the port."""
     with create_server(("127.0.0.1", 0)) as server:
 
         def serve() -> None:

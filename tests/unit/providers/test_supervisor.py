@@ -18,7 +18,7 @@ Calls = list[tuple[str, tuple[Any, ...]]]
 
 
 class Daemon:
-    """What supervisord answers, and what it was asked to do."""
+    """Has the replies of supervisord, and records the requests."""
 
     def __init__(self) -> None:
         self.calls: Calls = []
@@ -126,7 +126,7 @@ def test_missing_supervisord_does_not_answer(supervisor: Supervisor) -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "reason"),
+    ("spawn_error", "reason"),
     [
         ("", ""),
         ("Exited too quickly (process log may have details)", ""),
@@ -134,9 +134,9 @@ def test_missing_supervisord_does_not_answer(supervisor: Supervisor) -> None:
     ],
 )
 def test_program_that_cannot_be_executed_has_a_reason(
-    said: str, reason: str, daemon: Daemon, supervisor: Supervisor
+    spawn_error: str, reason: str, daemon: Daemon, supervisor: Supervisor
 ) -> None:
-    daemon.spawn_error = said
+    daemon.spawn_error = spawn_error
     assert supervisor.obstacle("redis1:redis") == reason
 
 

@@ -1,4 +1,4 @@
-"""The provider, with programs on PATH that stand for Vagrant and for virsh."""
+"""The provider `vagrant`, with doubles of Vagrant and virsh on PATH."""
 
 import json
 from ipaddress import IPv4Network
@@ -55,7 +55,7 @@ echo "virsh $*" >>{calls}
 
 
 class Host:
-    """A machine with Vagrant and libvirt, as far as the provider looks."""
+    """A double of a machine with Vagrant and libvirt."""
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.programs = folder, folder / "bin"
@@ -64,7 +64,7 @@ class Host:
         self.files["running"].mkdir()
         program(self.programs, "vagrant", VAGRANT.format(**self.files, ssh_config=SSH_CONFIG))
         program(self.programs, "virsh", VIRSH.format(**self.files))
-        self.said: list[str] = []
+        self.messages: list[str] = []
 
     def provider(self, **changes: Any) -> VagrantProvider:
         return VagrantProvider(self.topology(**changes))
@@ -76,11 +76,11 @@ class Host:
 
     def up(self, **changes: Any) -> VagrantProvider:
         provider = self.provider(**changes)
-        provider.up(self.said.append)
+        provider.up(self.messages.append)
         return provider
 
     def calls(self) -> list[str]:
-        """Return what was run since this was asked last."""
+        """Return the commands since the last call."""
         lines = self.files["calls"].read_text().splitlines()
         self.files["calls"].write_text("")
         return lines
@@ -106,12 +106,12 @@ UP = "vagrant up --no-provision --provider libvirt"
 def test_machines_are_created_once_with_a_warning_about_emulation(host: Host) -> None:
     provider = host.up()
     assert host.calls() == [UP, "vagrant ssh-config"]
-    assert host.said == [
+    assert host.messages == [
         "software emulation, many times slower than KVM: no /dev/kvm",
         "libvirt: machines of redis-ha/debian-13 on 192.168.57.0/24",
     ]
     assert provider.is_up()
-    provider.up(host.said.append)
+    provider.up(host.messages.append)
     assert host.calls() == []
 
 
@@ -138,10 +138,10 @@ def test_stopped_machines_are_started_without_vagrant(host: Host) -> None:
     halts = {line for line in host.calls() if line.startswith("vagrant halt")}
     assert halts == {f"vagrant halt {name}" for name in NAMES}
     assert not host.provider().is_up()
-    host.said.clear()
+    host.messages.clear()
     host.up()
     assert [line.split()[:2] for line in host.calls()] == [["virsh", "start"]] * 4
-    assert host.said[1:] == [
+    assert host.messages[1:] == [
         "starting the existing machines",
         *(f"{name}: booted" for name in NAMES),
     ]
@@ -254,7 +254,7 @@ def test_box_is_downloaded_once(host: Host, monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(vagrant_host, "has_box", lambda *_: False)
     host.up()
     assert host.calls()[0].startswith("vagrant box add debian/trixie64 --provider libvirt")
-    assert host.said[-1] == "libvirt: machines of debian/trixie64 on 192.168.57.0/24"
+    assert host.messages[-1] == "libvirt: machines of debian/trixie64 on 192.168.57.0/24"
 
 
 def test_missing_box_is_built_and_tested_with_kvm(
@@ -269,8 +269,8 @@ def test_missing_box_is_built_and_tested_with_kvm(
     fails(host, "box", "The box could not be found.")
     host.up()
     assert len(built) == 1
-    assert host.said[1].endswith("building one from the distribution's packages")
-    assert host.said[2] == "software emulation, many times slower than KVM: it does not boot"
+    assert host.messages[1].endswith("building one from the distribution's packages")
+    assert host.messages[2] == "software emulation, many times slower than KVM: it does not boot"
 
 
 def test_requested_box_is_not_replaced(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -290,4 +290,4 @@ def fails(host: Host, word: str, message: str) -> None:
 def test_description_for_the_vagrantfile_is_json(host: Host) -> None:
     description = json.loads(host.provider().described())
     assert description["provider"] == "libvirt"
-    assert [each["name"] for each in description["machines"]] == NAMES
+    assert [entry["name"] for entry in description["machines"]] == NAMES

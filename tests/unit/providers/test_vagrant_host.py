@@ -36,7 +36,7 @@ LISTED = {
 
 
 class Program:
-    """Stands for virsh or VBoxManage: a script that prints a list, and notes other words."""
+    """A double of virsh or VBoxManage: prints a list, and records other commands."""
 
     def __init__(self, folder: Path, name: str, listed: str) -> None:
         self._calls = folder / "calls"

@@ -1,4 +1,4 @@
-"""What real runs of Vagrant printed (tests/golden/vagrant), and what becomes of it."""
+"""Parsing of the recorded output of Vagrant in tests/golden/vagrant."""
 
 from pathlib import Path
 

@@ -47,7 +47,7 @@ def test_ipv6_configuration_differs_only_in_addresses(
 
 
 def role_files(folder: Path, form: str, name: str) -> dict[str, str]:
-    """Return the files of a node, by their names, where all nodes have addresses of a form."""
+    """Return a node's files by name, for nodes with addresses of the given form."""
     topology = inventory.load("site")
     hosts = [builders.folder_host(spec, folder, form.format(spec.host)) for spec in topology.nodes]
     built = builders.environment(hosts, topology, folder)

@@ -25,7 +25,7 @@ from tests.unit.builders import (
     sentinel_view,
     snapshot,
 )
-from tests.unit.looks import Looks
+from tests.unit.queries import Queries
 
 SERVERS = [roles.registry()[name] for name in ("redis", "sentinel")]
 
@@ -37,7 +37,7 @@ def provision(environment: Environment, on_step: OnStep, **how: Any) -> Snapshot
 
 @dataclass
 class Scripts:
-    """What the provision scripts of all nodes were called with, and what they say."""
+    """Has the output of the provision scripts, and records their arguments."""
 
     calls: list[tuple[str, str, list[str]]] = field(default_factory=list)
     fails: str = ""
@@ -99,7 +99,7 @@ DOWN = snapshot(
 
 
 def set_snapshots(monkeypatch: pytest.MonkeyPatch, *snapshots: Snapshot) -> None:
-    """Let the cluster look like this, one snapshot after the other, the last one for ever."""
+    """Let queries return these snapshots in order, and then repeat the last one."""
     remaining = list(snapshots)
     monkeypatch.setattr(
         query,
@@ -287,7 +287,7 @@ def test_no_wait_without_a_failover(
 
 
 def with_stopped(name: str) -> list[RedisState]:
-    """Return the healthy nodes, but for one that does not run."""
+    """Return healthy nodes and one that is down."""
     down = redis_view(name, "down", link=None, follows=None)
     return [down if view.name == name else view for view in HEALTHY.nodes]
 
@@ -295,7 +295,7 @@ def with_stopped(name: str) -> list[RedisState]:
 def test_provisioning_waits_until_a_failed_master_is_replaced(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """To start a node without its data as master would take the data from the replicas as well."""
+    """A master that starts without its data would empty the replicas as well."""
     lost = snapshot(with_stopped("redis2"), HEALTHY.sentinels)
     taken_over = snapshot(
         [redis_view("redis1", "master"), *with_stopped("redis2")[1:]],
@@ -347,9 +347,9 @@ def test_cluster_state_is_read_once_and_after_each_change(
     work, result, count = ASKED[case]
     write_files(environment)
     scripts.output = (f":: first {result}",)
-    looks = Looks(monkeypatch, HEALTHY)
+    queries = Queries(monkeypatch, HEALTHY)
     work(environment, lambda step: None)
-    assert looks.count == count
+    assert queries.count == count
 
 
 def test_step_record_has_milliseconds() -> None:

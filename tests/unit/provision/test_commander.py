@@ -31,7 +31,7 @@ def environment(tmp_path: Path, **changes: Any) -> Environment:
 
 
 def rendered(tmp_path: Path, **changes: Any) -> dict[str, str]:
-    """Return the text of every file that a machine has of it."""
+    """Return the text of each file of the console on a machine."""
     built = environment(tmp_path, **changes)
     node = built.node("redis1")
     place = replace(files.context_for(built, node, "redis1"), is_machine=True)

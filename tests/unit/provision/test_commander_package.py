@@ -27,7 +27,7 @@ FOUND = {"qs": {"via": [ADVISORY]}, "express": {"via": ["qs"]}}
 
 @pytest.fixture
 def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Put a npm that makes a small tree first on PATH; returns what it was called with."""
+    """Put a double of npm on PATH that installs a small tree; return its calls."""
     program(tmp_path / "bin", "npm", NPM)
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
     monkeypatch.setenv("CALLS", str(tmp_path / "calls"))

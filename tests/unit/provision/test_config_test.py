@@ -29,7 +29,7 @@ def environment(tmp_path: Path) -> Environment:
 
 
 def files(environment: Environment) -> dict[str, list[NodeFile]]:
-    """Return the files of all nodes; those of redis2 alone are not what they should be."""
+    """Return the files of all nodes; only those of redis2 differ from the rendered ones."""
     read = {
         node.name: provision_files.read_files(environment, node, "redis1")
         for node in environment.redis_nodes

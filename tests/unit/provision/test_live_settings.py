@@ -30,7 +30,7 @@ def environment(tmp_path: Path) -> Environment:
 
 
 def file_of(environment: Environment, old: str = "", new: str = "") -> NodeFile:
-    """Return the file of a Sentinel, as it is on its node with something else in it."""
+    """Return a Sentinel's file whose content on the node differs from the rendered one."""
     node = environment.node("redis2")
     file = sentinel_file(environment, node)
     assert old in file.new_text

@@ -17,7 +17,7 @@ COMMANDS = [["ACL", "SETUSER", "default", "on", "~*", "&*", "+@all"], ["CONFIG",
 
 
 def with_denial(denial: MissingPermission) -> Snapshot:
-    """Return a cluster in which redis1 denies Sentinels something."""
+    """Return a cluster in which redis1 denies the Sentinels a command."""
     master, *others = snapshot().nodes
     assert master == redis_view("redis1", "master")
     return snapshot([replace(master, denials=(denial,)), *others])

@@ -26,7 +26,7 @@ def test_only_new_refused_logins_count() -> None:
     ]
     assert list(rotation._refused_logins(log, 2.0)) == [
         ("app", "10.0.0.5"),
-        ("console", "[fd00::1]"),
+        ("console", "fd00::1"),
     ]
 
 

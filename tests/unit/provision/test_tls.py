@@ -7,6 +7,7 @@ import pytest
 
 from redis_ha import inventory, proc
 from redis_ha.cluster import config_file
+from redis_ha.cluster.client import client_address
 from redis_ha.errors import ConfirmationNeeded, InventoryError, NotApplicable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
@@ -108,8 +109,8 @@ def test_server_that_does_not_answer_stops_the_change(built: Environment) -> Non
 
 def test_address_of_a_client_has_no_port() -> None:
     entries = SimpleNamespace(four={"addr": "10.0.0.7:4711"}, six={"addr": "[fd00::7]:4711"})
-    assert tls._address(entries.four) == "10.0.0.7"
-    assert tls._address(entries.six) == "fd00::7"
+    assert client_address(entries.four) == "10.0.0.7"
+    assert client_address(entries.six) == "fd00::7"
 
 
 @pytest.mark.parametrize(

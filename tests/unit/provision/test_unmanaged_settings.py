@@ -24,7 +24,7 @@ def environment(tmp_path: Path) -> Environment:
 
 
 def file_of(environment: Environment, process: str, *others: str) -> NodeFile:
-    """Return a server's file as it is with more lines in it."""
+    """Return a server's file with additional lines."""
     node = environment.node("redis2")
     files = provision_files.read_files(environment, node, "redis1")
     (file,) = [

@@ -11,7 +11,7 @@ from redis_ha.report import html, phrases
 from redis_ha.report.load import DrillFile
 from tests import drills
 from tests.drills import SETTINGS, drill, not_applicable, one_round
-from tests.unit import kept
+from tests.unit import saved_round
 
 MARKUP = "\"'><script>alert(1)</script>{{ 7 * 7 }}&amp;"
 SAFETY_HEADING = "Effect of min-replicas-to-write"
@@ -162,7 +162,7 @@ def test_drill_has_verdict_command_and_record() -> None:
 
 def test_round_links_to_existing_evidence(tmp_path: Path) -> None:
     drill_file = DrillFile(
-        tmp_path / "series" / "01-kill-master.json", kept.keep(tmp_path / "series")
+        tmp_path / "series" / "01-kill-master.json", saved_round.keep(tmp_path / "series")
     )
     page = html.render_drills([drill_file], tmp_path)
     (result,) = drill_file.drill.rounds

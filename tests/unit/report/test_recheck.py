@@ -15,9 +15,9 @@ from redis_ha.drill.evidence import Verdict
 from redis_ha.errors import RedisHaError
 from redis_ha.report import compare
 from tests import drills
-from tests.unit import kept
+from tests.unit import saved_round
 from tests.unit.builders import operation
-from tests.unit.kept import keep, lacking, seen
+from tests.unit.saved_round import failover_evidence, keep, lacking
 
 
 def read_recheck(folder: Path) -> compare.Recheck:
@@ -63,7 +63,7 @@ def test_evidence_may_have_another_compression(
 
 def test_acknowledged_write_that_no_node_has_is_lost(tmp_path: Path) -> None:
     keep(tmp_path)
-    changed = seen(survivors=lacking("before:7"))
+    changed = failover_evidence(survivors=lacking("before:7"))
     archive.save_packed(tmp_path / changed.file, evidence.to_bytes(changed))
     recheck = read_recheck(tmp_path)
     (result,) = recheck.today.rounds
@@ -75,13 +75,15 @@ def test_acknowledged_write_that_no_node_has_is_lost(tmp_path: Path) -> None:
 
 def test_write_that_was_added_to_the_history_is_lost(tmp_path: Path) -> None:
     keep(tmp_path)
-    history = kept.as_csv([*kept.operations(), operation(104.05, "redis2", key="missing")])
+    history = saved_round.as_csv(
+        [*saved_round.operations(), operation(104.05, "redis2", key="missing")]
+    )
     (tmp_path / "kill-1.csv.gz").write_bytes(gzip.compress(history))
     assert read_recheck(tmp_path).today.rounds[0].writes.lost == 1
 
 
 def test_wrong_verdict_in_the_record_is_reported(tmp_path: Path) -> None:
-    keep(tmp_path, seen(survivors=lacking("before:7")))
+    keep(tmp_path, failover_evidence(survivors=lacking("before:7")))
     path = tmp_path / "01-kill-master.json"
     record = json.loads(path.read_text())
     record["verdict"] = record["rounds"][0]["verdict"] = "valid"
@@ -170,13 +172,13 @@ def test_interrupted_drill_stays_unknown(tmp_path: Path) -> None:
 
 def test_comparison_may_be_invalid_but_must_not_change(tmp_path: Path) -> None:
     keep(tmp_path / "series")
-    lossy = replace(seen(survivors=lacking("before:7")), name="kill-2")
+    lossy = replace(failover_evidence(survivors=lacking("before:7")), name="kill-2")
     keep(tmp_path / "other", lossy, comparison=True)
     (tmp_path / "other/01-kill-master.json").rename(tmp_path / "series/02-kill-comparison.json")
     for path in (tmp_path / "other").glob("kill-2.*"):
         path.rename(tmp_path / "series" / path.name)
     assert compare.read_series(tmp_path / "series").is_valid
-    complete = replace(seen(), name="kill-2")
+    complete = replace(failover_evidence(), name="kill-2")
     archive.save_packed(tmp_path / "series" / complete.file, evidence.to_bytes(complete))
     assert not compare.read_series(tmp_path / "series").is_valid
 

@@ -1,4 +1,4 @@
-"""A command asks the cluster once and hands on what it saw; again only after a change."""
+"""A command reads one snapshot of the cluster, and another one only after a change."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
@@ -18,10 +18,10 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import no_log
 from redis_ha.provision import apply, plan, scripts
-from tests.unit import builders, looks
+from tests.unit import builders, queries
 from tests.unit.builders import NAMES, after_failover, sentinel_view, snapshot
 from tests.unit.faults import doubles
-from tests.unit.looks import Looks
+from tests.unit.queries import Queries
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ HERE, THERE = snapshot(), after_failover()
 
 @dataclass(frozen=True)
 class Command:
-    """A command, what the cluster looks like meanwhile, and how often it may be asked."""
+    """A command, the snapshots that it gets, and the allowed number of queries."""
 
     task: Any
     snapshots: tuple[Snapshot, ...]
@@ -81,8 +81,8 @@ COMMANDS = {
 def test_command_queries_the_cluster_once_after_each_change(
     command: Command, environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    counted = Looks(monkeypatch, *command.snapshots)
-    looks.run(command.task, environment, monkeypatch, **command.options)
+    counted = Queries(monkeypatch, *command.snapshots)
+    queries.run(command.task, environment, monkeypatch, **command.options)
     assert counted.count == command.count
 
 
@@ -100,23 +100,23 @@ def folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Environment:
 def test_command_that_reads_files_queries_the_cluster_once(
     task: Any, folders: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    counted = Looks(monkeypatch, HERE)
+    counted = Queries(monkeypatch, HERE)
     with suppress(Exit):  # it has something to find fault with
-        looks.run(task, folders, monkeypatch)
+        queries.run(task, folders, monkeypatch)
     assert counted.count == 1
 
 
 def test_optional_roles_reuse_the_snapshot(
     folders: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """After new packages the cluster is asked once more: they take long enough for a failover."""
+    """A failover may happen while packages are installed, so a new snapshot follows."""
     optional, known = plan.optional_roles(folders), roles.capability
 
     def capability(layer: str, role: str, name: str) -> Any:
         return known(layer, role, name) if name == "variables" else None
 
     monkeypatch.setattr(roles, "capability", capability)
-    counted = Looks(monkeypatch, HERE)
+    counted = Queries(monkeypatch, HERE)
     with_packages = [role.name for role in optional if role.prepare]
     for has_changed, count in ((False, 0), (True, len(with_packages))):
         monkeypatch.setattr(scripts, "run_script", lambda *_, names=["redis"] * has_changed: names)
@@ -137,7 +137,7 @@ def test_sentinel_check_waits_until_sentinels_know_all(
     environment: Environment,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    counted = Looks(monkeypatch, *snapshots)
+    counted = Queries(monkeypatch, *snapshots)
     assert replication_test.check_sentinels(environment).ok
     assert counted.count == count
 
@@ -146,7 +146,7 @@ def test_sentinel_check_uses_the_last_snapshot_after_the_timeout(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(wait, "LEARNS_S", 0)
-    counted = Looks(monkeypatch, UNSETTLED)
+    counted = Queries(monkeypatch, UNSETTLED)
     assert not replication_test.check_sentinels(environment).ok
     assert counted.count == 1
 
@@ -161,6 +161,6 @@ def test_benchmark_queries_the_cluster_once(
     monkeypatch.setattr(benchmark, "temporary_user", lambda *_: nullcontext(()))
     monkeypatch.setattr(benchmark, "_vendor_server", lambda *_: nullcontext())
     monkeypatch.setattr(benchmark, "_measure", measure)
-    counted = Looks(monkeypatch, HERE)
+    counted = Queries(monkeypatch, HERE)
     assert benchmark.run_benchmark(environment).master == "redis1"
     assert counted.count == 1

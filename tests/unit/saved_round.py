@@ -1,4 +1,4 @@
-"""A kept round as a drill leaves it: evidence, history and record of a failover to redis2."""
+"""A saved round of a drill: evidence, history and record of a failover to redis2."""
 
 import csv
 import gzip
@@ -19,7 +19,7 @@ from redis_ha.drill.timeline import Event
 from tests.unit.builders import NAMES, after_failover, drill, operation, snapshot
 
 FAULT_S, HEALED_S = 100.0, 106.0
-STRIKE = Injection(
+INJECTION = Injection(
     master="redis1",
     targets=("redis1",),
     members=tuple(ClusterMember(name, 1, 50 + number) for number, name in enumerate(NAMES)),
@@ -42,12 +42,12 @@ def operations() -> list[Operation]:
     return [*before, *(operation(103 + number / 10, "redis2") for number in range(40))]
 
 
-def seen(**changes: Any) -> Evidence:
-    """Return the evidence of a failover in which every node has every key, or of another."""
+def failover_evidence(**changes: Any) -> Evidence:
+    """Return the evidence of a failover; by default every node has every key."""
     keys = frozenset(one.key for one in operations())
     found = Evidence(
         name="kill-1",
-        strike=STRIKE,
+        strike=INJECTION,
         before=snapshot(),
         after=after_failover(),
         fault_s=FAULT_S,
@@ -64,20 +64,20 @@ def seen(**changes: Any) -> Evidence:
 
 def lacking(*keys: str, nodes: Iterable[str] = NAMES) -> dict[str, frozenset[str]]:
     """Return survivors without some keys on some nodes."""
-    whole = seen().survivors
+    whole = failover_evidence().survivors
     return {name: whole[name] - set(keys) if name in nodes else whole[name] for name in whole}
 
 
-def as_csv(wrote: Iterable[Operation]) -> bytes:
+def as_csv(writes: Iterable[Operation]) -> bytes:
     """Return a history file."""
     text = io.StringIO(newline="")
-    csv.writer(text).writerows([COLUMNS, *map(to_row, wrote)])
+    csv.writer(text).writerows([COLUMNS, *map(to_row, writes)])
     return text.getvalue().encode()
 
 
 def keep(folder: Path, found: Evidence | None = None, **changes: Any) -> Drill:
     """Write record, evidence and history of one round; return what was recorded."""
-    found = found or seen()
+    found = found or failover_evidence()
     recorded = drill(analyze(found, History(operations())), **changes)
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "01-kill-master.json").write_text(json.dumps(recorded.as_json()))

@@ -1,4 +1,4 @@
-"""How often a command asks the cluster: once, and once more after each thing that it changed."""
+"""Helpers that count how often a command reads a snapshot of the cluster."""
 
 from typing import Any
 
@@ -12,8 +12,8 @@ from redis_ha.nodes import environment as nodes_environment
 from redis_ha.nodes.environment import Environment
 
 
-class Looks:
-    """Stands for `cluster.look`: one snapshot after the other, the last one for ever; counts."""
+class Queries:
+    """Replaces `read_snapshot`: counts calls, returns the snapshots in order, repeats the last."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, *snapshots: Snapshot) -> None:
         self._left = list(snapshots)
@@ -28,7 +28,7 @@ class Looks:
 def run(
     task: Task[Any], environment: Environment, monkeypatch: pytest.MonkeyPatch, **options: object
 ) -> None:
-    """Run a task on this environment, whatever is asked for on the command line."""
+    """Run a task on this environment instead of the one that its options select."""
 
     class Opened:
         def __init__(self, *wanted: str) -> None:
