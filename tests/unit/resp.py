@@ -50,7 +50,7 @@ class Sentinel:
 
 
 class _Handler(socketserver.StreamRequestHandler):
-    disable_nagle_algorithm = True  # an answer would wait 40 ms for the one before to be confirmed
+    disable_nagle_algorithm = True  # otherwise a reply waits 40 ms for the previous ACK
 
     def handle(self) -> None:
         while words := self._command():
@@ -114,7 +114,7 @@ def served(
     """Answer commands on a loopback port for a while; yields the port.
 
     Args:
-        connections: what CLIENT LIST tells.
+        connections: the reply to CLIENT LIST.
         certificate: a file with a certificate and its key, for a server with TLS.
     """
     with _Server((host, port), answer, connections, certificate) as server:

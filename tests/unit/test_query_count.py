@@ -101,7 +101,7 @@ def test_command_that_reads_files_queries_the_cluster_once(
     task: Any, folders: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     counted = Queries(monkeypatch, HERE)
-    with suppress(Exit):  # it has something to find fault with
+    with suppress(Exit):  # it may report a problem
         queries.run(task, folders, monkeypatch)
     assert counted.count == 1
 

@@ -274,6 +274,6 @@ def test_sentinels_are_not_reset_during_a_failover(
     before: Snapshot, cluster: Cluster, tmp_path: Path
 ) -> None:
     cluster.snapshot = before
-    with suppress(TimedOut):  # it says what is not whole
+    with suppress(TimedOut):  # the message names the problem
         restart.reset_sentinels(folders(tmp_path), before)
     assert cluster.resets == []

@@ -133,7 +133,7 @@ def test_error_has_the_key_and_the_allowed_values(
     pattern = old if "\\" in old else re.escape(old)
     text = re.sub(pattern, new, FINE)
     assert text != FINE
-    tomllib.loads(text)  # it is TOML: the refusal is about what it says
+    tomllib.loads(text)  # valid TOML: the error is about its content
     assert refusal(tmp_path, text) == message
 
 

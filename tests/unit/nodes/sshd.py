@@ -21,7 +21,7 @@ from paramiko.common import (
 class _Transport(paramiko.Transport):
     """Runs a command after it has confirmed the request, as OpenSSH does.
 
-    One that ends at once would else close its channel before that.
+    Otherwise a short command would close its channel before the confirmation.
     """
 
     def __init__(self, connection: socket.socket) -> None:

@@ -187,7 +187,7 @@ def test_up_does_not_restart_running_nodes(
         engine.container(provider, host.spec.name, host.address)
     replies = iter([False] + [True] * 4)
     monkeypatch.setattr("redis_ha.providers.ssh_keys.accepts_logins", lambda *_: next(replies))
-    provider.up(pytest.fail)  # it has nothing to tell
+    provider.up(pytest.fail)  # no message
     assert not list(replies)
 
 

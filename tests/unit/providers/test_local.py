@@ -124,7 +124,7 @@ def test_up_does_not_restart_a_current_supervisord(
     started: tuple[LocalProvider, list[str]],
 ) -> None:
     provider, calls = started
-    provider.up(pytest.fail)  # it has nothing to tell
+    provider.up(pytest.fail)  # no message
     assert len(calls) == 1
 
 

@@ -213,7 +213,7 @@ def test_purge_removes_all_files(host: Host) -> None:
     assert "vagrant destroy --force" in host.calls()
     assert not (host.folder / ".vagrant").exists()
     assert not provider.ids()
-    provider.down(purge=True)  # and once more does nothing
+    provider.down(purge=True)  # a second call changes nothing
     assert not any(line.startswith("vagrant") for line in host.calls())
 
 

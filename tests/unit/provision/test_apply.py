@@ -116,7 +116,7 @@ def test_steps_are_read_from_script_output(
     provision(environment, steps.append)
     results = [(step.step, step.result) for step in steps if step.node == "redis2"]
     assert results == [("first", "ok"), ("second", "changed")] * 2
-    assert {step.node for step in steps} == set(NAMES)  # web1 has nothing of Redis
+    assert {step.node for step in steps} == set(NAMES)  # web1 has no Redis
     assert all(step.seconds >= 0 for step in steps)
 
 
