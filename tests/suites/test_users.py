@@ -170,8 +170,8 @@ def may_run(client: redis.Redis, user: str, name: str) -> bool:
 WRONG_LOGINS = {
     "wrong password": ("wrong",),
     "wrong password of a user": ("app", "wrong"),
-    "password of another user": ("operator", "{user_app}"),
-    "unknown user": ("nobody", "{user_app}"),
+    "password of another user": ("operator", "{default}"),
+    "unknown user": ("nobody", "{default}"),
     "no password": (),
 }
 
@@ -182,7 +182,7 @@ def test_wrong_login_is_refused(changed: Result, role: str, login: str) -> None:
     environment = changed.environment
     node = environment.redis_nodes[0]
     port = {"redis": 6379, "sentinel": node.spec.sentinels[0]}[role]
-    words = [word.format(user_app=environment.secrets["user_app"]) for word in WRONG_LOGINS[login]]
+    words = [word.format(default=environment.secrets[role]) for word in WRONG_LOGINS[login]]
     with connect(node.address, port, "", name=None) as client:
         if words:
             with pytest.raises(AuthenticationError):
