@@ -322,7 +322,7 @@ def hosts(environment: Environment, local: bool = False) -> None:
     for line in provision_hosts.lines(environment):
         say(line)
     for host in provision_hosts.write(environment, local=local):
-        OUT.print(f"[dim]written on {host}[/dim]")
+        OUT.print(f"written on {host}", style="dim")
 
 
 @environment_task(
@@ -374,8 +374,8 @@ def run(environment: Environment, node: str = "") -> None:
         if isinstance(result, RedisHaError):
             raise result
         for line in (result.stdout + result.stderr).splitlines():
-            OUT.print(f"[bold]{name:>8}[/bold] │ ", end="")
-            OUT.print(printable(line, allowed="\t"), markup=False)
+            OUT.print(f"{name:>8} │ ", style="bold", end="")
+            OUT.print(printable(line, allowed="\t"))
         if not result.ok:
             failed.append(f"{name} (status {result.status})")
     if failed:

@@ -74,7 +74,7 @@ def events(
             else:
                 time, text = event.at.replace("T", " "), printable(event.says)
                 line = f"{time} {event.sentinel:<{width}} {text}"
-                OUT.print(line, markup=False, highlight=False)
+                OUT.print(line)
 
 
 OPTIONS: Options = {
@@ -104,7 +104,7 @@ def logs(
     with suppress(KeyboardInterrupt):
         for name, line in chain(recent, new):
             OUT.print(f"{name:<{width}} ", style=styles[name], end="")
-            OUT.print(printable(environment.secrets.masked(line), allowed="\t"), markup=False)
+            OUT.print(printable(environment.secrets.masked(line), allowed="\t"))
 
 
 def _running_sources(environment: Environment, role: str) -> list[LogSource]:

@@ -56,13 +56,14 @@ class _Out(Console):
         raise BrokenPipeError
 
 
-OUT = _Out(highlight=False, soft_wrap=True, width=WIDTH)
-ERR = Console(stderr=True, highlight=False, soft_wrap=True)
+# Rich would read parts of IPv6 addresses and of keys as markup or emoji: `[fd00:a::1]`, `a:lock:1`.
+OUT = _Out(markup=False, emoji=False, highlight=False, soft_wrap=True, width=WIDTH)
+ERR = Console(stderr=True, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
 
 def note(text: str) -> None:
     """Print a message to stderr. A terminal wraps it between words."""
-    ERR.print(text, style="dim", markup=False, soft_wrap=not ERR.is_terminal)
+    ERR.print(text, style="dim", soft_wrap=not ERR.is_terminal)
 
 
 def progress(line: str) -> None:
@@ -72,13 +73,13 @@ def progress(line: str) -> None:
 
 def say(text: str, style: str = "") -> None:
     """Print a line of the result."""
-    OUT.print(text, style=style, markup=False)
+    OUT.print(text, style=style)
 
 
 def verdict(text: str, *, good: bool) -> None:
     """Print the overall result, before the tables with the details."""
     style = "green" if good else "red"
-    OUT.print(text, style=style, markup=False, soft_wrap=not OUT.is_terminal)
+    OUT.print(text, style=style, soft_wrap=not OUT.is_terminal)
 
 
 def paragraph(text: str, style: str = "") -> Text:
@@ -193,7 +194,7 @@ def spinner(text: str) -> Iterator[Log]:
         note(f"{text} …")
         yield progress
         return
-    with ERR.status(f"{text} …"):
+    with ERR.status(Text(f"{text} …")):
         yield progress
 
 

@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import pytest
 
+from redis_ha.cli import output
 from redis_ha.templates import PROJECT
 
 COLOUR = re.compile(r"\x1b\[[\d;]*3[0-7][\d;]*m")
@@ -48,3 +49,14 @@ def test_no_color_disables_colours(variables: dict[str, str], coloured: bool) ->
 def test_long_line_wraps_between_words() -> None:
     first, second, *_ = terminal_output(NO_COLOR="1").splitlines()
     assert (first.split(), second.split()) == (["healthy"] * 10, ["healthy"] * 5)
+
+
+@pytest.mark.parametrize("text", ["[fd00:a:1234::1]:6379", "typo3:lock:7"])
+def test_addresses_and_keys_are_printed_unchanged(
+    text: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    output.say(text)
+    output.note(text)
+    output.show(output.table(text, [text], [[text]]))
+    printed = capsys.readouterr()
+    assert (printed.out.count(text), printed.err.count(text)) == (4, 1)
