@@ -24,7 +24,6 @@ from redis_ha.errors import RedisHaError, SeveralFailed
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.process import Process
-from redis_ha.roles.sentinel import NAME
 from redis_ha.wait import now_s, ticks
 
 SAMPLES = 20
@@ -315,11 +314,6 @@ TEXTS: Mapping[str, str] = {
     "-tilt": "acts again (end of TILT)",
 }
 """By event. `{it}` is the server, `{tail}` the words after it, `{last}` the last word."""
-
-
-def recent_events(environment: Environment, lines: int) -> list[SentinelEvent]:
-    """Return the events in the last lines of every Sentinel's log, sorted by time."""
-    return list(read_events(environment, merge_logs(log_sources(environment, NAME), lines)))
 
 
 def read_events(environment: Environment, lines: Iterable[Line]) -> Iterator[SentinelEvent]:

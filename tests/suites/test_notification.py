@@ -83,8 +83,9 @@ def test_sentinels_run_the_scripts_with_the_arguments_of_a_failover(
     assert {line for line in reconfigs if line.endswith(arguments)} >= {
         f"{name} leader {arguments}"
     }
+    log = logs.merge_logs(logs.log_sources(with_scripts, "sentinel"), 1000)
     switches = [
-        event for event in logs.recent_events(with_scripts, 1000) if event.event == "+switch-master"
+        event for event in logs.read_events(with_scripts, log) if event.event == "+switch-master"
     ]
     assert (
         switches[-1].says

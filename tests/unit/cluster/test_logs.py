@@ -185,20 +185,14 @@ def test_every_event_has_a_text(event: str) -> None:
     assert "redis1" in event_text(event, MASTER, server_name) or "{it}" not in TEXTS[event]
 
 
-def test_other_log_lines_are_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_log_lines_are_ignored(tmp_path: Path) -> None:
     log = [
         ("redis1", "464:X 26 Nov 2026 01:02:03.004 * Sentinel new configuration saved on disk"),
         ("redis1", "464:X 26 Nov 2026 01:02:03.005 # +sdown master mymaster 10.0.0.8 6379"),
         ("redis2", "no stamp"),
     ]
-
-    def merge_logs(_: object, lines: int) -> list[tuple[str, str]]:
-        assert lines == 5
-        return log
-
-    monkeypatch.setattr(logs, "merge_logs", merge_logs)
     environment: Environment = builders.folders(tmp_path)
-    (event,) = logs.recent_events(environment, 5)
+    (event,) = logs.read_events(environment, log)
     record = event.as_json()
     expected = {
         "at": "2026-11-26T01:02:03.005",
