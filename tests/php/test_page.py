@@ -71,6 +71,19 @@ def test_master_is_the_node_that_gets_the_clients() -> None:
     assert status["sentinels"] == {"all": 3, "majority": 2, "answering": 3, "agreeing": 3}
 
 
+@pytest.mark.parametrize(
+    ("page", "is_asked"),
+    [
+        (status_page(UNANIMOUS) + "starting,checks,UP,0,0,,\n", True),
+        (status_page(UNANIMOUS, ("redis1",)), True),
+        (status_page(UNANIMOUS, ("redis2",)) + "starting,checks,DOWN,0,0,,\n", False),
+    ],
+    ids=["after a reload", "before the last check", "without a master"],
+)
+def test_page_waits_only_for_a_proxy_that_may_have_a_master(page: str, is_asked: bool) -> None:
+    assert run_php("status.php", page)["may_have_master"] is is_asked
+
+
 REASONS = {
     "3 of 3 Sentinels name redis1, but it accepts no writes now.": status_page(UNANIMOUS),
     "The Sentinels do not agree yet: 1 of 3 name redis1, 1 of 3 name redis2, 1 of 3 name redis3.": (

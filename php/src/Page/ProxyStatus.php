@@ -11,6 +11,7 @@ final class ProxyStatus
     private const SENTINEL_CHECKS = 'named_';
     private const MASTER_CHECKS = 'master_';
     private const CLIENTS = 'redis';
+    private const STARTING = 'starting';
     private const ANSWERED = ['L7OK', 'L7RSP'];
     private const NO_CONNECTION = 'L4'; // L4CON and L4TOUT
 
@@ -21,6 +22,7 @@ final class ProxyStatus
      * @param list<string> $unreachable the nodes whose Redis the proxy cannot connect to
      * @param ?string $master the node that gets the clients' connections
      * @param ?int $masterForS how long it has done so, in seconds
+     * @param bool $isStarting whether connections wait for the first health checks, as after a reload
      */
     private function __construct(
         private readonly array $votes,
@@ -29,6 +31,7 @@ final class ProxyStatus
         private readonly array $unreachable,
         public readonly ?string $master,
         public readonly ?int $masterForS,
+        private readonly bool $isStarting,
     ) {
     }
 
@@ -46,6 +49,7 @@ final class ProxyStatus
     {
         $votes = $answering = $writable = $unreachable = [];
         $master = $masterForS = null;
+        $isStarting = false;
         foreach (self::servers($csv) as $row) {
             [$backend, $server] = [$row['# pxname'], $row['svname']];
             $isUp = str_starts_with($row['status'], 'UP');
@@ -64,12 +68,22 @@ final class ProxyStatus
                 }
             } elseif ($backend === self::CLIENTS && $isUp && $row['bck'] === '0') {
                 [$master, $masterForS] = [$server, (int) $row['lastchg']];
+            } elseif ($backend === self::STARTING) {
+                $isStarting = $isUp;
             }
         }
 
         return $votes === []
             ? null
-            : new self($votes, array_values($answering), $writable, $unreachable, $master, $masterForS);
+            : new self($votes, array_values($answering), $writable, $unreachable, $master, $masterForS, $isStarting);
+    }
+
+    /** Say whether a new connection may reach a master, now or as soon as the health checks have ended. */
+    public function mayHaveMaster(): bool
+    {
+        $isNamed = fn (string $node): bool => ($this->counts()[$node] ?? 0) >= $this->majority();
+
+        return $this->master !== null || $this->isStarting || array_filter($this->writable, $isNamed) !== [];
     }
 
     /**

@@ -25,7 +25,7 @@ final class State
     {
         $proxy = ProxyStatus::request($settings->statusUrl, self::STATUS_TIMEOUT_S);
         $now = microtime(true);
-        $master = $proxy === null || $proxy->master !== null ? Master::request($settings) : null;
+        $master = $proxy === null || $proxy->mayHaveMaster() ? Master::request($settings) : null;
         if ($master === null) {
             return self::unavailable($settings, $proxy, null, $proxy?->reason() ?? self::NO_ANSWER);
         }

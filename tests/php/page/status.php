@@ -12,6 +12,7 @@ $status = ProxyStatus::parse((string) stream_get_contents(STDIN));
 echo json_encode($status === null ? null : [
     'master' => $status->master,
     'for' => $status->masterForS,
+    'may_have_master' => $status->mayHaveMaster(),
     'sentinels' => $status->sentinels(),
     'reason' => $status->reason(),
 ], JSON_THROW_ON_ERROR);
