@@ -205,7 +205,7 @@ def open_panes(environment: Environment, logs: list[LogSource], lines: int) -> N
         RedisHaError: tmux is not installed.
     """
     session = f"redis-ha-{logs[0].process.role}"
-    mask = shlex.join((sys.executable, "-m", secrets.__name__, str(environment.folder)))
+    mask = shlex.join((sys.executable, "-P", "-m", secrets.__name__, str(environment.folder)))
     commands = [log.node.command_line(*log.command(lines, follow=True)) for log in logs]
     panes = [f"{shlex.join(command)} | {mask}" for command in commands]
     proc.run("tmux", "kill-session", "-t", f"={session}", check=False)

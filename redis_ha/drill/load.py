@@ -149,7 +149,7 @@ def slowest_count(history: History, config: WorkerConfig) -> int:
     return min(scaled)
 
 
-WORKER_COMMAND = (sys.executable, "-m", "redis_ha.drill.worker")
+WORKER_COMMAND = (sys.executable, "-P", "-m", "redis_ha.drill.worker")
 ENDS_S = 15
 STEADY_S = 60
 """Time for the first writes: visitors of a TYPO3 site log in first, and a machine may be busy."""

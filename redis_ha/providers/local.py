@@ -226,7 +226,7 @@ class LocalProvider:
                 (node.root / folder).mkdir(parents=True, exist_ok=True, mode=0o700)
         remember_server(self._server_record, version)
         state.write_private(self._config, text)
-        proc.run(sys.executable, "-m", "supervisor.supervisord", "-c", str(self._config))
+        proc.run(sys.executable, "-P", "-m", "supervisor.supervisord", "-c", str(self._config))
         wait_until(self.is_up, what="supervisord answers", timeout_s=10)
         log(f"supervisord runs {version} ({server})")
 

@@ -90,7 +90,7 @@ def test_supervisord_conf_has_every_process(
     monkeypatch.setattr(tool, "SYSTEM_FOLDERS", ())
     provider.up(lambda line: None)
     file = own_state / "two-nodes/local/supervisord.conf"
-    assert calls == [f"{sys.executable} -m supervisor.supervisord -c {file}"]
+    assert calls == [f"{sys.executable} -P -m supervisor.supervisord -c {file}"]
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     config = configparser.RawConfigParser()
     config.read(file)
