@@ -46,11 +46,12 @@ def seconds(page: Locator) -> float:
 
 
 def sign_in(page: Page, user: str, password: str) -> None:
-    """Log in to the console. Its form is ready when the first field has the focus."""
-    page.locator("#signinUsername:focus").wait_for()
-    page.locator("#signinUsername").fill(user)
-    page.locator("#signinPassword").fill(password)
-    page.locator("#signinPassword").press("Enter")
+    """Log in to the console. Its form moves the focus while it opens, so nothing is typed."""
+    page.evaluate("new Promise(resolve => jQuery(() => resolve()))")  # the form has its handlers
+    for field, text in (("#signinUsername", user), ("#signinPassword", password)):
+        page.locator(field).wait_for()
+        page.locator(field).evaluate("(input, text) => { input.value = text; }", text)
+    page.locator("#signinButton").click()
 
 
 def branch(page: Page, keys: str) -> Locator:

@@ -305,8 +305,9 @@ def test_connections_stay_open_when_the_master_reaches_maxclients(
         admin.send("CONFIG", "SET", "maxclients", str(count + EXTRA_CLIENTS))
         for _ in range(2 * EXTRA_CLIENTS):
             stack.enter_context(closing(socket.create_connection(address)))
-        with pytest.raises(OSError, match="max number of clients"):
-            Connection(proxy_address, environment.secrets.redis)
+        # Without a command: Redis would reset the connection, and the reset may discard its reply.
+        with socket.create_connection(proxy_address, RECONNECT_S) as refused:
+            assert b"max number of clients" in refused.recv(512)
         pause_until(now_s() + IDLE_S)
         assert connection_.send("PING") == "PONG"
         assert proxy.read_status(environment, proxy_node).master == master.name
