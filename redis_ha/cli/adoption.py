@@ -65,7 +65,7 @@ def adopt(
     Paths, units, users, passwords, limits and persistence stay as they are.
     """
     from redis_ha.cli import existing
-    from redis_ha.provision import adoption
+    from redis_ha.operations import adoption
 
     path = Path(write).expanduser()
     if not sentinels or path.suffix != ".toml":
@@ -104,7 +104,8 @@ def leave(
     still fails over.
     """
     from redis_ha import recover
-    from redis_ha.provision import adoption, machines
+    from redis_ha.operations import adoption
+    from redis_ha.provision import machines
 
     name = environment.topology.name
     if not machines.are_existing(environment):

@@ -29,11 +29,11 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     Clients go on, and the file is checked.
     The oldest files beyond `backup.keep` are deleted.
     """
-    from redis_ha import backup as backup_module
+    from redis_ha.backup import rdb
 
     environment.require_up()
     with output.spinner("saving the data of a replica"):
-        file = backup_module.take(environment, Path(to).expanduser() if to else None)
+        file = rdb.take(environment, Path(to).expanduser() if to else None)
     if json:
         print_json(file.as_json())
     else:
@@ -71,8 +71,8 @@ def restore(
 
     The present data stay on the nodes, with the date in their names.
     """
+    from redis_ha.backup import restore as restore_module
     from redis_ha.encryption import Key
-    from redis_ha.provision import restore as restore_module
 
     if not file:
         raise RedisHaError(f"name a backup: `{CMD} restore FILE`")

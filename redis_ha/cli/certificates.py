@@ -60,7 +60,7 @@ def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None
     does not configure need the new one as well: exit status 1 names them.
     """
     from redis_ha.inventory.access import ON_NODES, Access
-    from redis_ha.provision import renewal
+    from redis_ha.operations import renewal
 
     environment.require_up()
     if not environment.tls.is_used:

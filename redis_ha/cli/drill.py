@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 
     from rich.table import Table
 
-    from redis_ha import benchmark as benchmark_module
-    from redis_ha import replication_test
     from redis_ha.cli.task import Body
     from redis_ha.drill.plan import DrillPlan
     from redis_ha.drill.record import Drill
     from redis_ha.drill.site import Site
     from redis_ha.nodes.environment import Environment
+    from redis_ha.operations import benchmark as benchmark_module
+    from redis_ha.operations import checks
 
 ROUNDS = options.whole(1, 1000)
 LOAD_OPTIONS = {
@@ -324,7 +324,7 @@ def _show_result(
 @environment_task(TaskGroup.TEST, help={**JSON, "confirm": CONFIRM})
 def benchmark(environment: Environment, json: bool = False, confirm: str = "") -> None:
     """Compare the master's throughput with default settings."""
-    from redis_ha import benchmark as benchmark_module
+    from redis_ha.operations import benchmark as benchmark_module
 
     require_permission(environment, "benchmark", confirm)
     environment.require_up()
@@ -341,12 +341,12 @@ def benchmark(environment: Environment, json: bool = False, confirm: str = "") -
 @environment_task(TaskGroup.TEST, help={**JSON, "confirm": CONFIRM})
 def write_and_read(environment: Environment, json: bool = False, confirm: str = "") -> None:
     """Measure the delay between master and replicas."""
-    from redis_ha import replication_test
+    from redis_ha.operations import checks
 
     require_permission(environment, "write-and-read", confirm)
     environment.require_up()
     with output.spinner("writing and reading"):
-        result = replication_test.write_and_read(environment)
+        result = checks.write_and_read(environment)
     _show_result(
         "write-and-read",
         environment,
@@ -364,10 +364,10 @@ def sentinel(environment: Environment, json: bool = False) -> None:
 
     Each Sentinel must also know every replica and every other Sentinel.
     """
-    from redis_ha import replication_test
+    from redis_ha.operations import checks
 
     environment.require_up()
-    result = replication_test.check_sentinels(environment)
+    result = checks.check_sentinels(environment)
     failed = [f"{check.sentinel} {check.check}" for check in result.checks if not check.ok]
     problem = f"the Sentinels do not agree: {', '.join(failed) or 'there is none'}"
     _show_result(
@@ -381,7 +381,7 @@ def sentinel(environment: Environment, json: bool = False) -> None:
     )
 
 
-def check_table(result: replication_test.SentinelReport) -> Table:
+def check_table(result: checks.SentinelReport) -> Table:
     """Return a row for each check of `sentinel`."""
     columns = ("Sentinel", "check", "verdict", "detail")
     rows = (
@@ -390,7 +390,7 @@ def check_table(result: replication_test.SentinelReport) -> Table:
     return output.table("", columns, rows)
 
 
-def delay_table(result: replication_test.ReplicationReport) -> Table:
+def delay_table(result: checks.ReplicationReport) -> Table:
     """Return a row for each replica."""
     columns = ("replica", ">writes read", ">median ms", ">p99 ms", ">max ms")
     rows = (

@@ -198,7 +198,7 @@ def down(
     """
     from redis_ha import state
     from redis_ha.cluster import persist
-    from redis_ha.provision import hosts as provision_hosts
+    from redis_ha.operations import hosts_file
     from redis_ha.provision import machines
 
     option = " --purge-data" if purge_data else " --purge" if purge else ""
@@ -206,7 +206,7 @@ def down(
     purge = purge or purge_data
     with environment.changing(), output.spinner("stopping the nodes") as log:
         if purge:
-            provision_hosts.forget(environment)
+            hosts_file.forget(environment)
         elif environment.provider.is_up():
             persist.persist_all(environment, log)
         if machines.are_existing(environment):
@@ -244,10 +244,10 @@ def heal(environment: Environment, json: bool = False) -> None:
 @environment_task(TaskGroup.RECOVER)
 def reset_master(environment: Environment) -> None:
     """Make the preferred node (lowest priority) master again."""
-    from redis_ha import replication_test
+    from redis_ha.operations import checks
 
     with environment.changing(), output.spinner("switchover to the preferred node"):
-        result = replication_test.reset_master(environment)
+        result = checks.reset_master(environment)
     say(result)
 
 
@@ -316,12 +316,12 @@ def upgrade(environment: Environment) -> None:
 )
 def hosts(environment: Environment, local: bool = False) -> None:
     """Write all addresses to the nodes' hosts files."""
-    from redis_ha.provision import hosts as provision_hosts
+    from redis_ha.operations import hosts_file
 
     environment.require_up()
-    for line in provision_hosts.lines(environment):
+    for line in hosts_file.lines(environment):
         say(line)
-    for host in provision_hosts.write(environment, local=local):
+    for host in hosts_file.write(environment, local=local):
         OUT.print(f"written on {host}", style="dim")
 
 

@@ -19,7 +19,7 @@ from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
-    from redis_ha.provision.saved_plan import SavedPlan
+    from redis_ha.operations.saved_plan import SavedPlan
     from redis_ha.roles.role import Role
 
 ALL = "all"
@@ -51,7 +51,8 @@ def provision(
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
-    from redis_ha.provision import apply, saved_plan
+    from redis_ha.operations import saved_plan
+    from redis_ha.provision import apply
 
     approved = _approved_plan(plan, save, check=check, in_place=in_place)
     in_place = approved.in_place if approved else in_place
@@ -96,7 +97,7 @@ restarts, another node takes over.
 
 def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> SavedPlan | None:
     """Return the plan of `--plan`; refuse options that contradict each other."""
-    from redis_ha.provision.saved_plan import SavedPlan
+    from redis_ha.operations.saved_plan import SavedPlan
 
     if save and not check:
         raise RedisHaError("--save writes the plan of a check: add --check")
@@ -143,13 +144,14 @@ def _writing(steps: output.Steps, json: str) -> Iterator[None]:
 def render(environment: Environment, node: str = "", to: str = "") -> None:
     """Print all generated files, with masked passwords."""
     if to:
-        from redis_ha.provision import export
+        from redis_ha.operations import export
 
         export.export(environment, Path(to).expanduser())
         say(f"{to}/{export.PAGE} has the steps")
         return
     from redis_ha.cluster import query
-    from redis_ha.provision import files, observed, users
+    from redis_ha.provision import files, observed
+    from redis_ha.provision.access import users
 
     environment.require_up()
     snapshot = query.read_snapshot(environment, requires_password=False)
@@ -167,7 +169,7 @@ def diff(environment: Environment, json: bool = False) -> None:
 
     Exit status 1 if they differ.
     """
-    from redis_ha.provision import drift
+    from redis_ha.operations import drift
 
     environment.require_up()
     report = drift.examine(environment)

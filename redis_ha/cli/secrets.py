@@ -26,7 +26,7 @@ def rotate(environment: Environment, only: str = "") -> None:
     Old and new passwords are valid until everything has the new ones.
     Exit status 1 if a client still uses an old one, which then stays valid.
     """
-    from redis_ha.provision import rotation
+    from redis_ha.operations import rotation
 
     environment.require_up()
     with environment.changing(), output.Steps() as steps:
@@ -59,11 +59,11 @@ def export(environment: Environment, file: str = "", recipient: str = "") -> Non
 
     The file also has the known hosts, and is encrypted with `age`.
     """
-    from redis_ha import handover
+    from redis_ha.operations import secrets_export
 
     if not file or not recipient:
         raise RedisHaError(f"name a file and a key: `{CMD} secrets.export FILE --recipient KEY`")
-    names = handover.export(environment, Path(file).expanduser(), recipient)
+    names = secrets_export.export(environment, Path(file).expanduser(), recipient)
     say(f"{file}: {', '.join(names)}; your colleague runs `{CMD} secrets.import`")
 
 
@@ -81,13 +81,15 @@ def import_(environment: Environment, file: str = "", key: str = "", key_command
 
     The passwords of other nodes are not overwritten.
     """
-    from redis_ha import handover
     from redis_ha.encryption import Key
+    from redis_ha.operations import secrets_export
 
     if not file:
         raise RedisHaError(f"name a file: `{CMD} secrets.import FILE --key FILE`")
     with environment.changing(only_here=True):
-        names = handover.take_over(environment, Path(file).expanduser(), Key(key, key_command))
+        names = secrets_export.take_over(
+            environment, Path(file).expanduser(), Key(key, key_command)
+        )
     say(f"{environment.folder}: {', '.join(names)}")
 
 

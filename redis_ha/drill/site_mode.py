@@ -7,7 +7,8 @@ from dataclasses import replace
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
-from redis_ha.provision import apply, firewall
+from redis_ha.provision import apply
+from redis_ha.provision.access import firewall
 from redis_ha.provision.typo3_settings import MODES
 from redis_ha.roles.typo3 import NAME, ROLE, Typo3, contradictions
 from redis_ha.text import shorten

@@ -93,8 +93,7 @@ def restore_now(target: Target) -> Iterator[float]:
 
     The master refuses writes from before the backup, which would lack them.
     """
-    from redis_ha import backup
-    from redis_ha.provision import restore
+    from redis_ha.backup import rdb, restore
 
     environment = target.environment
     master = environment.node(target.master)
@@ -103,7 +102,7 @@ def restore_now(target: Target) -> Iterator[float]:
         _refusing_writes(environment, master),
     ):
         wait.wait_for(environment, _has_equal_data, CATCH_UP_S)
-        file = backup.take(environment.with_tables(Backup()), Path(folder))
+        file = rdb.take(environment.with_tables(Backup()), Path(folder))
         at_s = now_s()
         restore.restore(environment, file, lambda _: None, no_log)
     yield at_s

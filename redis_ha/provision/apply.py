@@ -35,18 +35,9 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, no_log
-from redis_ha.provision import (
-    certificates,
-    data,
-    firewall,
-    inventory_changes,
-    live_settings,
-    observed,
-    plan,
-    tls,
-    users,
-)
+from redis_ha.provision import data, inventory_changes, live_settings, observed, plan
 from redis_ha.provision import files as provision_files
+from redis_ha.provision.access import certificates, firewall, tls, users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.plan import Confirm, Stage, Task, never_confirm, plan_stages
 from redis_ha.provision.scripts import OnStep, ScriptRun, Step

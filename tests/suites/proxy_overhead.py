@@ -3,10 +3,10 @@
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from redis_ha import benchmark
-from redis_ha.benchmark import BenchmarkRun
 from redis_ha.cluster import health, query
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import benchmark
+from redis_ha.operations.benchmark import BenchmarkRun
 from redis_ha.roles.proxy import Proxy
 from redis_ha.services import proxy
 

@@ -5,8 +5,9 @@ from typing import Any
 from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import apply, drift, observed
-from redis_ha.provision.drift import FileDrift
+from redis_ha.operations import drift
+from redis_ha.operations.drift import FileDrift
+from redis_ha.provision import apply, observed
 from redis_ha.provision.scripts import Step
 from redis_ha.roles import redis, registry
 

@@ -11,7 +11,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import drift
+from redis_ha.operations import drift
 from redis_ha.provision.apply import provision_required
 
 DETECTION_S = 10.0

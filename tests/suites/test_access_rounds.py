@@ -20,7 +20,8 @@ from redis_ha.drill.record import Drill
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase
-from redis_ha.provision import certificates, renewal, rotation
+from redis_ha.operations import renewal, rotation
+from redis_ha.provision.access import certificates
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.killed_command import confirmed_writes

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import backup, report
+from redis_ha import report
+from redis_ha.backup import rdb, restore
 from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.drill import run
@@ -14,7 +15,6 @@ from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import restore
 from tests.suites.output import print_round
 from tests.suites.writes_under_load import under_load
 
@@ -52,9 +52,9 @@ def values(environment: Environment, names: list[str]) -> dict[str, set[object]]
 def test_restore_replaces_the_data_of_all_nodes(
     environment: Environment, keys: list[str], tmp_path: Path
 ) -> None:
-    files: list[backup.BackupFile] = []
+    files: list[rdb.BackupFile] = []
     writes = under_load(
-        environment, lambda: files.append(backup.take(environment, tmp_path)), "backup"
+        environment, lambda: files.append(rdb.take(environment, tmp_path)), "backup"
     )
     assert (writes.lost, writes.failed, writes.verdict) == (0, 0, "valid")
     (file,) = files
@@ -82,12 +82,12 @@ def test_only_the_owner_of_the_key_can_read_an_encrypted_backup(
     own, other = tmp_path / "own.key", tmp_path / "other.key"
     recipient, _ = make_key(own), make_key(other)
     folder = tmp_path / "backups"
-    file = backup.take(environment.with_tables(Backup(recipient=recipient)), folder)
+    file = rdb.take(environment.with_tables(Backup(recipient=recipient)), folder)
     assert [*folder.iterdir()] == [file.path]
     assert file.path.stat().st_mode & 0o777 == 0o600
     assert BEFORE.encode() not in file.path.read_bytes()
     with restore.opened(file.path, Key(str(own))) as source:
-        assert isinstance(source, backup.BackupFile)
+        assert isinstance(source, rdb.BackupFile)
         assert source.keys == file.keys
         assert source.keys is not None
         assert source.keys >= len(keys)
@@ -124,12 +124,12 @@ def test_a_damaged_backup_is_refused_before_any_change(
     environment: Environment, keys: list[str], tmp_path: Path
 ) -> None:
     assert keys
-    file = backup.take(environment, tmp_path)
+    file = rdb.take(environment, tmp_path)
     content = bytearray(file.path.read_bytes())
     content[len(content) // 2] ^= 0xFF
     file.path.write_bytes(content)
     with pytest.raises(CheckFailed, match=r"is damaged|cannot load"):
-        restore.restore(environment, backup.check(file.path), lambda _: None, print)
+        restore.restore(environment, rdb.check(file.path), lambda _: None, print)
     assert values(environment, keys) == {node.name: {BEFORE} for node in environment.redis_nodes}
 
 
@@ -144,7 +144,7 @@ def test_no_backup_comes_from_the_master(environment: Environment, tmp_path: Pat
             send(client, "REPLICAOF", "127.0.0.1", "1")
     try:
         with pytest.raises(CheckFailed, match="no replica is in sync"):
-            backup.take(environment, tmp_path)
+            rdb.take(environment, tmp_path)
     finally:
         for node in replicas:
             with redis_client(environment, node) as client:

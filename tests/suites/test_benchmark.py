@@ -6,9 +6,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from redis_ha import benchmark
 from redis_ha.cluster import health, query
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import benchmark
 from tests.suites.conftest import SaveRecord
 
 INTERVAL_S = 0.2

@@ -9,7 +9,7 @@ import pytest
 from redis_ha import ports
 from redis_ha.nodes import Node
 from redis_ha.nodes.certificates import Store
-from redis_ha.provision.export import PAGE
+from redis_ha.operations.export import PAGE
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
 from tests.suites.machines import JUMP, Machines, machines

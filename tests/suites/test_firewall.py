@@ -15,7 +15,8 @@ from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import apply, firewall
+from redis_ha.provision import apply
+from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import Step
 from redis_ha.wait import now_s, wait_until
 from tests.suites.other_machine import REFUSED, Container

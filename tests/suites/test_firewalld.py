@@ -10,7 +10,7 @@ from redis_ha.doctor.firewall import firewall_checks
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import firewall
+from redis_ha.provision.access import firewall
 from tests.suites.other_machine import CLIENT, OUTSIDER, REFUSED, Container
 
 pytestmark = pytest.mark.timeout(900)

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha import recover, replication_test
+from redis_ha import recover
 from redis_ha import report as report_module
 from redis_ha.cluster import config_file, processes, query, wait
 from redis_ha.cluster.client import redis_client, send
@@ -19,8 +19,9 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import NotStarted, RedisHaError, Unreachable
 from redis_ha.nodes import Node, systemd
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import checks, drift
 from redis_ha.providers import supervisor
-from redis_ha.provision import apply, drift, plan
+from redis_ha.provision import apply, plan
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.scripts import Step
 from redis_ha.roles.redis import NOTES
@@ -109,10 +110,10 @@ def test_configuration_files_are_private(environment: Environment) -> None:
 
 @pytest.mark.timeout(300)
 def test_reset_master_makes_the_preferred_node_master(environment: Environment) -> None:
-    replication_test.reset_master(environment)
+    checks.reset_master(environment)
     preferred = environment.topology.first_master.name
     assert wait.wait_settled(environment).master == preferred
-    assert replication_test.reset_master(environment) == f"{preferred} is master already"
+    assert checks.reset_master(environment) == f"{preferred} is master already"
 
 
 @pytest.mark.only_on(

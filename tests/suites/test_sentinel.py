@@ -7,13 +7,14 @@ from functools import partial
 import pytest
 import redis
 
-from redis_ha import benchmark, faults, recover, replication_test
+from redis_ha import faults, recover
 from redis_ha.cluster import health, peers, query, restart, switchover, wait
 from redis_ha.cluster.client import connect, redis_client, send
 from redis_ha.cluster.state import Snapshot, UnexpectedServer
 from redis_ha.faults import target
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import benchmark, checks
 from redis_ha.wait import wait_until
 from tests.suites.conftest import SaveRecord
 
@@ -23,7 +24,7 @@ LEARNS_S = 3.0
 
 
 def test_all_sentinels_agree(environment: Environment, save_record: SaveRecord) -> None:
-    record = replication_test.check_sentinels(environment)
+    record = checks.check_sentinels(environment)
     save_record("sentinel", record.as_json())
     assert [check for check in record.checks if not check.ok] == []
     assert len(record.checks) == 4 * sum(len(node.sentinels) for node in environment.topology.nodes)
@@ -37,7 +38,7 @@ def test_a_sentinel_that_is_down_is_reported(
     node.units.hold("sentinel")
     node.units.kill("sentinel")
     try:
-        record = replication_test.check_sentinels(environment)
+        record = checks.check_sentinels(environment)
     finally:
         node.units.start("sentinel")
     assert not record.ok

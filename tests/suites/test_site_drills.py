@@ -16,7 +16,8 @@ from redis_ha.faults import target
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase
-from redis_ha.provision import apply, certificates
+from redis_ha.provision import apply
+from redis_ha.provision.access import certificates
 from redis_ha.roles.typo3 import NAME, SENTINEL, Typo3, asks_sentinels
 from redis_ha.roles.web import Web
 from redis_ha.wait import now_s, pause_until

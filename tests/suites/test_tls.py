@@ -17,7 +17,9 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes.certificates import new_authority, pem
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase, client_context
-from redis_ha.provision import apply, certificates, plan, renewal, tls
+from redis_ha.operations import renewal
+from redis_ha.provision import apply, plan
+from redis_ha.provision.access import certificates, tls
 from redis_ha.services import proxy
 from tests.suites.test_users import kill_master
 from tests.suites.writes_under_load import under_load

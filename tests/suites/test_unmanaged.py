@@ -11,8 +11,8 @@ from redis_ha.cluster import query, wait
 from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations.drift import FileDrift
 from redis_ha.provision import files as provision_files
-from redis_ha.provision.drift import FileDrift
 from tests import periods
 from tests.suites.server_settings import provision_servers, run_ids, server_files
 

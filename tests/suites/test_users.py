@@ -18,9 +18,9 @@ from redis_ha.drill.checks import Writes
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import rotation
+from redis_ha.operations import rotation
+from redis_ha.operations.rotation import Rotation
 from redis_ha.provision.apply import provision_required
-from redis_ha.provision.rotation import Rotation
 from redis_ha.provision.scripts import OnStep, Step
 from redis_ha.roles import users
 from tests.suites.writes_under_load import under_load

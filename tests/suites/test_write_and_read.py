@@ -2,18 +2,18 @@
 
 import pytest
 
-from redis_ha import replication_test
 from redis_ha.cluster import query, wait
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.errors import TimedOut
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import checks
 from tests.suites.conftest import SaveRecord
 
 
 def test_write_and_read_measures_every_replica(
     environment: Environment, save_record: SaveRecord
 ) -> None:
-    record = replication_test.write_and_read(environment)
+    record = checks.write_and_read(environment)
     save_record("write-and-read", record.as_json())
     assert record.ok
     assert {delay.replica for delay in record.replicas} == {
@@ -25,14 +25,14 @@ def test_write_and_read_measures_every_replica(
 def test_write_and_read_fails_if_a_replica_does_not_replicate(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(replication_test, "ARRIVES_S", 1)
+    monkeypatch.setattr(checks, "ARRIVES_S", 1)
     replica = environment.node(query.read_snapshot(environment).replicas[0].name)
     with redis_client(environment, replica) as client:
         master_host, master_port = send(client, "ROLE")[1:3]
         send(client, "REPLICAOF", "127.0.0.1", "1")
         try:
             with pytest.raises(TimedOut, match=replica.name):
-                replication_test.write_and_read(environment, writes=4)
+                checks.write_and_read(environment, writes=4)
         finally:
             send(client, "REPLICAOF", master_host, str(master_port))
     wait.wait_healthy(environment)

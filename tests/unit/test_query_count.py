@@ -9,13 +9,14 @@ from typing import Any
 import pytest
 from invoke.exceptions import Exit
 
-from redis_ha import benchmark, recover, replication_test, roles
+from redis_ha import recover, roles
 from redis_ha.cli import doctor, provision, status
 from redis_ha.cli import environment as cli_environment
 from redis_ha.cluster import client, persist, switchover, wait
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import benchmark, checks
 from redis_ha.providers import no_log
 from redis_ha.provision import apply, plan, scripts
 from tests.unit import builders, queries
@@ -138,7 +139,7 @@ def test_sentinel_check_waits_until_sentinels_know_all(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     counted = Queries(monkeypatch, *snapshots)
-    assert replication_test.check_sentinels(environment).ok
+    assert checks.check_sentinels(environment).ok
     assert counted.count == count
 
 
@@ -147,7 +148,7 @@ def test_sentinel_check_uses_the_last_snapshot_after_the_timeout(
 ) -> None:
     monkeypatch.setattr(wait, "LEARNS_S", 0)
     counted = Queries(monkeypatch, UNSETTLED)
-    assert not replication_test.check_sentinels(environment).ok
+    assert not checks.check_sentinels(environment).ok
     assert counted.count == 1
 
 

@@ -7,7 +7,6 @@ import pytest
 from rich.console import Console
 from rich.table import Table
 
-from redis_ha import benchmark, replication_test
 from redis_ha.cli import doctor, drill_tables, memory, ports, report, status
 from redis_ha.cli.drill import benchmark_table, check_table, delay_table
 from redis_ha.cluster.processes import ProcessState
@@ -17,6 +16,7 @@ from redis_ha.drill.record import Drill
 from redis_ha.faults import FAULTS
 from redis_ha.memory.model import Growth, Memory
 from redis_ha.memory.scan import Key, PurposeMemory
+from redis_ha.operations import benchmark, checks
 from redis_ha.ports import Result, Route
 from redis_ha.report import compare
 from tests.unit.builders import (
@@ -110,14 +110,12 @@ def shown() -> Iterator[tuple[str, Table]]:
     yield "catalogue", drill_tables.catalogue()
     yield "differences", report.show_differences(compare.compare_runs(drills(), drills()))
     yield "benchmark", benchmark_table(measured())
-    check = replication_test.SentinelCheck(
-        "redis1:26379", "knows every replica", False, "knows 1 of 2"
-    )
-    yield "checks", check_table(replication_test.SentinelReport("docker", (check,)))
-    delay = replication_test.Delay("redis1", 100_000, 1234.56, 1234.56, 12345.67)
+    check = checks.SentinelCheck("redis1:26379", "knows every replica", False, "knows 1 of 2")
+    yield "checks", check_table(checks.SentinelReport("docker", (check,)))
+    delay = checks.Delay("redis1", 100_000, 1234.56, 1234.56, 12345.67)
     yield (
         "delays",
-        delay_table(replication_test.ReplicationReport("local", "redis1", 1, (delay,))),
+        delay_table(checks.ReplicationReport("local", "redis1", 1, (delay,))),
     )
     need = Requirement("supported server on redis1", False, "not on PATH " * 9, True, "apt " * 20)
     yield "requirements", doctor.requirements_table("Needed", [need])

@@ -15,7 +15,8 @@ from redis_ha.nodes.ssh import SshNode
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.proc import Result
 from redis_ha.providers import Ssh
-from redis_ha.provision import files, firewall, node_certificates, plan
+from redis_ha.provision import files, plan
+from redis_ha.provision.access import firewall, node_certificates
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import KERNEL, as_upload, process_flags
 from redis_ha.roles.redis import ACCOUNT

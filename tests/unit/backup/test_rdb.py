@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import backup
+from redis_ha.backup import rdb
 from redis_ha.errors import CheckFailed
 
 EMPTY = b"REDIS0009\xff\x0a\xb5\x56\x9b\xd1\xa4\x6c\x52"
@@ -24,7 +24,7 @@ def test_a_damaged_file_is_refused(tmp_path: Path, content: bytes, reason: str) 
     path = tmp_path / "dump.rdb"
     path.write_bytes(content)
     with pytest.raises(CheckFailed, match=reason):
-        backup.check(path)
+        rdb.check(path)
 
 
 def test_only_backups_of_this_environment_are_found(tmp_path: Path) -> None:
@@ -32,7 +32,7 @@ def test_only_backups_of_this_environment_are_found(tmp_path: Path) -> None:
     others = ["site-two-20261224-120000.rdb", "site-old.rdb", "site-20261224-120000.part"]
     for name in [*names, *others]:
         (tmp_path / name).touch()
-    assert [path.name for path in backup.backups(tmp_path, "site")] == names
+    assert [path.name for path in rdb.backups(tmp_path, "site")] == names
 
 
 def test_only_old_files_of_killed_commands_are_abandoned(tmp_path: Path) -> None:
@@ -40,4 +40,4 @@ def test_only_old_files_of_killed_commands_are_abandoned(tmp_path: Path) -> None
     for path in (old, new):
         path.touch()
     os.utime(old, (0, 0))
-    assert backup._abandoned(tmp_path, "site") == [old]
+    assert rdb._abandoned(tmp_path, "site") == [old]

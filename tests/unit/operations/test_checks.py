@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import replication_test
 from redis_ha.cluster import query
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import CheckFailed, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.replication_test import (
+from redis_ha.operations import checks
+from redis_ha.operations.checks import (
     Delay,
     ReplicationReport,
     SentinelCheck,
@@ -78,7 +78,7 @@ def test_report_without_checks_fails() -> None:
 
 def test_record_of_sentinel_has_all_checks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(query, "read_snapshot", lambda environment: snapshot())
-    record = replication_test.check_sentinels(builders.folders(tmp_path)).as_json()
+    record = checks.check_sentinels(builders.folders(tmp_path)).as_json()
     assert (record["provider"], record["ok"], len(record["checks"])) == ("local", True, 12)
     check = record["checks"][3]
     expected = {
@@ -131,8 +131,8 @@ def stores(monkeypatch: pytest.MonkeyPatch) -> Stores:
     def redis_of(_: Environment, node: Node) -> Iterator[Store]:
         yield stores.of(node.name)
 
-    monkeypatch.setattr(replication_test, "redis_client", redis_of)
-    monkeypatch.setattr(replication_test, "ARRIVES_S", 0)
+    monkeypatch.setattr(checks, "redis_client", redis_of)
+    monkeypatch.setattr(checks, "ARRIVES_S", 0)
     stores.queries = Queries(monkeypatch, snapshot())
     return stores
 
@@ -143,7 +143,7 @@ def environment(tmp_path: Path) -> Environment:
 
 
 def test_all_replicas_get_all_writes(environment: Environment, stores: Stores) -> None:
-    report = replication_test.write_and_read(environment, writes=10)
+    report = checks.write_and_read(environment, writes=10)
     assert report.ok
     assert (report.master, report.written) == ("redis1", 10)
     assert [(delay.replica, delay.read) for delay in report.replicas] == [
@@ -160,7 +160,7 @@ def test_missing_write_on_replica_fails(
 ) -> None:
     stores.lacking["redis2"] = f":{number}"
     with pytest.raises(TimedOut, match=r"arrives on redis2|every write is on the replica"):
-        replication_test.write_and_read(environment, writes=10)
+        checks.write_and_read(environment, writes=10)
 
 
 FINE = Delay("redis2", 10, 0.1, 0.2, 0.3)
@@ -201,4 +201,4 @@ def test_write_and_read_needs_master_and_replica(
 ) -> None:
     Queries(monkeypatch, snapshot(nodes))
     with pytest.raises(CheckFailed, match=message):
-        replication_test.write_and_read(environment)
+        checks.write_and_read(environment)

@@ -8,10 +8,11 @@ from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, certificates, plan
+from redis_ha.provision import apply, plan
+from redis_ha.provision.access import certificates
+from redis_ha.provision.access.tls import other_clients
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun
-from redis_ha.provision.tls import other_clients
 
 
 def renew(environment: Environment, on_step: OnStep, log: Log) -> None:

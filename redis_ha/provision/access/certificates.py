@@ -23,7 +23,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.own_certificates import read_own
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.places import CMD
-from redis_ha.provision import node_certificates
+from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.provision.scripts import ScriptRun

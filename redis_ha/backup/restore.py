@@ -5,9 +5,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from redis_ha import append_only, backup, encryption
-from redis_ha.append_only import AppendOnlyFiles
-from redis_ha.backup import BackupFile
+from redis_ha import encryption
+from redis_ha.backup import append_only, rdb
+from redis_ha.backup.append_only import AppendOnlyFiles
+from redis_ha.backup.rdb import BackupFile
 from redis_ha.cluster import persist, query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -49,9 +50,9 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
 def _check(path: Path) -> Source:
     files = append_only.read(path)
     if files is None:
-        return backup.check(path)
+        return rdb.check(path)
     folder = files.files[0].parent
-    append_only.check(files, lambda program, name: backup.check_here(folder / name, program))
+    append_only.check(files, lambda program, name: rdb.check_here(folder / name, program))
     return files
 
 
@@ -178,13 +179,13 @@ def _upload(node: Node, file: Source) -> None:
     node.run("mkdir", "-m", "700", folder, sudo=True)
     if isinstance(file, AppendOnlyFiles):
         for path in file.files:
-            backup.copy(path, node, f"{folder}/{path.name}", sudo=True)
+            rdb.copy(path, node, f"{folder}/{path.name}", sudo=True)
         append_only.check(
-            file, lambda program, name: backup.run_check(node, f"{folder}/{name}", program)
+            file, lambda program, name: rdb.run_check(node, f"{folder}/{name}", program)
         )
         return
-    backup.copy(file.path, node, f"{folder}/{FILE}", sudo=True)
-    checked = backup.run_check(node, f"{folder}/{FILE}")
+    rdb.copy(file.path, node, f"{folder}/{FILE}", sudo=True)
+    checked = rdb.run_check(node, f"{folder}/{FILE}")
     if not checked.ok:
         reason = last_line(checked.stdout + checked.stderr)
         raise CheckFailed(f"{node.name} cannot load {file.path}: {reason}")

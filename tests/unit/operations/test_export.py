@@ -1,4 +1,4 @@
-"""redis_ha/provision/export.py: the files for an installation by hand."""
+"""redis_ha/operations/export.py: the files for an installation by hand."""
 
 import subprocess
 from dataclasses import replace
@@ -10,7 +10,7 @@ from redis_ha import inventory
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import export
+from redis_ha.operations import export
 from tests.unit import builders
 
 

@@ -13,7 +13,8 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase, save_phase
 from redis_ha.proc import Result
-from redis_ha.provision import files, tls
+from redis_ha.provision import files
+from redis_ha.provision.access import tls
 from redis_ha.provision.plan import never_confirm
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit import builders

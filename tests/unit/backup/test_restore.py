@@ -1,11 +1,11 @@
-"""redis_ha/provision/restore.py: when servers may start with their present files."""
+"""redis_ha/backup/restore.py: when servers may start with their present files."""
 
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
-from redis_ha.provision import restore
+from redis_ha.backup import restore
 from tests.unit import builders
 
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from redis_ha import backup
+from redis_ha.backup import rdb
 from redis_ha.errors import CheckFailed
 from redis_ha.proc import Result
 from redis_ha.text import last_line
@@ -110,7 +110,7 @@ def check(files: AppendOnlyFiles, run: Run) -> None:
     for path in files.files:
         if not path.stat().st_size:
             continue
-        result = run(backup.CHECK if backup.is_snapshot(path) else CHECK, path.name)
+        result = run(rdb.CHECK if rdb.is_snapshot(path) else CHECK, path.name)
         if result and not result.ok:
             raise CheckFailed(f"{path} {_problem(result)}")
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.benchmark import (
+from redis_ha.operations.benchmark import (
     PROBE,
     REQUESTS,
     BenchmarkReport,

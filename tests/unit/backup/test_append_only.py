@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import append_only, backup
+from redis_ha.backup import append_only, rdb
 from redis_ha.errors import CheckFailed
 
 SET = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n"
@@ -36,7 +36,7 @@ def check(path: Path) -> append_only.AppendOnlyFiles:
     files = append_only.read(path)
     assert files
     parent = files.files[0].parent
-    append_only.check(files, lambda program, name: backup.check_here(parent / name, program))
+    append_only.check(files, lambda program, name: rdb.check_here(parent / name, program))
     return files
 
 

@@ -16,7 +16,8 @@ from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.provision import apply, files, observed, users
+from redis_ha.provision import apply, files, observed
+from redis_ha.provision.access import users
 from redis_ha.provision.scripts import OnStep, Step
 from redis_ha.roles.role import Role
 

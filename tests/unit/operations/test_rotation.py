@@ -1,4 +1,4 @@
-"""redis_ha/provision/rotation.py: what is refused before anything changes, and who is named."""
+"""redis_ha/operations/rotation.py: what is refused before anything changes, and who is named."""
 
 from pathlib import Path
 
@@ -7,7 +7,7 @@ import pytest
 from redis_ha import secrets
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes.accounts import Phase, save_phase
-from redis_ha.provision import rotation
+from redis_ha.operations import rotation
 from tests.unit import builders
 
 

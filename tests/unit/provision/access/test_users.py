@@ -1,4 +1,4 @@
-"""redis_ha/provision/users.py: which users a server gets, and when a change is refused."""
+"""redis_ha/provision/access/users.py: which users a server gets, and when a change is refused."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -13,9 +13,9 @@ from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes.accounts import Phase, read_phase, save_phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import users
+from redis_ha.provision.access import users
+from redis_ha.provision.access.users import RunningServer
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.provision.users import RunningServer
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.redis import ROLE, Redis
 from tests.unit import builders

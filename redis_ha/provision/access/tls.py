@@ -29,11 +29,11 @@ from redis_ha.nodes import LOOPBACK, Node
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase, save_phase
-from redis_ha.provision import certificates
 from redis_ha.provision import files as provision_files
+from redis_ha.provision.access import certificates
+from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.provision.users import renew_links
 from redis_ha.roles import guard, proxy, typo3, web
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE

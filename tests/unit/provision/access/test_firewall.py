@@ -14,7 +14,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.ports import Result
 from redis_ha.proc import Result as Output
-from redis_ha.provision import firewall
+from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import Step
 from tests.unit import builders
 

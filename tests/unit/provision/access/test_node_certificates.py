@@ -12,7 +12,7 @@ from redis_ha.nodes import certificates
 from redis_ha.nodes.certificates import Store, new_authority, pem
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
-from redis_ha.provision import node_certificates
+from redis_ha.provision.access import node_certificates
 from tests.unit import builders
 
 

@@ -8,8 +8,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
-from redis_ha import backup, inventory, providers, secrets, state, version
-from redis_ha.backup import BackupFile
+from redis_ha import inventory, providers, secrets, state, version
+from redis_ha.backup import rdb
+from redis_ha.backup.rdb import BackupFile
 from redis_ha.cluster import acl, config_file, existing, persist, processes, wait
 from redis_ha.cluster.client import Server, redis_client, send, server_connection
 from redis_ha.cluster.existing import ExistingSet
@@ -21,7 +22,8 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import HOSTS, Choice, Log
-from redis_ha.provision import files, firewall
+from redis_ha.provision import files
+from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import run_script
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.guard import CANDIDATE
@@ -78,7 +80,7 @@ def adopt(found: ExistingSet, path: Path, hosts: Mapping[str, str], log: Log) ->
     text = _as_toml(tables, nodes)
     with _drafted(path, text, passwords) as environment:
         _require_files(environment)
-        file = backup.take(environment)
+        file = rdb.take(environment)
     _save(environment, text, passwords)
     if len({server.priority for server in snapshot.nodes} - {0}) > 1:
         log("after `provision` a failover prefers the newest data to the lowest `replica-priority`")

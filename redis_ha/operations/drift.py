@@ -10,7 +10,8 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed, plan, users
+from redis_ha.provision import observed, plan
+from redis_ha.provision.access import users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.observed import RuntimeDrift, UserSource, current_master
 

@@ -39,8 +39,8 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import apply, plan
+from redis_ha.provision.access.users import SAVE, Commands, renew_links
 from redis_ha.provision.scripts import OnStep
-from redis_ha.provision.users import SAVE, Commands, renew_links
 from redis_ha.roles import users
 from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.redis import NAME as REDIS

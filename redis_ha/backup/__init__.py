@@ -1,0 +1,1 @@
+"""Backups: take one from a replica, and restore it on all nodes."""

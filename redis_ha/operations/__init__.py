@@ -1,0 +1,1 @@
+"""What an operator asks for, as functions. Tasks and test suites call the same ones."""

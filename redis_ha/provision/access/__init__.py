@@ -1,0 +1,1 @@
+"""Who may reach the servers: ACL users, TLS with its certificates, and the firewall."""
