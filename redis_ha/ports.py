@@ -18,7 +18,7 @@ from redis_ha.inventory.hosts import Hosts
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import HOSTS, Ssh
+from redis_ha.providers import ExistingMachines, Ssh
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.role import Role
 from redis_ha.text import endpoint, unknown_name
@@ -138,7 +138,8 @@ def _sources(
 def _needs_direct_access(environment: Environment) -> bool:
     """Say whether this machine needs more than SSH. On existing machines only drills do."""
     allowed = environment.topology.table(Hosts).allow
-    return environment.choice.name != HOSTS or "failover" in allowed or "drill" in allowed
+    is_existing = isinstance(environment.provider, ExistingMachines)
+    return not is_existing or "failover" in allowed or "drill" in allowed
 
 
 def require_direct_access(environment: Environment) -> None:
@@ -147,7 +148,7 @@ def require_direct_access(environment: Environment) -> None:
     Raises:
         RedisHaError: a port is closed for this machine.
     """
-    if environment.choice.name != HOSTS:
+    if not isinstance(environment.provider, ExistingMachines):
         return
     own = [route for route in _role_routes(environment) if route.source == Outside.OPERATOR]
     for route in try_routes(environment, own):

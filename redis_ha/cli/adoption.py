@@ -105,10 +105,10 @@ def leave(
     """
     from redis_ha import recover
     from redis_ha.operations import adoption
-    from redis_ha.provision import machines
+    from redis_ha.providers import ExistingMachines
 
     name = environment.topology.name
-    if not machines.are_existing(environment):
+    if not isinstance(environment.provider, ExistingMachines):
         raise NotApplicable(f"`leave` is for existing machines; `{CMD} down --purge` removes nodes")
     environment.require_up()
     if check:

@@ -18,12 +18,14 @@ from redis_ha.places import CMD
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Sequence
 
     from redis_ha.cluster.state import Snapshot
     from redis_ha.nodes import Node
     from redis_ha.nodes.environment import Environment
+    from redis_ha.operations.lifecycle import UpResult
     from redis_ha.proc import Result
+    from redis_ha.provision.machines import Down
 
 STATUS_JSON = "print the record of `status` instead of tables"
 INVENTORY_MODE = 0o644
@@ -76,72 +78,35 @@ def up(
 
     Safe to repeat: it changes only what differs from the inventory.
     """
-    from redis_ha import recover, state
-    from redis_ha.cluster import peers, processes
-    from redis_ha.provision import apply, inventory_changes, machines
+    from redis_ha.cluster import peers
+    from redis_ha.operations import lifecycle
 
-    source = environment.node(data_from).name if data_from else None
-    inventory_changes.confirm_new_environment(environment, output.confirm(yes=yes))
-    if machines.are_existing(environment):
-        environment.provider.running()  # asks for passwords, before the display of the steps
-    unusable: Mapping[str, str] = {}
-    _require_sources(environment)
-    with environment.changing(), output.Steps() as steps:
-        if machines.are_existing(environment):
-            unusable = machines.check_machines(environment, steps.add, progress)
-            machines.require_master(environment)
-        inventory_changes.hand_over_master(environment, progress)
-        environment.provider.up(progress)
-        state.remember(environment.topology.name, environment.choice.name)
-        recover.undo(environment, progress)
-        snapshot = apply.provision_required(environment, steps.add, progress, source)
-        environment.journal.forget()
-        inventory_changes.save_applied(environment)
-        missing = apply.provision_optional(
-            environment,
-            steps.add,
-            progress,
-            snapshot,
-            output.confirm(yes=yes),
-            confirm_tls=lambda _: confirm == environment.topology.name,
-        )
-        process_states = processes.follow_processes(environment, snapshot, missing)
+    steps = output.Steps()
+    result = lifecycle.up(
+        environment,
+        steps.add,
+        progress,
+        data_from=environment.node(data_from).name if data_from else None,
+        confirm=output.confirm(yes=yes),
+        confirm_tls=lambda _: confirm == environment.topology.name,
+        display=steps,
+    )
     note(steps.summary)
-    for service, reason in _missing_services(missing).items():
+    for service, reason in result.missing_services.items():
         note(f"no {service}: {reason}")
-    for problem in peers.peer_problems(snapshot):
+    for problem in peers.peer_problems(result.snapshot):
         note(problem)
     if json:
-        print_json(status.status_of(environment, lambda: snapshot).as_json(environment))
+        _print_status(environment, result.snapshot)
     else:
-        _show_environment(environment, snapshot, missing)
-    if problems := [*processes.process_problems(process_states), *_essential(environment, missing)]:
-        raise CheckFailed(f"Redis is up, but other services are not: {'; '.join(problems)}")
-    if unusable:
-        raise CheckFailed(f"{'; '.join(unusable.values())}; then repeat `{CMD} up`")
+        _show_environment(environment, result)
+    result.require_complete()
 
 
-def _require_sources(environment: Environment) -> None:
-    """Check what roles need on this machine, before any node is created."""
-    for role in roles.registry():
-        if require_sources := roles.capability("provision", role, "require_sources"):
-            require_sources(environment)
+def _print_status(environment: Environment, snapshot: Snapshot) -> None:
+    from redis_ha.operations.status import status_of
 
-
-def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
-    """Yield the reasons for missing roles without which `up` has failed."""
-    for role, reason in missing.items():
-        is_essential = roles.capability("provision", role, "is_essential")
-        if is_essential and is_essential(environment):
-            yield reason
-
-
-def _missing_services(missing: Mapping[str, str]) -> dict[str, str]:
-    """Return why each service is missing. Roles that form one service share the first reason."""
-    reasons: dict[str, str] = {}
-    for role, reason in missing.items():
-        reasons.setdefault(roles.registry()[role].optional, reason)
-    return reasons
+    print_json(status_of(environment, lambda: snapshot).as_json(environment))
 
 
 NEXT_STEPS = (
@@ -157,18 +122,16 @@ NEXT_STEPS_ON_MACHINES = (
 LAST_STEP = ("down", "stop the nodes; --purge also deletes them and their data")
 
 
-def _show_environment(
-    environment: Environment, snapshot: Snapshot, missing: Mapping[str, str]
-) -> None:
+def _show_environment(environment: Environment, result: UpResult) -> None:
     """Print the status, the addresses of services, and the next steps."""
-    from redis_ha.provision import machines
+    from redis_ha.providers import ExistingMachines
 
     verdict(f"{environment.topology.name} is up ({environment.choice.name})", good=True)
-    status.show_cluster(snapshot)
-    is_existing = machines.are_existing(environment)
+    status.show_cluster(result.snapshot)
+    is_existing = isinstance(environment.provider, ExistingMachines)
     next_steps = list(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)
     for role in roles.registry():
-        if role not in missing and environment.nodes_with(role):
+        if role not in result.missing and environment.nodes_with(role):
             ready = roles.capability("cli", role, "ready")
             for line in ready(environment) if ready else ():
                 say(line)
@@ -176,7 +139,7 @@ def _show_environment(
     say("Next:", style="bold")
     for command, purpose in [*next_steps, *([] if is_existing else [LAST_STEP])]:
         say(f"  {CMD} {command:<16} {purpose}")
-    for service, reason in _missing_services(missing).items():
+    for service, reason in result.missing_services.items():
         say(f"There is no {service}: {reason}")
 
 
@@ -196,25 +159,12 @@ def down(
 
     Existing machines keep running: their services stop.
     """
-    from redis_ha import state
-    from redis_ha.cluster import persist
-    from redis_ha.operations import hosts_file
-    from redis_ha.provision import machines
+    from redis_ha.operations import lifecycle
 
-    option = " --purge-data" if purge_data else " --purge" if purge else ""
-    require_permission(environment, f"down{option}", confirm)
-    purge = purge or purge_data
-    with environment.changing(), output.spinner("stopping the nodes") as log:
-        if purge:
-            hosts_file.forget(environment)
-        elif environment.provider.is_up():
-            persist.persist_all(environment, log)
-        if machines.are_existing(environment):
-            machines.take_down(environment, option.removeprefix(" --") or "stop", log)
-        environment.provider.down(purge=purge, log=log)
-        if purge:
-            state.forget(environment.topology.name, environment.choice.name)
-    result = "deleted" if purge else "down"
+    how: Down = "purge-data" if purge_data else "purge" if purge else "stop"
+    require_permission(environment, "down" if how == "stop" else f"down --{how}", confirm)
+    lifecycle.down(environment, how, progress, display=output.spinner("stopping the nodes"))
+    result = "down" if how == "stop" else "deleted"
     say(f"{environment.topology.name} is {result} ({environment.choice.name})")
 
 
@@ -227,15 +177,16 @@ def heal(environment: Environment, json: bool = False) -> None:
     """
     from redis_ha import recover
     from redis_ha.cluster import health, processes
+    from redis_ha.operations.status import healthy_text
 
     with environment.changing(), output.spinner("healing") as log:
         snapshot = recover.heal(environment, log)
         process_states = processes.follow_processes(environment, snapshot)
     problems = [*health.problems(snapshot), *processes.process_problems(process_states)]
     if json:
-        print_json(status.status_of(environment, lambda: snapshot).as_json(environment))
+        _print_status(environment, snapshot)
     else:
-        verdict("not healthy" if problems else status.healthy_text(snapshot), good=not problems)
+        verdict("not healthy" if problems else healthy_text(snapshot), good=not problems)
         status.show_cluster(snapshot)
     if problems:
         raise CheckFailed(f"not healthy: {'; '.join(problems)}")

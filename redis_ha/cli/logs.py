@@ -140,9 +140,9 @@ def audit(environment: Environment, json: bool = False) -> None:
     Exit status 1 if the log of a machine cannot be read.
     """
     from redis_ha.nodes import audit as change_log
-    from redis_ha.providers import HOSTS
+    from redis_ha.providers import HOSTS, ExistingMachines
 
-    if environment.choice.name != HOSTS:
+    if not isinstance(environment.provider, ExistingMachines):
         raise NotApplicable(f"only existing machines log their changes: `--provider {HOSTS}`")
     entries, errors = change_log.read(list(environment.nodes.values()))
     rows = [

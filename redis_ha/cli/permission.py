@@ -33,9 +33,9 @@ def require_permission(environment: Environment, command: str, confirm: str) -> 
         RedisHaError: it is not allowed or not confirmed; nothing was changed.
     """
     from redis_ha.inventory.hosts import Hosts
-    from redis_ha.providers import HOSTS
+    from redis_ha.providers import ExistingMachines
 
-    if environment.choice.name != HOSTS:
+    if not isinstance(environment.provider, ExistingMachines):
         return
     name = environment.topology.name
     if command not in environment.topology.table(Hosts).allow:

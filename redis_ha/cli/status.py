@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from rich.console import Group
 from rich.live import Live
@@ -16,7 +14,6 @@ from rich.text import Text
 
 from redis_ha.cli import output
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
-from redis_ha.doctor.finding import Finding
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.text import endpoint
@@ -28,6 +25,7 @@ if TYPE_CHECKING:
     from redis_ha.cluster.processes import ProcessState
     from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
     from redis_ha.nodes.environment import Environment
+    from redis_ha.operations.status import EnvironmentStatus
 
 
 @server_task(
@@ -42,6 +40,8 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
     Exit status 1 if the environment is not healthy.
     """
+    from redis_ha.operations.status import read_status
+
     if watch:
         if existing_set(environment):
             raise RedisHaError(f"--watch: not for existing servers; `{CMD} events --follow` is")
@@ -70,109 +70,6 @@ def _show(current: EnvironmentStatus) -> None:
     show_cluster(current.snapshot)
     if current.processes:
         output.show(process_table(current.processes))
-
-
-@dataclass(frozen=True)
-class EnvironmentStatus:
-    """The cluster and everything else on its nodes.
-
-    Args:
-        problems: everything that makes the environment unhealthy.
-        processes: the processes of other roles.
-        unfinished: changes that a killed command has not reverted.
-        drift: settings of running servers that differ from the inventory, without harm.
-        differences: what a failover would change for clients.
-        is_up: whether all nodes run.
-    """
-
-    snapshot: Snapshot
-    problems: list[str]
-    processes: Sequence[ProcessState] = ()
-    unfinished: Sequence[str] = ()
-    drift: Sequence[str] = ()
-    differences: Sequence[Finding] = ()
-    is_up: bool = True
-
-    @property
-    def verdict(self) -> str:
-        """Return the overall result in one line."""
-        if self.problems:
-            return f"not healthy: {'; '.join(self.problems)}"
-        return healthy_text(self.snapshot)
-
-    def as_json(self, environment: Environment) -> dict[str, Any]:
-        """Return the record."""
-        from redis_ha.cluster import health
-
-        return {
-            "provider": environment.choice.name,
-            "inventory": environment.topology.name,
-            **health.as_json(self.snapshot),
-            "healthy": not self.problems,
-            "problems": self.problems,
-            "processes": [process.as_json() for process in self.processes],
-            "left": list(self.unfinished),
-            "changed": list(self.drift),
-            "differences": [str(difference) for difference in self.differences],
-        }
-
-
-def healthy_text(snapshot: Snapshot) -> str:
-    """Return the verdict of a healthy cluster."""
-    return f"healthy: {snapshot.master} is master"
-
-
-def read_status(environment: Environment) -> EnvironmentStatus:
-    """Ask all servers on running nodes, and the nodes themselves if all of them run."""
-    from redis_ha.cluster import health, query
-    from redis_ha.doctor.differences import node_differences
-
-    if servers := existing_set(environment):
-        from redis_ha.cluster import existing
-
-        snapshot = existing.read_snapshot(servers)
-        problems = list(existing.problems(servers, snapshot))
-        return EnvironmentStatus(snapshot, problems, differences=node_differences(snapshot))
-    running = environment.provider.running()
-
-    def read_snapshot() -> Snapshot:
-        return query.read_snapshot(environment, running, requires_password=False)
-
-    if running >= environment.nodes.keys():
-        return status_of(environment, read_snapshot)
-    snapshot = read_snapshot()
-    return EnvironmentStatus(snapshot, health.problems(snapshot), is_up=False)
-
-
-def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> EnvironmentStatus:
-    """Return the status of running nodes, with their processes and settings."""
-    from redis_ha import recover
-    from redis_ha.cluster import health, persist, processes
-    from redis_ha.doctor.differences import node_differences
-    from redis_ha.provision import observed
-
-    with ThreadPoolExecutor() as pool:
-        # A login on a node takes longer than a query of its servers.
-        unfinished = pool.submit(recover.find_unfinished, environment)
-        write_problems = pool.submit(processes.write_problems, environment)
-        snapshot = read_snapshot()
-        process_states = pool.submit(processes.read_processes, environment, snapshot)
-        deletions = pool.submit(persist.deletion_notes, environment, snapshot)
-        drift = observed.runtime_drift(environment, snapshot)
-        reasons = [
-            *processes.stop_reasons(environment, snapshot),
-            *processes.promotion_problems(environment, snapshot),
-            *write_problems.result(),
-        ]
-        others = process_states.result()
-        return EnvironmentStatus(
-            snapshot,
-            [*health.problems(snapshot), *processes.process_problems(others), *reasons],
-            others,
-            [str(change) for change in unfinished.result()],
-            [*observed.drift_notes(environment, snapshot, drift), *deletions.result()],
-            node_differences(snapshot, {setting.name for setting in drift}),
-        )
 
 
 ROLE_COLOURS = {"master": "green", "replica": "cyan", "down": "red", "unknown": "red"}
@@ -297,6 +194,8 @@ def watch_status(environment: Environment, *, json: bool) -> None:
 
 
 def _statuses(environment: Environment) -> Iterator[tuple[datetime, EnvironmentStatus]]:
+    from redis_ha.operations.status import read_status
+
     for _ in ticks(INTERVAL_S):
         yield datetime.now(UTC), read_status(environment)
 

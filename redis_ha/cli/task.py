@@ -151,14 +151,16 @@ class EnvironmentOptions:
             RedisHaError: there is no such inventory or provider.
         """
         from redis_ha.nodes.environment import opened  # slow to import, and `--list` needs none
+        from redis_ha.providers import ExistingMachines
 
         with opened(self.inventory, self.provider) as environment, masked(environment):
             note(f"provider: {environment.choice.name} ({environment.choice.why})")
             try:
                 yield environment
             finally:
-                for problem in getattr(environment.provider, "problems", {}).values():
-                    note(problem)
+                if isinstance(environment.provider, ExistingMachines):
+                    for problem in environment.provider.problems.values():
+                        note(problem)
 
 
 def environment_task(

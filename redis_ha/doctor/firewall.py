@@ -13,7 +13,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.ports import Result, Route
-from redis_ha.providers import HOSTS
+from redis_ha.providers import ExistingMachines
 from redis_ha.roles.connection import Outside
 
 TABLE = ("nft", "list", "table", "inet", "redis_ha_firewall")
@@ -30,6 +30,7 @@ def firewall_checks(environment: Environment) -> Iterator[Requirement]:
     nodes = [node for node in machines if closed[node.name]]
     if not nodes:
         return
+    is_existing = isinstance(environment.provider, ExistingMachines)
     try:
         allowed = for_each(nodes, _read_sets)
         routes = [
@@ -37,7 +38,7 @@ def firewall_checks(environment: Environment) -> Iterator[Requirement]:
             for route in ports.routes(environment)
             if route.port in closed.get(route.target, ())
             # This machine manages existing ones through SSH.
-            and (route.source, environment.choice.name) != (Outside.OPERATOR, HOSTS)
+            and not (is_existing and route.source == Outside.OPERATOR)
         ]
         routes = ports.try_routes(environment, routes)
     except RedisHaError:  # the nodes are not reachable; `./inv status` says so

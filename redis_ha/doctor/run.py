@@ -14,7 +14,7 @@ from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import docker_engine
+from redis_ha.providers import ExistingMachines, docker_engine
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import machines, observed
 from redis_ha.roles.adopted import is_adopted
@@ -245,7 +245,7 @@ def _process_findings(environment: Environment) -> list[Finding]:
 
 def _automatic_restarts(environment: Environment) -> Iterator[Finding]:
     """Yield the programs that upgrade or restart Redis on existing machines by themselves."""
-    if not machines.are_existing(environment):
+    if not isinstance(environment.provider, ExistingMachines):
         return
     for (kind, source), nodes in machines.automatic_restarts(environment).items():
         action, better = AUTOMATIC[kind]

@@ -205,8 +205,8 @@ class Environment:
             only_here: the command changes nothing on the nodes.
         """
         with state.exclusive(self.folder), ExitStack() as stack:
-            if self.choice.name == providers.HOSTS and not only_here:
-                silent = getattr(self.provider, "problems", {})
+            if isinstance(self.provider, providers.ExistingMachines) and not only_here:
+                silent = self.provider.problems
                 nodes = [node for node in self.nodes.values() if node.name not in silent]
                 stack.enter_context(audit.locked(nodes))
             yield

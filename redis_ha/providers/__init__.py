@@ -154,6 +154,22 @@ class PowerControl(Protocol):
 
 
 @runtime_checkable
+class ExistingMachines(Protocol):
+    """A provider that logs in to machines, and neither creates nor stops them.
+
+    Such machines have real clients and more than one operator.
+
+    Args:
+        problems: why the last login failed, by machine. The task prints them at its end.
+    """
+
+    problems: dict[str, str]
+
+    def log_in(self) -> None:
+        """Log in to all machines, which may ask for passwords; set `problems`."""
+
+
+@runtime_checkable
 class NodeLister(Protocol):
     """A provider that can list existing nodes, also those that left the inventory.
 

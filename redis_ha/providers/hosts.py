@@ -24,7 +24,6 @@ class HostsProvider:
         self._settings = topology.table(Hosts)
         self._folder = state.folder(topology.name, self.name)
         self.problems: dict[str, str] = {}
-        """Why machines are left out, by name; known after `running`."""
 
     def hosts(self) -> tuple[Host, ...]:
         """Return all machines.
@@ -41,8 +40,8 @@ class HostsProvider:
             for spec in self._topology.nodes
         )
 
-    def running(self) -> frozenset[str]:
-        """Return the machines that accept the login.
+    def log_in(self) -> None:
+        """Log in to all machines, which may ask for passwords; set `problems`.
 
         Raises:
             Unreachable: the host key of one is not accepted.
@@ -53,7 +52,11 @@ class HostsProvider:
                 zip(logins, pool.map(ssh_login.problem_of, logins, logins.values()), strict=True)
             )
         self.problems = {name: str(problem) for name, problem in problems.items() if problem}
-        return frozenset(logins.keys() - self.problems.keys())
+
+    def running(self) -> frozenset[str]:
+        """Return the machines that accept the login."""
+        self.log_in()
+        return frozenset(self._logins.keys() - self.problems.keys())
 
     def is_up(self) -> bool:
         """Return true if all machines accept the login.
@@ -61,7 +64,7 @@ class HostsProvider:
         Raises:
             CheckFailed: some do not; the message has the reason for each.
         """
-        self.running()
+        self.log_in()
         problems, self.problems = self.problems, {}
         if problems:
             raise CheckFailed("; ".join(problems.values()))

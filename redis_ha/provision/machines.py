@@ -2,8 +2,9 @@
 
 import re
 import time
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import Literal
 
 from redis_ha.cluster import query
 from redis_ha.concurrency import for_each, run_each
@@ -11,15 +12,12 @@ from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaEr
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
-from redis_ha.providers import HOSTS, Log, make_provider
+from redis_ha.providers import Log, make_provider
 from redis_ha.provision import inventory_changes, plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.templates import scripts
 from redis_ha.text import last_line, printable
-
-if TYPE_CHECKING:
-    from redis_ha.providers.hosts import HostsProvider
 
 EXAMINE = "provision/common/examine.sh"
 AUTOMATIC = "provision/hosts/automatic.sh"
@@ -27,17 +25,20 @@ TAKE_DOWN = "provision/common/take-down.sh"
 CLOCK_S = 60
 """Packages and certificates are refused if a clock is far behind."""
 
-
-def are_existing(environment: Environment) -> bool:
-    """Say whether the nodes are existing machines."""
-    return environment.choice.name == HOSTS
+Down = Literal["stop", "purge", "purge-data"]
+"""On existing machines `purge` also moves the data aside, `purge-data` deletes them."""
 
 
-def check_machines(environment: Environment, on_step: OnStep, log: Log) -> dict[str, str]:
+def check_machines(
+    environment: Environment, login_problems: Mapping[str, str], on_step: OnStep, log: Log
+) -> dict[str, str]:
     """Check all machines before `up` changes one.
 
     If one with a Redis or a Sentinel cannot be used, the others only get their packages: servers
     start and restart when all are there.
+
+    Args:
+        login_problems: why machines do not accept the login, by name.
 
     Returns:
         Why other machines cannot be used, by name. They do not keep the servers from a change.
@@ -46,10 +47,8 @@ def check_machines(environment: Environment, on_step: OnStep, log: Log) -> dict[
         RedisHaError: another tool's Redis runs on a machine; nothing was changed.
         CheckFailed: a machine with a Redis or a Sentinel cannot be used.
     """
-    provider = cast("HostsProvider", environment.provider)
-    running = provider.running()
-    problems, provider.problems = provider.problems, {}
-    nodes = [node for node in environment.nodes.values() if node.name in running]
+    problems = dict(login_problems)
+    nodes = [node for node in environment.nodes.values() if node.name not in problems]
     results = run_each(nodes, _examine)
     problems |= {name: str(result) for name, result in results.items() if result}
     if found := [result for result in results.values() if isinstance(result, OtherRedis)]:
@@ -148,11 +147,8 @@ def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[s
     return found
 
 
-def take_down(environment: Environment, how: str, log: Log) -> None:
+def take_down(environment: Environment, how: Down, log: Log) -> None:
     """Stop all services of this tool; they stay down when a machine boots.
-
-    Args:
-        how: `stop`; `purge` also moves the data aside; `purge-data` deletes them.
 
     Raises:
         RedisHaError: it failed on a machine; the others are done.

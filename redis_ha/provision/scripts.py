@@ -11,7 +11,7 @@ from redis_ha.errors import CommandFailed, NotApplicable, NotStarted
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import HOSTS, Log, no_log
+from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.roles.process import Program
@@ -143,8 +143,9 @@ class ScriptRun:
             NotApplicable: `up` has not checked these existing machines yet.
         """
         environment = self.environment
-        is_checked = self.only_on or state.last_used(environment.topology.name) == HOSTS
-        if environment.choice.name == HOSTS and not is_checked:
+        last_used = state.last_used(environment.topology.name)
+        is_checked = self.only_on or last_used == environment.choice.name
+        if isinstance(environment.provider, ExistingMachines) and not is_checked:
             raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
         for_each(self.nodes, self._prepare)
 

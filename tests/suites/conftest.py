@@ -9,14 +9,13 @@ from typing import Any
 import pytest
 
 from redis_ha import report, roles
-from redis_ha.cli.output import note
 from redis_ha.cluster import logs, wait
 from redis_ha.drill import run
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment, opened
+from redis_ha.operations import lifecycle
 from redis_ha.providers import PROVIDERS
 from redis_ha.provision import apply
-from redis_ha.provision.apply import provision_required
 from tests import periods
 from tests.contract.inv import Inv
 from tests.runner import machine_lock
@@ -54,30 +53,17 @@ def seed(request: pytest.FixtureRequest) -> int:
 @pytest.fixture(scope="session")
 def environment(request: pytest.FixtureRequest) -> Iterator[Environment]:
     options = request.config.getoption("--inventory"), request.config.getoption("--provider")
-    with opened(*options) as environment, environment.changing():
+    with opened(*options) as environment:
         was_up = environment.provider.is_up()
         try:
-            start(environment, is_replaceable=options[0] == os.environ.get(INVENTORY))
-            yield environment
+            lifecycle.up(environment, print, print, confirm=lambda _: True, only_required=True)
+            with environment.changing():
+                yield environment
         finally:
             if request.session.testsfailed:
                 save_logs(environment)
             if not was_up and not request.config.getoption("--keep"):
-                environment.provider.down(purge=True)
-
-
-def start(environment: Environment, *, is_replaceable: bool) -> None:
-    """Start the nodes. Replace those of `./inv test` if an earlier suite has broken them."""
-    try:
-        environment.provider.up(print)
-        provision_required(environment, print)
-    except RedisHaError as error:
-        if not is_replaceable:
-            raise
-        note(f"{error}; creating new nodes")
-        environment.provider.down(purge=True)
-        environment.provider.up(print)
-        provision_required(environment, print)
+                lifecycle.down(environment, "purge")
 
 
 @pytest.fixture(scope="session")

@@ -20,7 +20,7 @@ from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
 from redis_ha.memory.model import Server
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import Choice, Host, LocalHost, Log, Ssh, no_log
+from redis_ha.providers import HOSTS, Choice, Host, LocalHost, Log, Ssh, no_log
 from redis_ha.secrets import Secrets, names
 
 SECRETS = Secrets({name: f"{name}-password" for name in names()})
@@ -84,6 +84,24 @@ def environment(hosts: Sequence[Host], topology: Inventory, folder: Path) -> Env
     built = Environment(topology, Choice("local", "as asked"), StaticProvider(hosts), folder)
     built.__dict__["secrets"] = SECRETS
     return built
+
+
+class StaticMachines(StaticProvider):
+    """Existing machines that always accept the login."""
+
+    name = HOSTS
+
+    def __init__(self, hosts: Sequence[Host]) -> None:
+        super().__init__(hosts)
+        self.problems: dict[str, str] = {}
+
+    def log_in(self) -> None:
+        """Nothing to do."""
+
+
+def on_machines(built: Environment) -> Environment:
+    """Return the environment with its nodes as existing machines."""
+    return replace(built, choice=Choice(HOSTS, ""), provider=StaticMachines(built.provider.hosts()))
 
 
 def folders(root: Path, topology: Inventory | None = None) -> Environment:

@@ -12,7 +12,6 @@ from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.ports import Result, Route
-from redis_ha.providers import HOSTS, Choice
 from redis_ha.roles.commander import Commander
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role
@@ -129,7 +128,7 @@ def test_behind_a_jump_host_this_machine_needs_one_connection(tmp_path: Path) ->
     hosts = [builders.ssh_host(spec) for spec in topology.nodes]
     jump = replace(hosts[0].access, address="127.0.0.9", port=2222)
     hosts = [replace(host, access=replace(host.access, jump=jump)) for host in hosts]
-    built = replace(builders.environment(hosts, topology, tmp_path), choice=Choice(HOSTS, ""))
+    built = builders.on_machines(builders.environment(hosts, topology, tmp_path))
     assert "jump host > redis1:22 SSH" in lines(built)
     assert [line for line in lines(built) if "this machine" in line] == [
         "this machine > jump host:2222 SSH"

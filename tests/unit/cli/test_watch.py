@@ -11,10 +11,10 @@ import pytest
 from rich.console import Console
 
 from redis_ha.cli import status
-from redis_ha.cli.status import EnvironmentStatus
 from redis_ha.cluster import health
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations.status import EnvironmentStatus
 from tests.unit.builders import after_failover, changed, folders, snapshot
 
 ANSI = re.compile(r"\x1b\[[\d;]*m")
@@ -52,7 +52,9 @@ def watch(
 
     remaining = iter(snapshots)
     monkeypatch.setattr(status, "ticks", ticks)
-    monkeypatch.setattr(status, "read_status", lambda _: status_of(next(remaining)))
+    monkeypatch.setattr(
+        "redis_ha.operations.status.read_status", lambda _: status_of(next(remaining))
+    )
     status.watch_status(environment, json=as_json)
 
 

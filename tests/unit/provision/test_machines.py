@@ -3,7 +3,6 @@
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +11,7 @@ import pytest
 from redis_ha import inventory, state
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.proc import Result
-from redis_ha.providers import HOSTS, Choice
+from redis_ha.providers import HOSTS
 from redis_ha.provision import machines
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit import builders
@@ -40,17 +39,6 @@ class Machine:
         return Result(argv, 0, f"clock {time.time():.0f}\n{self._output}")
 
 
-class Provider(builders.StaticProvider):
-    """The machines that accept the login, and the problems of the others."""
-
-    def __init__(self, problems: dict[str, str]) -> None:
-        super().__init__(())
-        self.problems = problems
-
-    def running(self) -> frozenset[str]:
-        return frozenset({node.name for node in TOPOLOGY.nodes} - self.problems.keys())
-
-
 @pytest.fixture
 def prepared(monkeypatch: pytest.MonkeyPatch) -> list[frozenset[str] | None]:
     """Return the machines on which packages were installed."""
@@ -60,15 +48,11 @@ def prepared(monkeypatch: pytest.MonkeyPatch) -> list[frozenset[str] | None]:
 
 
 def check(problems: dict[str, str], folder: Path, **outputs: str) -> dict[str, str]:
-    built = replace(
-        builders.environment((), TOPOLOGY, folder),
-        choice=Choice(HOSTS, ""),
-        provider=Provider(problems),
-    )
+    built = builders.on_machines(builders.environment((), TOPOLOGY, folder))
     built.__dict__["nodes"] = {
         spec.name: Machine(spec.name, outputs.get(spec.name, "")) for spec in TOPOLOGY.nodes
     }
-    return machines.check_machines(built, lambda _: None, lambda _: None)
+    return machines.check_machines(built, problems, lambda _: None, lambda _: None)
 
 
 def test_machines_without_a_problem_can_be_changed(tmp_path: Path, prepared: list[Any]) -> None:
@@ -120,7 +104,7 @@ def test_redis_of_another_tool_stops_with_the_choices(
 
 
 def test_other_changes_need_up_first(tmp_path: Path) -> None:
-    built = replace(builders.environment((), TOPOLOGY, tmp_path), choice=Choice(HOSTS, ""))
+    built = builders.on_machines(builders.environment((), TOPOLOGY, tmp_path))
     run = ScriptRun(built, [], lambda _: None, print)
     with pytest.raises(NotApplicable, match="up` comes first"):
         run.prepare()

@@ -5,20 +5,16 @@ import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from redis_ha.cli import host
-from redis_ha.errors import NotStarted
 from redis_ha.providers import docker_engine
 from redis_ha.providers.docker_engine import Engine
 from tests.runner import run
 from tests.runner import sessions as runner_sessions
-from tests.suites import conftest as suites
 
 SESSIONS = {
     "lint": ["source"],
@@ -227,31 +223,6 @@ def test_a_command_prints_its_output_and_returns_its_status(
     program = f"import sys; print('out'); print('err', file=sys.stderr); sys.exit({status})"
     assert run.call((sys.executable, "-u", "-c", program)) == status
     assert capfd.readouterr().out == "out\nerr\n"
-
-
-@pytest.mark.parametrize("is_replaceable", [True, False])
-def test_broken_nodes_are_replaced_only_if_this_run_started_them(
-    is_replaceable: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    calls = []
-
-    def provision(*_: object) -> None:
-        calls.append("provision")
-        if len(calls) < 3:
-            raise NotStarted("redis2: redis does not run")
-
-    provider = SimpleNamespace(
-        up=lambda _: calls.append("up"), down=lambda purge: calls.append("down")
-    )
-    environment: Any = SimpleNamespace(provider=provider)
-    monkeypatch.setattr(suites, "provision_required", provision)
-    if is_replaceable:
-        suites.start(environment, is_replaceable=True)
-        assert calls == ["up", "provision", "down", "up", "provision"]
-    else:
-        with pytest.raises(NotStarted):
-            suites.start(environment, is_replaceable=False)
-        assert calls == ["up", "provision"]
 
 
 def test_suites_that_hardly_depend_on_the_provider_run_on_local_nodes(

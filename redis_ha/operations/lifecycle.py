@@ -1,0 +1,155 @@
+"""Bring an environment up, and take it down. Both lock the environment."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+
+from redis_ha import recover, roles, state
+from redis_ha.cluster import persist, processes
+from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import CheckFailed
+from redis_ha.nodes.environment import Environment
+from redis_ha.operations import hosts_file
+from redis_ha.places import CMD
+from redis_ha.providers import ExistingMachines, Log, no_log
+from redis_ha.provision import apply, inventory_changes, machines
+from redis_ha.provision.plan import Confirm, never_confirm
+from redis_ha.provision.scripts import OnStep
+
+Display = AbstractContextManager[object]
+"""Shows that work is in progress. It starts after the logins, which may ask for passwords."""
+NO_DISPLAY = nullcontext()
+
+
+@dataclass(frozen=True)
+class UpResult:
+    """A healthy cluster, and what `up` could not do besides.
+
+    Args:
+        missing: why optional roles failed, by name.
+        service_problems: processes that do not work, and essential roles that failed.
+        machine_problems: why existing machines without a Redis or a Sentinel cannot be used.
+    """
+
+    snapshot: Snapshot
+    missing: Mapping[str, str]
+    service_problems: Sequence[str]
+    machine_problems: Sequence[str]
+
+    @property
+    def missing_services(self) -> dict[str, str]:
+        """Return why each service is missing. Roles of one service share the first reason."""
+        reasons: dict[str, str] = {}
+        for role, reason in self.missing.items():
+            reasons.setdefault(roles.registry()[role].optional, reason)
+        return reasons
+
+    def require_complete(self) -> None:
+        """Check that all services and machines work.
+
+        Raises:
+            CheckFailed: one does not.
+        """
+        if problems := "; ".join(self.service_problems):
+            raise CheckFailed(f"Redis is up, but other services are not: {problems}")
+        if problems := "; ".join(self.machine_problems):
+            raise CheckFailed(f"{problems}; then repeat `{CMD} up`")
+
+
+def up(
+    environment: Environment,
+    on_step: OnStep,
+    log: Log = no_log,
+    *,
+    data_from: str | None = None,
+    confirm: Confirm = never_confirm,
+    confirm_tls: Confirm = never_confirm,
+    only_required: bool = False,
+    display: Display = NO_DISPLAY,
+) -> UpResult:
+    """Start the nodes, revert what killed commands have left, and apply the inventory.
+
+    Args:
+        data_from, confirm, confirm_tls: as in `apply.provision`.
+        only_required: leave out the optional roles. A change of users or TLS needs them to end.
+
+    Raises:
+        RedisHaError: the cluster is not up; `apply.provision` lists the reasons.
+    """
+    inventory_changes.confirm_new_environment(environment, confirm)
+    if isinstance(environment.provider, ExistingMachines):
+        environment.provider.log_in()
+    if not only_required:
+        _require_sources(environment)
+    with environment.changing(), display:
+        unusable = _check_machines(environment, on_step, log)
+        snapshot = _start_cluster(environment, on_step, log, data_from)
+        if only_required:
+            return UpResult(snapshot, {}, [], unusable)
+        missing = apply.provision_optional(
+            environment, on_step, log, snapshot, confirm, confirm_tls=confirm_tls
+        )
+        states = processes.follow_processes(environment, snapshot, missing)
+    problems = [*processes.process_problems(states), *_essential(environment, missing)]
+    return UpResult(snapshot, missing, problems, unusable)
+
+
+def _require_sources(environment: Environment) -> None:
+    """Check what roles need on this machine, before any node is created."""
+    for role in roles.registry():
+        if require_sources := roles.capability("provision", role, "require_sources"):
+            require_sources(environment)
+
+
+def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list[str]:
+    """Check existing machines; return the problems that do not concern the cluster."""
+    provider = environment.provider
+    if not isinstance(provider, ExistingMachines):
+        return []
+    login_problems, provider.problems = provider.problems, {}  # `up` reports them itself
+    problems = machines.check_machines(environment, login_problems, on_step, log)
+    machines.require_master(environment)
+    return list(problems.values())
+
+
+def _start_cluster(
+    environment: Environment, on_step: OnStep, log: Log, data_from: str | None
+) -> Snapshot:
+    """Start the nodes and the required roles; return the state of the healthy cluster."""
+    inventory_changes.hand_over_master(environment, log)  # the provider deletes removed nodes
+    environment.provider.up(log)
+    state.remember(environment.topology.name, environment.choice.name)
+    recover.undo(environment, log)
+    snapshot = apply.provision_required(environment, on_step, log, data_from)
+    environment.journal.forget()
+    inventory_changes.save_applied(environment)
+    return snapshot
+
+
+def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
+    """Yield the reasons for missing roles without which `up` has failed."""
+    for role, reason in missing.items():
+        is_essential = roles.capability("provision", role, "is_essential")
+        if is_essential and is_essential(environment):
+            yield reason
+
+
+def down(
+    environment: Environment,
+    how: machines.Down = "stop",
+    log: Log = no_log,
+    *,
+    display: Display = NO_DISPLAY,
+) -> None:
+    """Stop the nodes, or the services of existing machines; a purge also deletes the nodes."""
+    purge = how != "stop"
+    with environment.changing(), display:
+        if purge:
+            hosts_file.forget(environment)
+        elif environment.provider.is_up():
+            persist.persist_all(environment, log)
+        if isinstance(environment.provider, ExistingMachines):
+            machines.take_down(environment, how, log)
+        environment.provider.down(purge=purge, log=log)
+        if purge:
+            state.forget(environment.topology.name, environment.choice.name)
