@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from threading import Lock, RLock
-from typing import Any, Generic, Protocol, TypeVar
+from threading import Lock
+from typing import Generic, Protocol, TypeVar
 
 from redis_ha import interrupt
 from redis_ha.errors import RedisHaError, SeveralFailed
@@ -102,24 +102,20 @@ class SingleFlight:
                 self._running = None
 
 
-CachedValue = TypeVar("CachedValue")
-
-
-class cached_once(Generic[CachedValue]):  # noqa: N801 - a decorator like `property`
-    """A cached property that is computed once, even if several threads read it first.
+class Once(Generic[Value]):
+    """A value that is computed at its first use, once for all threads.
 
     Since Python 3.12 `functools.cached_property` has no lock: two threads would generate different
     passwords.
     """
 
-    def __init__(self, compute: Callable[[Any], CachedValue]) -> None:
-        self._compute, self._name, self._lock = compute, compute.__name__, RLock()
-        self.__doc__ = compute.__doc__
+    def __init__(self) -> None:
+        self._lock = Lock()
+        self.value: Value | None = None
 
-    def __get__(self, instance: Any, owner: type | None = None) -> CachedValue:
+    def get(self, compute: Callable[[], Value]) -> Value:
+        """Return the value; only the first call computes it."""
         with self._lock:
-            attributes = instance.__dict__
-            if self._name not in attributes:
-                attributes[self._name] = self._compute(instance)
-            value: CachedValue = attributes[self._name]
-            return value
+            if self.value is None:
+                self.value = compute()
+            return self.value

@@ -10,14 +10,13 @@ from redis_ha.secrets import HASHES, MASK
 
 def elsewhere(environment: Environment, provider: str) -> Environment:
     """Return the environment as if its nodes were on another provider, with the same passwords."""
-    other = Environment(
+    return Environment(
         environment.topology,
         providers.Choice(provider, "as asked"),
         providers.make_provider(provider, environment.topology),
         environment.folder,
+        given_secrets=environment.secrets,
     )
-    other.__dict__["secrets"] = environment.secrets
-    return other
 
 
 def addressed(text: str, of: Environment, to: Environment) -> str:

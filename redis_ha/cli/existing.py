@@ -49,7 +49,7 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
     while True:
         login = existing.Login(Secrets(passwords), users, tls)
         try:
-            with masked(login):
+            with masked(login.secrets):
                 return existing.discover(sentinels, servers["master"], login)
         except existing.PasswordNeeded as error:
             passwords[error.role] = _ask_password(error, users[error.role])

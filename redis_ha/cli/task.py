@@ -23,8 +23,9 @@ from redis_ha.errors import RedisHaError
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from redis_ha.cluster.existing import ExistingSet, Login
+    from redis_ha.cluster.existing import ExistingSet
     from redis_ha.nodes.environment import Environment
+    from redis_ha.secrets import Secrets
 
 
 class TaskGroup(StrEnum):
@@ -52,13 +53,12 @@ Options = Mapping[str, str | Option]
 
 
 @contextmanager
-def masked(owner: Environment | Login) -> Iterator[None]:
+def masked(owner: Environment | Secrets) -> Iterator[None]:
     """Mask the passwords of an environment in error messages."""
     try:
         yield
     except RedisHaError as error:
-        if secrets := vars(owner).get("secrets"):  # do not generate any for this
-            error.args = (secrets.masked(str(error)),)
+        error.args = (owner.masked(str(error)),)
         raise
 
 

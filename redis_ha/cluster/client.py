@@ -14,7 +14,7 @@ from redis.retry import Retry
 from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, WrongPassword
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Account
-from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.environment import Connect, Environment
 from redis_ha.places import CMD
 from redis_ha.providers import routes
 from redis_ha.roles.redis import NAME as REDIS
@@ -326,7 +326,9 @@ def server_connection(
 ) -> AbstractContextManager[redis.Redis]:
     """Connect to a server; errors as for `connection`."""
     options = environment.client_options(server.role)
-    return connection(server.name, server.node.address, server.port, **options)
+    return connection(
+        server.name, server.node.address, server.port, via=environment.connect, **options
+    )
 
 
 def redis_client(
@@ -334,7 +336,8 @@ def redis_client(
 ) -> AbstractContextManager[redis.Redis]:
     """Connect to the Redis of a node; arguments and errors as for `connection`."""
     options = {"name": name, "database": database, **environment.client_options("redis")}
-    return connection(node.name, node.address, environment.redis_port(node), **options)
+    port = environment.redis_port(node)
+    return connection(node.name, node.address, port, via=environment.connect, **options)
 
 
 def sentinel_connection(
@@ -350,12 +353,15 @@ def connection(
     address: str,
     port: int,
     password: str,
+    *,
+    via: Connect | None = None,
     **options: Any,
 ) -> Iterator[redis.Redis]:
     """Connect to a server and convert exceptions of redis-py to those of this project.
 
     Args:
         server: its name in messages, for example "redis1".
+        via: the function that connects, by default `connect`.
         options: as for `connect`. A busy server refuses CLIENT SETNAME and needs `name=None`.
 
     Raises:
@@ -363,7 +369,7 @@ def connection(
         ServerRefused: it answers with an error.
         WrongPassword: it has another password.
     """
-    client = connect(address, port, password, **options)
+    client = (via or connect)(address, port, password, **options)
     try:
         yield client
     except redis.RedisError as error:
@@ -375,7 +381,7 @@ def connection(
 
 
 def _converted(
-    error: redis.RedisError, client: RememberingClient, server: str, address: str, port: int
+    error: redis.RedisError, client: redis.Redis, server: str, address: str, port: int
 ) -> RedisHaError:
     reply = server_reply(error)
     has_tls = client.connection_pool.connection_kwargs.get("tls")
@@ -388,7 +394,8 @@ def _converted(
         return Unreachable(f"{server} does not answer: {reason}")
     if UNPROTECTED in reply:
         return Unreachable(f"{server} asks for no password: it is not provisioned yet")
-    return server_error(server, client.last_command, reply)
+    command = client.last_command if isinstance(client, RememberingClient) else ""
+    return server_error(server, command, reply)
 
 
 SENTINELS = "sentinel-"

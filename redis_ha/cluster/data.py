@@ -3,10 +3,11 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import cached_property
 from typing import Any
 
 from redis_ha.cluster.state import IN_SYNC_BYTES, RedisState, Snapshot
-from redis_ha.concurrency import cached_once, run_each
+from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -271,7 +272,7 @@ class ClusterData:
             return self.named_master
         return max(candidates, key=_data_rank).node if candidates else None
 
-    @cached_once
+    @cached_property
     def with_data(self) -> tuple[NodeData, ...]:
         """Return the nodes that have data."""
         return tuple(node for node in self.nodes if node.exists)
@@ -332,7 +333,7 @@ class ClusterData:
             done |= origins.keys()
         return None
 
-    @cached_once
+    @cached_property
     def _origins(self) -> Mapping[str, Mapping[str, int]]:
         """Return the earlier histories of each history, by the notes of all nodes."""
         origins: dict[str, dict[str, int]] = {}

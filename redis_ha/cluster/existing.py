@@ -18,15 +18,17 @@ from redis_ha.cluster.client import CONFIG_HINT, HINTS, TLS, connection, send
 from redis_ha.cluster.sentinel import SentinelClient, SentinelInfo, pairs
 from redis_ha.cluster.state import UNREACHABLE, RedisState, Snapshot, UnexpectedServer
 from redis_ha.concurrency import run_each
-from redis_ha.errors import CheckFailed, RedisHaError, Unreachable, WrongPassword
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError, WrongPassword
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
-from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.environment import Connect, Environment
+from redis_ha.nodes.limited import LimitedNode, LimitedUnits
 from redis_ha.places import CMD
-from redis_ha.providers import EXISTING, Choice, Provider
+from redis_ha.providers import EXISTING, Choice, Host
+from redis_ha.roles.process import Processes
 from redis_ha.roles.sentinel import Sentinel
 from redis_ha.roles.users import DEFAULT
 from redis_ha.secrets import Secrets
@@ -80,11 +82,13 @@ class Login:
         secrets: the passwords of `redis` and `sentinel`, empty for none.
         users: the ACL users by role.
         tls: None for connections without TLS.
+        connect: as for `Environment`.
     """
 
     secrets: Secrets
     users: Mapping[str, str] = field(default_factory=dict)
     tls: ssl.SSLContext | None = None
+    connect: Connect | None = None
 
     def options(self, role: str) -> dict[str, Any]:
         """Return the options for connections to the servers of a role.
@@ -125,22 +129,12 @@ class ReportedSentinel(Sentinel):
     master_name: str = ""
 
 
-@dataclass(frozen=True)
-class ExistingNode:
-    """A machine with existing servers. It takes no commands."""
+class ExistingNode(LimitedNode):
+    """A machine with existing servers."""
 
-    spec: ServerSpec
-    address: str
-    redis_port: int = 0
-
-    @property
-    def name(self) -> str:
-        return self.spec.name
-
-    def run(self, *argv: str, **options: object) -> NoReturn:
-        """Refuse a command: only the Redis protocol is used."""
-        del argv, options
-        raise Unreachable(f"{self.name} is an existing server and takes no commands")
+    def __init__(self, spec: ServerSpec, address: str, redis_port: int = 0) -> None:
+        self.spec, self.address, self.redis_port = spec, address, redis_port
+        self.processes, self.units = Processes(()), LimitedUnits()
 
 
 class ExistingProvider:
@@ -156,6 +150,15 @@ class ExistingProvider:
 
     def is_up(self) -> bool:
         return True
+
+    def hosts(self) -> tuple[Host, ...]:
+        """Return no hosts: there is no login to these machines."""
+        return ()
+
+    def _refuse(self, *_: object, **__: object) -> NoReturn:
+        raise NotApplicable("another tool starts and stops these servers")
+
+    up = down = _refuse
 
 
 @dataclass(frozen=True)
@@ -214,21 +217,22 @@ def discover(sentinels: Collection[Endpoint], master_name: str, login: Login) ->
     settings[Sentinel] = ReportedSentinel(
         quorum=quorum.most_common(1)[0][0], master_name=master_name
     )
-    existing = ExistingSet(
+    return ExistingSet(
         Inventory(master_name, tuple(node.spec for node in nodes.values()), settings),
         Choice(EXISTING, f"master {master_name}"),
-        cast(Provider, ExistingProvider(frozenset(nodes))),
+        ExistingProvider(frozenset(nodes)),
         Path(),
         login,
+        given_nodes=nodes,
+        given_secrets=login.secrets,
+        connect=login.connect,
     )
-    existing.__dict__.update(nodes=nodes, secrets=login.secrets)
-    return existing
 
 
 def _connect(server: Endpoint, role: str, login: Login) -> Any:
     name = f"Sentinel {server.name}" if role == "sentinel" else server.name
-    password = login.secrets[role]
-    return connection(name, server.address, server.port, password, **login.options(role))
+    options = {"password": login.secrets[role], "via": login.connect, **login.options(role)}
+    return connection(name, server.address, server.port, **options)
 
 
 def _require_answer(results: Collection[object], role: str, login: Login) -> None:

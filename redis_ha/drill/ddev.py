@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from fnmatch import fnmatch
-from typing import Any, cast
+from typing import Any
 
 from redis_ha import proc, state
 from redis_ha.cluster.existing import ExistingProvider
@@ -16,8 +16,10 @@ from redis_ha.errors import NotApplicable, ProviderError, Unreachable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.model import tables
 from redis_ha.journal import Journal
+from redis_ha.nodes import Command
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import Choice, Provider, docker_engine, routes
+from redis_ha.nodes.limited import LimitedNode, LimitedUnits
+from redis_ha.providers import Choice, docker_engine, routes
 from redis_ha.roles.process import Processes
 from redis_ha.secrets import Secrets
 
@@ -38,7 +40,7 @@ Description = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
-class Container:
+class Container(LimitedUnits):
     """Controls the servers of a container: the part of `nodes.Units` that `FAULTS` need."""
 
     name: str
@@ -72,31 +74,22 @@ class Container:
         return ("tail", f"-{'f' * follow}n{lines}", f"{FOLDER}/{unit}.log")
 
 
-@dataclass(frozen=True)
-class AddOnNode:
+class AddOnNode(LimitedNode):
     """The part of `nodes.Node` that `FAULTS` need."""
 
-    spec: NodeSpec
-    address: str
-    processes: Processes
-    units: Container
-    is_machine = False
+    def __init__(
+        self, spec: NodeSpec, address: str, processes: Processes, container: Container
+    ) -> None:
+        self.spec, self.address, self.processes = spec, address, processes
+        self.units = self._container = container
 
-    @property
-    def name(self) -> str:
-        return self.spec.name
-
-    @property
-    def servers(self) -> Processes:
-        return self.processes.of("redis", "sentinel")
-
-    def run(self, *argv: str, check: bool = True, **_: object) -> proc.Result:
-        return self.units.run(*argv, check=check)
+    def execute(self, command: Command) -> proc.Result:
+        return self._container.run(*command.argv, check=False)
 
     def path(self, absolute: str) -> str:
         return absolute
 
-    def read(self, *paths: str) -> dict[str, None]:
+    def read(self, *paths: str) -> dict[str, str | None]:
         """Return no files: a switchover need not protect settings that `ddev restart` discards."""
         return dict.fromkeys(paths)
 
@@ -145,24 +138,24 @@ def _add_on(containers: Sequence[Description]) -> AddOn:
     if stopped := [spec.name for spec in NODES if spec.name not in running]:
         raise Unreachable(f"{project}: not running: {', '.join(stopped)}; {RESTART}")
     topology = Inventory(project, NODES, {table.kind: table.kind() for table in tables().values()})
-    add_on = AddOn(
+    folder = state.folder(f"{NAME}-{project}", NAME)
+    _require_healed(Journal(folder), min(entry["Created"] for entry in containers))
+    return AddOn(
         topology,
         Choice(NAME, f"the add-on of the project {project}"),
-        cast(Provider, ExistingProvider(frozenset(running))),
-        state.folder(f"{NAME}-{project}", NAME),
+        ExistingProvider(frozenset(running)),
+        folder,
+        given_nodes={spec.name: _node(topology, spec, running[spec.name]) for spec in NODES},
+        given_secrets=Secrets({"redis": "", "sentinel": ""}),
     )
-    _require_healed(add_on, min(entry["Created"] for entry in containers))
-    nodes = {spec.name: _node(topology, spec, running[spec.name]) for spec in NODES}
-    add_on.__dict__.update(nodes=nodes, secrets=Secrets({"redis": "", "sentinel": ""}))
-    return add_on
 
 
-def _require_healed(add_on: AddOn, created_s: float) -> None:
+def _require_healed(journal: Journal, created_s: float) -> None:
     """Refuse containers that still have the fault of a killed drill."""
-    for change in add_on.journal.unfinished().values():
+    for change in journal.unfinished().values():
         if datetime.fromisoformat(change.since).timestamp() > created_s:
             raise Unreachable(f"{change.node} still has the fault of a killed drill; {RESTART}")
-    add_on.journal.forget()
+    journal.forget()
 
 
 def _node(topology: Inventory, spec: NodeSpec, description: Description) -> AddOnNode:

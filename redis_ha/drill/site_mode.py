@@ -17,7 +17,8 @@ from redis_ha.text import shorten
 def with_mode(environment: Environment, mode: str) -> Environment:
     """Return the environment with another `typo3.mode`; its nodes have their own connections."""
     table = replace(environment.topology.table(Typo3), mode=mode)  # type: ignore[arg-type]
-    return replace(environment, topology=environment.topology.with_tables(table), at_end={})
+    topology = environment.topology.with_tables(table)
+    return replace(environment, topology=topology, given_nodes=None, at_end={})
 
 
 @contextmanager

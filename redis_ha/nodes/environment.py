@@ -4,11 +4,11 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from redis_ha import inventory, providers, roles, state
 from redis_ha import secrets as secrets_module
-from redis_ha.concurrency import cached_once
+from redis_ha.concurrency import Once
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Journal
@@ -20,12 +20,21 @@ from redis_ha.providers import Choice, Host, LocalHost, Provider
 from redis_ha.roles import users
 from redis_ha.roles.adopted import Adopted
 
+if TYPE_CHECKING:
+    import redis
+
+Connect = Callable[..., "redis.Redis"]
+"""Connects to a server, with the arguments of `cluster.client.connect`."""
+
 
 @dataclass(frozen=True)
 class Environment:
     """One environment as commands use it.
 
     Args:
+        given_nodes: its nodes by name; by default those of the provider.
+        given_secrets: its passwords; by default the saved ones.
+        connect: connects to its servers; by default through the network.
         planned_phase: the phase for which files are rendered, if it is not the present one.
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
@@ -36,12 +45,20 @@ class Environment:
     choice: Choice
     provider: Provider
     folder: Path
+    given_nodes: Mapping[str, Node] | None = field(default=None, kw_only=True, compare=False)
+    given_secrets: secrets_module.Secrets | None = field(default=None, kw_only=True, compare=False)
+    connect: Connect | None = field(default=None, kw_only=True)
     planned_phase: Phase | None = field(default=None, kw_only=True)
     planned_tls: TlsPhase | None = field(default=None, kw_only=True)
     accepts_expired: bool = field(default=False, kw_only=True)
     at_end: dict[str, Callable[[], object]] = field(
         default_factory=dict, kw_only=True, compare=False
     )
+    _nodes: Once[Mapping[str, Node]] = field(default_factory=Once, init=False, compare=False)
+    _secrets: Once[secrets_module.Secrets] = field(default_factory=Once, init=False, compare=False)
+
+    def __post_init__(self) -> None:
+        self._nodes.value, self._secrets.value = self.given_nodes, self.given_secrets
 
     @property
     def journal(self) -> Journal:
@@ -66,19 +83,26 @@ class Environment:
 
     def with_secrets(self, secrets: secrets_module.Secrets | None = None) -> "Environment":
         """Return this environment with other passwords, by default as they are saved now."""
-        environment = self._with()
-        del environment.__dict__["secrets"]
-        if secrets:
-            environment.__dict__["secrets"] = secrets
-        return environment
+        return replace(self, given_nodes=self.nodes, given_secrets=secrets)
 
     def _with(self, **changes: Any) -> "Environment":
-        environment = replace(self, **changes)
-        environment.__dict__.update(nodes=self.nodes, secrets=self.secrets)
-        return environment
+        return replace(self, given_nodes=self.nodes, given_secrets=self.secrets, **changes)
 
-    @cached_once
+    @property
     def secrets(self) -> secrets_module.Secrets:
+        """Return the passwords; missing ones are generated."""
+        return self._secrets.get(self._load_secrets)
+
+    def reload_secrets(self) -> None:
+        """Use the passwords as they are saved now."""
+        self._secrets.value = self._load_secrets()
+
+    def masked(self, text: str) -> str:
+        """Mask the passwords that are in use; generate none for this."""
+        secrets = self._secrets.value
+        return secrets.masked(text) if secrets else text
+
+    def _load_secrets(self) -> secrets_module.Secrets:
         applications = self.topology.table(Access).applications
         return secrets_module.load(self.folder, [users.secret(user.name) for user in applications])
 
@@ -103,9 +127,12 @@ class Environment:
         """Return the phase of TLS that the inventory leads to next, or the present one."""
         return self.tls.phase.next(is_wanted=self.topology.table(Access).tls)
 
-    @cached_once
-    def nodes(self) -> dict[str, Node]:
+    @property
+    def nodes(self) -> Mapping[str, Node]:
         """Return every node by name, without a connection to it."""
+        return self._nodes.get(self._create_nodes)
+
+    def _create_nodes(self) -> dict[str, Node]:
         return {host.spec.name: self._create_node(host) for host in self.provider.hosts()}
 
     def _create_node(self, host: Host) -> Node:
@@ -215,7 +242,7 @@ class Environment:
         """Do what is due at the end, and close all connections."""
         for action in self.at_end.values():
             action()
-        for node in self.__dict__.get("nodes", {}).values():
+        for node in (self._nodes.value or {}).values():
             node.close()
 
 

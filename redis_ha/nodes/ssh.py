@@ -19,7 +19,7 @@ from invoke.watchers import StreamWatcher
 
 from redis_ha import interrupt, nodes, proc
 from redis_ha.archive import Entry, tar, untar
-from redis_ha.concurrency import cached_once
+from redis_ha.concurrency import Once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
 from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
@@ -109,9 +109,13 @@ class SshNode(Node):
         self._variables = ("env", *host.variables) if host.variables else ()
         self._is_refused = False
         self.units: Units = SystemdUnits(self, processes)
+        self._fabric = Once[Connection]()
 
-    @cached_once
+    @property
     def _connection(self) -> Connection:
+        return self._fabric.get(self._create_connection)
+
+    def _create_connection(self) -> Connection:
         # Without the user's SSH configuration: the login has what is needed of it.
         return Connection(self._ssh.address, config=Config(runtime_ssh_path=os.devnull))
 
@@ -342,7 +346,7 @@ class SshNode(Node):
         return ()
 
     def close(self) -> None:
-        self.__dict__.pop("_connection", None)
+        self._fabric.value = None
         self._session.close()
 
 

@@ -309,10 +309,13 @@ def _drafted(path: Path, text: str, passwords: Mapping[str, str]) -> Iterator[En
     topology = replace(loaded, name=state.claimed(loaded.name, path), path=path)
     provider = providers.make_provider(HOSTS, topology)
     environment = Environment(
-        topology, Choice(HOSTS, "adopted"), provider, state.folder(topology.name, HOSTS)
+        topology,
+        Choice(HOSTS, "adopted"),
+        provider,
+        state.folder(topology.name, HOSTS),
+        given_secrets=secrets.Secrets(passwords),
     )
     _require_free_name(environment, passwords)
-    environment.__dict__.update(secrets=secrets.Secrets(passwords))
     with closing(environment):
         yield environment
 

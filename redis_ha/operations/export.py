@@ -106,14 +106,13 @@ def _without_connections(environment: Environment) -> Environment:
         nodes[host.spec.name] = _EmptyNode(host, host.access, processes)
     access = environment.topology.table(Access)
     has_users = access.wants_users or starts_with_users(environment.topology)
-    planned = replace(
+    return replace(
         environment,
+        given_nodes=nodes,
+        given_secrets=Secrets(_placeholders(environment)),
         planned_phase=Phase.USERS if has_users else Phase.ONE_PASSWORD,
         planned_tls=TlsPhase.TLS if access.tls else TlsPhase.PLAIN,
     )
-    planned.__dict__["nodes"] = nodes
-    planned.__dict__["secrets"] = Secrets(_placeholders(environment))
-    return planned
 
 
 def _roles(environment: Environment) -> list[Role]:

@@ -138,7 +138,9 @@ def previous_environment(environment: Environment) -> Environment:
     topology = last_applied(environment) or environment.topology
     specs = replace(topology, nodes=tuple(_existing_nodes(environment, topology)))
     provider = providers.make_provider(environment.choice.name, specs)
-    return replace(environment, topology=specs, provider=provider)
+    return replace(
+        environment, topology=specs, provider=provider, given_nodes=None, given_secrets=None
+    )
 
 
 def _existing_nodes(environment: Environment, topology: Inventory) -> Iterator[NodeSpec]:

@@ -412,8 +412,7 @@ def unstarted_environment(folder: Path, secrets: Secrets) -> Environment:
     hosts = [folder_host(spec, folder, f"127.0.9.{spec.host}") for spec in topology.nodes]
     environment = built(hosts, topology, folder)
     make_folders(environment)
-    environment.__dict__["secrets"] = secrets
-    return environment
+    return environment.with_secrets(secrets)
 
 
 def write_file(node: Node, path: str, text: str) -> str:

@@ -231,8 +231,7 @@ def rotate_twice(
     results = list[Rotation]()
 
     def rotate() -> None:
-        results.append(rotation.rotate(environment.with_secrets(), "", on_step, print))
-        environment.__dict__["secrets"] = environment.with_secrets().secrets
+        results.append(rotation.rotate(environment, "", on_step, print))
 
     before = environment.secrets[user]
     writes = under_load(environment, rotate, "rotation")  # the writers keep the old password

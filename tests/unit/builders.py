@@ -81,9 +81,8 @@ def ssh_host(spec: inventory.NodeSpec) -> Host:
 
 def environment(hosts: Sequence[Host], topology: Inventory, folder: Path) -> Environment:
     """Return an environment with known passwords."""
-    built = Environment(topology, Choice("local", "as asked"), StaticProvider(hosts), folder)
-    built.__dict__["secrets"] = SECRETS
-    return built
+    choice, provider = Choice("local", "as asked"), StaticProvider(hosts)
+    return Environment(topology, choice, provider, folder, given_secrets=SECRETS)
 
 
 class StaticMachines(StaticProvider):

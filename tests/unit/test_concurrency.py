@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import interrupt, proc
-from redis_ha.concurrency import SingleFlight, cached_once, for_each, run_each
+from redis_ha.concurrency import Once, SingleFlight, for_each, run_each
 from redis_ha.errors import SeveralFailed, TimedOut, Unreachable
 from redis_ha.wait import wait_until
 from tests.unit.interrupts import interrupted_when
@@ -156,10 +156,13 @@ class Slow:
     def __init__(self) -> None:
         self.count = 0
         self._all_ask = threading.Barrier(THREADS)
+        self._once = Once[object]()
 
-    @cached_once
+    @property
     def value(self) -> object:
-        """Return it."""
+        return self._once.get(self._compute)
+
+    def _compute(self) -> object:
         self.count += 1
         threading.Event().wait(0.05)
         return object()

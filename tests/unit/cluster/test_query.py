@@ -215,9 +215,9 @@ def test_refused_password_of_one_server_may_be_a_problem_instead(servers: Server
 
 
 def test_error_if_all_servers_refuse_the_password(servers: Servers) -> None:
-    servers.environment.__dict__["secrets"] = Secrets(dict.fromkeys(names(), "another-password"))
+    wrong = Secrets(dict.fromkeys(names(), "another-password"))
     with pytest.raises(SeveralFailed, match=r"redis1 .* refuses the password") as caught:
-        read_snapshot(servers.environment, requires_password=False)
+        read_snapshot(servers.environment.with_secrets(wrong), requires_password=False)
     assert caught.value.exit_status == WrongPassword.exit_status
 
 

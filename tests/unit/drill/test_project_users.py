@@ -14,7 +14,7 @@ from tests.unit import builders
 def added(command: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> ProjectUsers:
     """Add the users with a shell command in place of the program on the node."""
     environment = builders.folders(folder)
-    environment.__dict__["secrets"] = Secrets({name: generate_password() for name in names()})
+    environment = environment.with_secrets(Secrets({name: generate_password() for name in names()}))
     monkeypatch.setattr(project_users, "_command", lambda _, action: ("sh", "-c", command, action))
     Path(environment.redis_nodes[0].path("")).mkdir(parents=True, exist_ok=True)
     with closing(environment):

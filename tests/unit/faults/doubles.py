@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from secrets import token_hex
 from tempfile import TemporaryDirectory
@@ -156,11 +157,15 @@ def environment(
     built = builders.folders(Path(STATES.name, token_hex(8)), topology)
     built.folder.mkdir()
     kind = MachineNode if machines else FolderNode
-    built.__dict__["nodes"] = {
-        spec.name: kind(spec, built.topology, blows, says or {}) for spec in built.topology.nodes
-    }
+    built = replace(
+        built,
+        given_nodes={
+            spec.name: kind(spec, built.topology, blows, says or {})
+            for spec in built.topology.nodes
+        },
+    )
     if machines:
-        object.__setattr__(built, "provider", PoweredProvider(blows))
+        built = replace(built, provider=PoweredProvider(blows))
     return built
 
 

@@ -64,7 +64,7 @@ def provider(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> DockerProvider:
     monkeypatch.setattr(state, "fingerprint", lambda *_: 0x0A07)
     monkeypatch.setattr(docker_engine, "list_containers", lambda _: engine.entries)
     docker_provider = DockerProvider(inventory.load("default"))
-    docker_provider.__dict__["_client"] = engine
+    docker_provider._client = engine
     return docker_provider
 
 

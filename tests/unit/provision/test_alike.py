@@ -13,11 +13,13 @@ from tests.unit.builders import SECRETS
 def on_docker(name: str) -> Environment:
     topology = inventory.load(name)
     folder = state.folder(name, "docker")
-    built = Environment(
-        topology, Choice("docker", "as asked"), make_provider("docker", topology), folder
+    return Environment(
+        topology,
+        Choice("docker", "as asked"),
+        make_provider("docker", topology),
+        folder,
+        given_secrets=SECRETS,
     )
-    built.__dict__["secrets"] = SECRETS
-    return built
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in INVENTORIES.glob("*.toml")))

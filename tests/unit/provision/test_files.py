@@ -35,7 +35,7 @@ def with_users() -> Environment:
     shop = ApplicationUser(name="shop", keys=("shop:*", "cart:*"), channels=("shop",))
     report = ApplicationUser(name="report", read_only=True)
     environment = machines("default").with_tables(Access(users=(shop, report)))
-    environment.__dict__["secrets"] = builders.secrets_with("user_shop", "user_report")
+    environment = environment.with_secrets(builders.secrets_with("user_shop", "user_report"))
     return environment.planned(Phase.USERS)
 
 

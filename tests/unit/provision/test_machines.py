@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -48,10 +49,10 @@ def prepared(monkeypatch: pytest.MonkeyPatch) -> list[frozenset[str] | None]:
 
 
 def check(problems: dict[str, str], folder: Path, **outputs: str) -> dict[str, str]:
-    built = builders.on_machines(builders.environment((), TOPOLOGY, folder))
-    built.__dict__["nodes"] = {
-        spec.name: Machine(spec.name, outputs.get(spec.name, "")) for spec in TOPOLOGY.nodes
-    }
+    nodes = {spec.name: Machine(spec.name, outputs.get(spec.name, "")) for spec in TOPOLOGY.nodes}
+    built = replace(
+        builders.on_machines(builders.environment((), TOPOLOGY, folder)), given_nodes=nodes
+    )
     return machines.check_machines(built, problems, lambda _: None, lambda _: None)
 
 

@@ -27,7 +27,7 @@ def texts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     built = builders.folders(tmp_path, inventory.load("default"))
     plain = users.SAVED_BY_SENTINEL
     passwords = {name: "plain-password" if name in plain else ODD for name in names()}
-    built.__dict__["secrets"] = Secrets(passwords)
+    built = built.with_secrets(Secrets(passwords))
     built = built.planned(Phase.USERS)
     return {
         file.path.rpartition("/")[2]: file.text
@@ -62,7 +62,7 @@ def test_php_redis_decodes_the_address(tmp_path: Path) -> None:
     from redis_ha.provision import web
 
     built = builders.folders(tmp_path, inventory.load("default"))
-    built.__dict__["secrets"] = Secrets(dict.fromkeys(names(), ODD))
+    built = built.with_secrets(Secrets(dict.fromkeys(names(), ODD)))
     address = str(web._proxy_variables(built.planned(Phase.USERS), built.node("web1"))["save_path"])
     assert parse_qs(address.partition("?")[2])["auth[]"] == ["app", ODD]
     assert not {*address} & {'"', "$", "#", " "}
@@ -70,7 +70,7 @@ def test_php_redis_decodes_the_address(tmp_path: Path) -> None:
 
 def test_typo3_reads_a_file_with_only_the_password(tmp_path: Path) -> None:
     built = builders.folders(tmp_path, inventory.load("default"))
-    built.__dict__["secrets"] = Secrets(dict.fromkeys(names(), ODD))
+    built = built.with_secrets(Secrets(dict.fromkeys(names(), ODD)))
     accounts = built.planned(Phase.USERS).accounts
     assert render("typo3/redis-password.j2", accounts=accounts) == f"{ODD}\n"
 
@@ -78,7 +78,7 @@ def test_typo3_reads_a_file_with_only_the_password(tmp_path: Path) -> None:
 @pytest.mark.parametrize("role", ["redis", "sentinel"])
 def test_typo3_logs_in_as_app_at_redis_and_sentinel(tmp_path: Path, role: str) -> None:
     built = builders.folders(tmp_path, inventory.load("default"))
-    built.__dict__["secrets"] = Secrets({name: name for name in names()})
+    built = built.with_secrets(Secrets({name: name for name in names()}))
     texts = [
         render(f"typo3/{role}-password.j2", accounts=built.planned(phase).accounts)
         for phase in (Phase.ONE_PASSWORD, Phase.USERS)

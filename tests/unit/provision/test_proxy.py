@@ -58,10 +58,8 @@ def test_every_golden_file_is_used() -> None:
     ["pass word", "\"quoted\" 'twice'", "$HOME ${x}", "back\\slash\\n", "#no comment", "Zoë\u20ac"],
 )
 def test_special_characters_in_passwords_are_encoded_and_masked(password: str) -> None:
-    environment = machines(inventory.load("default"))
-    environment.__dict__["secrets"] = secrets = Secrets(
-        {"redis": password, "sentinel": f"{password}!"}
-    )
+    secrets = Secrets({"redis": password, "sentinel": f"{password}!"})
+    environment = machines(inventory.load("default")).with_secrets(secrets)
     text = rendered(environment)
     assert password not in text
     sent = {

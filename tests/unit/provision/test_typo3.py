@@ -43,8 +43,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
     def make(**settings: Any) -> Environment:
         built = folders(tmp_path, inventory.load("site").with_tables(Typo3(**settings)))
         make_folders(built)
-        built.__dict__["secrets"] = Secrets({name: generate_password() for name in names()})
-        return built
+        return built.with_secrets(Secrets({name: generate_password() for name in names()}))
 
     return make
 
@@ -117,7 +116,7 @@ def test_site_on_sqlite_cannot_be_upgraded(site: Site) -> None:
 def test_weak_typo3_password_is_refused(site: Site) -> None:
     built = site()
     weak = {**{name: generate_password() for name in names()}, "typo3_editor": "onlysmallletters"}
-    built.__dict__["secrets"] = Secrets(weak)
+    built = built.with_secrets(Secrets(weak))
     assert str(typo3.obstacle(built)).startswith("REDIS_HA_TYPO3_EDITOR_PASSWORD: TYPO3 wants")
 
 

@@ -46,8 +46,7 @@ class Fixture:
     def environment(self) -> Environment:
         built = folders(self.folder / "state", inventory.load(str(self.inventory)))
         make_folders(built)
-        built.__dict__["secrets"] = Secrets({name: generate_password() for name in names()})
-        return built
+        return built.with_secrets(Secrets({name: generate_password() for name in names()}))
 
     def obstacle(self) -> str:
         return typo3.obstacle(self.environment()) or ""

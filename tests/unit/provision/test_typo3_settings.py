@@ -116,7 +116,7 @@ def test_removal_creates_cache_tables_before_it_removes_the_settings() -> None:
 @pytest.mark.parametrize("name", REQUESTS)
 def test_settings_have_no_password(name: str) -> None:
     with_password = environment()
-    with_password.__dict__["secrets"] = Secrets({"redis": "never-to-be-seen"})
+    with_password = with_password.with_secrets(Secrets({"redis": "never-to-be-seen"}))
     text = typo3_settings.settings_file(with_password, REQUESTS[name])
     assert "never-to-be-seen" not in text
     assert PASSWORD_FILE in text

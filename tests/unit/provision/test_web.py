@@ -90,7 +90,7 @@ def test_status_page_knows_the_node_addresses(tmp_path: Path) -> None:
 
 def test_php_redis_gets_an_encoded_password(tmp_path: Path) -> None:
     built = environment(tmp_path, Web(sessions="php-redis", session_database=3))
-    built.__dict__["secrets"] = Secrets({**SECRETS._values, "redis": "a,b+c&d=e%f"})
+    built = built.with_secrets(Secrets({**SECRETS._values, "redis": "a,b+c&d=e%f"}))
     pool = rendered(built)[POOL]
     assert "?auth=a%2Cb%2Bc%26d%3De%25f&database=3&" in pool
     assert "auto_prepend_file" not in pool

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext
+from dataclasses import replace
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
@@ -75,7 +76,7 @@ def machines(
     hosts = [builders.ssh_host(spec) for spec in topology.nodes]
     built = builders.environment(hosts, topology, folder)
     nodes = {name: Machine(node, log, state) for name, node in built.nodes.items()}
-    built.__dict__["nodes"] = nodes
+    built = replace(built, given_nodes=nodes)
     return built, nodes
 
 

@@ -76,7 +76,7 @@ def test_server_gets_missing_and_changed_users(built: Environment) -> None:
 
 def test_user_that_left_the_inventory_is_deleted(built: Environment) -> None:
     save_phase(built.folder, USERS)
-    built.__dict__["secrets"] = builders.secrets_with("user_shop")
+    built = built.with_secrets(builders.secrets_with("user_shop"))
     ours = f"user shop on {built.accounts.rule('user_shop')} ~shop:* +@all"
     assert "DELUSER shop" in commands(built, USERS, ours)
     assert "DELUSER shop" not in commands(built, USERS, "user shop on #00ff ~shop:* +@all")
