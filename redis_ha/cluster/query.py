@@ -212,6 +212,7 @@ def _sentinel_state(environment: Environment, node: Node, port: int) -> Sentinel
         running={**info.settings, **master},
         users=info.users,
         uptime_s=info.uptime_s,
+        server_version=info.server_version,
     )
 
 

@@ -13,6 +13,7 @@ from redis_ha.concurrency import run_each
 from redis_ha.errors import Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.version import Version, of_info
 
 PING_S = 1.0
 """The interval of Sentinel's PING: its PING-PERIOD, or `down-after` if that is shorter."""
@@ -45,6 +46,7 @@ class SentinelInfo:
     settings: dict[str, str] = field(default_factory=dict, repr=False)
     users: tuple[str, ...] = field(default=(), repr=False)
     uptime_s: float | None = None
+    server_version: Version | None = None
 
 
 class SentinelClient:
@@ -92,6 +94,7 @@ class SentinelClient:
             settings={} if isinstance(settings, redis.RedisError) else pairs(settings),
             users=tuple(users) if isinstance(users, list) else (),
             uptime_s=info.get("uptime_in_seconds"),
+            server_version=of_info(info) if "redis_version" in info else None,
         )
 
     def reset(self) -> None:

@@ -209,6 +209,7 @@ class SentinelState:
     users: tuple[str, ...] = field(default=(), repr=False, compare=False)
     uptime_s: float | None = field(default=None, compare=False)
     is_locked: bool = False
+    server_version: Version | None = field(default=None, compare=False)
 
     @property
     def name(self) -> str:
@@ -262,6 +263,12 @@ class Snapshot:
     def versions(self) -> dict[str, Version]:
         """Return the versions of the servers that answer, by name."""
         return {node.name: node.server_version for node in self.nodes if node.server_version}
+
+    def version_at(self, node: str, port: int | None) -> Version | None:
+        """Return the version of the Redis or Sentinel at a port, None if it does not answer."""
+        versions = {(one.name, one.port): one.server_version for one in self.nodes}
+        versions |= {(one.node, one.port): one.server_version for one in self.sentinels}
+        return versions.get((node, port or 0))
 
     def replicas_of(self, sentinel: SentinelState) -> tuple[tuple[str, int], ...]:
         """Return the replicas that a Sentinel should know, with their current priorities."""

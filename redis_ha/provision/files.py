@@ -1,14 +1,14 @@
 """The files of roles: the rendered text, and the current text on each node."""
 
 import difflib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache
 from hashlib import sha1
 from typing import Any
 
 from redis_ha import roles
-from redis_ha.cluster import config_file
+from redis_ha.cluster import acl_rules, config_file
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
@@ -28,7 +28,7 @@ from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.users import DEFAULT, secret
 from redis_ha.secrets import Secrets, names
 from redis_ha.templates import read_source, render
-from redis_ha.version import printed
+from redis_ha.version import Version, printed
 
 DATA = "/var/lib/redis"
 DUE = "/var/lib/redis-ha/due"
@@ -44,6 +44,7 @@ class RenderContext:
         accounts: the logins of programs, also for the templates.
         tls: what connections use, also for the templates.
         variables: the other variables of the templates.
+        server_version: returns the version of the node's server, None if it is unknown.
     """
 
     topology: Inventory
@@ -53,6 +54,11 @@ class RenderContext:
     accounts: Accounts
     tls: Tls
     variables: Mapping[str, object]
+    server_version: Callable[[], Version | None] = lambda: None
+
+    def for_version(self, version: Version | None) -> "RenderContext":
+        """Return the same context for a running server, which may be older than its package."""
+        return replace(self, server_version=lambda: version)
 
     def with_variables(self, variables: Mapping[str, object]) -> "RenderContext":
         """Return the same context with more variables."""
@@ -225,8 +231,10 @@ def user_lines(context: RenderContext, role: str) -> tuple[str, ...]:
     """
     if not context.accounts.has_users:
         return ()
-    text = render(f"access/{role}-users.j2", accounts=context.accounts, **context.variables)
-    return tuple(filter(None, text.splitlines()))
+    version = context.server_version()
+    variables = {**context.variables, "accounts": context.accounts, "server": version}
+    lines = render(f"access/{role}-users.j2", **variables).splitlines()
+    return tuple(acl_rules.for_server(line, role, version) for line in lines if line)
 
 
 def read_files(
@@ -353,7 +361,6 @@ def context_for(environment: Environment, node: Node, master: str) -> RenderCont
         {
             **_inventory_variables(environment.topology, node.spec),
             "secrets": environment.secrets,
-            "is_valkey": lambda: _has_valkey(node),  # type: ignore[arg-type]
             "address": node.address,
             "bind": node.bind,
             "master_address": environment.node(master).address,
@@ -363,19 +370,18 @@ def context_for(environment: Environment, node: Node, master: str) -> RenderCont
             "tls_ca": node.path(NODE_CA),
             "notes": node.path(NOTES),
         },
+        lambda: _installed_version(node),  # type: ignore[arg-type]
     )
 
 
 @cache
-def _has_valkey(node: Node) -> bool:
-    """Say whether the installed server of a node is Valkey."""
+def _installed_version(node: Node) -> Version | None:
+    """Return the version of the server that a node starts, None if it has none."""
     if node.is_machine:
-        version = printed(node.run("redis-server", "--version", check=False).stdout)
-    else:
-        from redis_ha.providers import local  # slow
+        return printed(node.run("redis-server", "--version", check=False).stdout)
+    from redis_ha.providers import local  # slow
 
-        _, version = local.find_server()
-    return version is not None and version.product == "Valkey"
+    return local.find_server()[1]
 
 
 def planned_texts(topology: Inventory) -> dict[str, dict[str, str]]:
@@ -400,7 +406,6 @@ def planned_texts(topology: Inventory) -> dict[str, dict[str, str]]:
                 {
                     **_inventory_variables(topology, spec),
                     "secrets": secrets,
-                    "is_valkey": lambda: False,
                     "address": placeholder_address(spec),
                     "bind": (placeholder_address(spec),),
                     "master_address": placeholder_address(topology.first_master),

@@ -146,14 +146,16 @@ def _node_drift(environment: Environment, snapshot: Snapshot, node: Node) -> Ite
     if not comparisons:
         return
     master = environment.topology.first_master.name  # `replicaof` is not compared
-    is_valkey = any(
-        state.name == node.name and state.server == "Valkey" for state in snapshot.nodes
-    )
     context = provision_files.context_for(environment, node, master)
-    texts = provision_files.server_configs(context.with_variables({"is_valkey": lambda: is_valkey}))
+    versions = {one.name: snapshot.version_at(node.name, one.port) for one in node.servers}
+    texts = {
+        version: provision_files.server_configs(context.for_version(version))
+        for version in {versions[process] for process in comparisons}
+    }
     users = unmanaged_users(snapshot, node)
     for process, compare in comparisons.items():
-        for difference in [*compare(texts[process]), *user_drift(texts[process], users[process])]:
+        text = texts[versions[process]][process]
+        for difference in [*compare(text), *user_drift(text, users[process])]:
             yield RuntimeDrift(node.name, process, difference)
 
 

@@ -68,7 +68,7 @@ def test_configurations_of_all_providers_differ_only_in_addresses(environment: E
         configs = provision_files.read_configs(node)
         context = provision_files.context_for(other, other.node(node.name), master)
         own = provision_files.context_for(environment, node, master)
-        context = context.with_variables({"is_valkey": own.variables["is_valkey"]})
+        context = context.for_version(own.server_version())
         for process, text in provision_files.server_configs(context).items():
             expected = addressed(text, other, environment)
             differences = config_file.setting_differences(expected, str(configs[process]))

@@ -41,6 +41,7 @@ from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import users
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.version import Version
 from redis_ha.wait import wait_until
 
 STEP = "ACL users"
@@ -62,6 +63,7 @@ class RunningServer(Server):
     """
 
     users: acl.Users
+    version: Version | None = None
 
 
 Commands = tuple[tuple[str, ...], ...]
@@ -192,7 +194,13 @@ def _servers(environment: Environment, snapshot: Snapshot) -> list[RunningServer
         *((state.node, SENTINEL, state.port, state.users) for state in snapshot.sentinels),
     ]
     return [
-        RunningServer(environment.nodes[name], role, port, acl.parse_users(lines))
+        RunningServer(
+            environment.nodes[name],
+            role,
+            port,
+            acl.parse_users(lines),
+            snapshot.version_at(name, port),
+        )
         for name, role, port, lines in answering
         if lines
     ]
@@ -203,7 +211,7 @@ def _wanted(planned: Environment, server: RunningServer, master: str) -> dict[st
     accounts = planned.accounts
     if not accounts.has_users:
         return {users.DEFAULT: (*config_file.ALL_RIGHTS, *accounts.rule(server.role).split())}
-    context = provision_files.context_for(planned, server.node, master)
+    context = provision_files.context_for(planned, server.node, master).for_version(server.version)
     lines = map(split, provision_files.user_lines(context, server.role))
     return {name: tuple(rules) for _, name, *rules in lines}
 

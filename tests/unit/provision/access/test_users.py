@@ -24,8 +24,7 @@ ONE, ADDING, USERS, REMOVING = Phase
 
 
 @pytest.fixture
-def built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Environment:
-    monkeypatch.setattr(provision_files, "_has_valkey", lambda _: True)
+def built(tmp_path: Path) -> Environment:
     return builders.folders(tmp_path, inventory.load("default"))
 
 
