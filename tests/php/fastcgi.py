@@ -36,7 +36,7 @@ def request(
     script: Path,
     query: str = "",
     cookie: str = "",
-    timeout_s: float = 20,
+    timeout_s: float = 120,
     *,
     visitor: str = "127.0.0.1",
 ) -> Response:

@@ -26,6 +26,16 @@ PHP = PROJECT / "php"
 PAGES = Path(__file__).with_name("site")
 FPM = ("php-fpm", "php-fpm8.4", "php-fpm8.3", "php-fpm8.2", "php-fpm8.1")
 NOWHERE = "/nonexistent/sessions-are-in-redis"
+TIMEOUT_S = 60
+"""The deadline of every wait. Only a test that fails reaches it, also on a busy machine."""
+PATIENT = {
+    "connect_timeout_s": TIMEOUT_S,
+    "read_timeout_s": 4 * TIMEOUT_S,  # shared by the replies of a pipeline
+    "confirm_timeout_ms": 1000 * TIMEOUT_S,
+    "lock_wait_s": TIMEOUT_S,
+    "lock_lifetime_s": 10 * TIMEOUT_S,
+}
+"""Session settings with which no limit on time ends a request. A lock that stays gives a 503."""
 POOL = """
 [global]
 error_log = {folder}/php.log
@@ -73,10 +83,12 @@ class Server:
         command = (
             *(str(local.locate_server()), "redis.conf", "--bind", ADDRESS),
             *("--port", str(self.port), "--appendonly", "yes", "--repl-diskless-sync-delay", "0"),
+            *("--appendfsync", "no"),  # a slow fsync would keep the last writes in memory
+            *("--repl-ping-replica-period", "3600", "--repl-timeout", "7200"),  # a ping is a write
             *("--logfile", "redis.log", *self.flags),
         )
         self.process = subprocess.Popen(command, cwd=self.folder)
-        wait_until(self.is_ready, what="Redis answers", timeout_s=20, interval_s=0.05)
+        wait_until(self.is_ready, what="Redis answers", timeout_s=TIMEOUT_S, interval_s=0.05)
 
     def stop(self) -> None:
         if self.process:
@@ -92,7 +104,7 @@ class Server:
 
     @property
     def client(self) -> redis.Redis:
-        return redis.Redis(host=ADDRESS, port=self.port, password=self.password, db=1)
+        return redis.Redis(ADDRESS, self.port, 1, self.password, socket_timeout=TIMEOUT_S)
 
     @contextmanager
     def configured(self, **settings: str) -> Iterator[None]:
@@ -122,7 +134,7 @@ class Pair:
             wait_until(
                 lambda: client.set("redis-ha:sync", "1") and client.wait(1, 100),
                 what="the replica confirms",
-                timeout_s=30,
+                timeout_s=TIMEOUT_S,
                 interval_s=0.05,
             )
 
@@ -191,14 +203,14 @@ def served(folder: Path, master: Server) -> Iterator[Site]:
         "port": master.port,
         "password": master.password,
         "database": 1,
-        "lock_wait_s": 3,
+        **PATIENT,
     }
     command = (fpm(), "--nodaemonize", "--allow-to-run-as-root", "-y", str(folder / "php-fpm.conf"))
     with subprocess.Popen(command, stderr=subprocess.DEVNULL, start_new_session=True) as process:
         site = Site(folder, settings, process)
         site.configure()
         try:
-            wait_until((folder / "site.sock").exists, what="php-fpm listens", timeout_s=20)
+            wait_until((folder / "site.sock").exists, what="php-fpm listens", timeout_s=TIMEOUT_S)
             yield site
         finally:
             process.terminate()

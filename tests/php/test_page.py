@@ -122,9 +122,7 @@ def test_state_without_proxy_and_redis_has_a_reason(tmp_path: Path) -> None:
     (tmp_path / "page.json").write_text(json.dumps(page))
     env = os.environ | {"REDIS_HA_SESSIONS": str(tmp_path / "sessions.json")}
     command = ("php", str(PROJECT / "php" / "public" / "state.php"))
-    result = subprocess.run(
-        command, env=env, capture_output=True, text=True, check=True, timeout=10
-    )
+    result = subprocess.run(command, env=env, capture_output=True, text=True, check=True)
     state = json.loads(result.stdout)
     assert (state["master"], state["sentinels"]) == (None, None)
     assert state["reason"].startswith("No master answers through the proxy")

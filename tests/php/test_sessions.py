@@ -1,24 +1,26 @@
 """PHP sessions in Redis: what applications and visitors get in each situation."""
 
 import json
+import re
 import socket
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
+from threading import Event
 
 import pytest
 
 from redis_ha.wait import wait_until
 from tests.php import servers
 from tests.php.fastcgi import Response
-from tests.php.servers import NOWHERE, Pair, Server, Site
+from tests.php.servers import NOWHERE, TIMEOUT_S, Pair, Server, Site
 from tests.unit import resp
 
-PAUSE_S = 0.4
-"""The duration of a request during which something happens to Redis."""
 LIFETIME_MS = 600_000
+OF_FPM = re.compile(r"\[.*?\] (NOTICE|WARNING): ")
+"""The start of a line that php-fpm itself logs, at any time."""
 
 
 def count(response: Response) -> int:
@@ -46,12 +48,21 @@ def is_unavailable(response: Response) -> bool:
 
 
 @contextmanager
-def running_request(site: Site, cookie: str, **query: str) -> Iterator[Future[Response]]:
-    """Start a request, and run the block while the request has its session open."""
+def running_request(site: Site, cookie: str, **query: str) -> Iterator[Callable[[], Response]]:
+    """Start a request, which keeps its session open. Yield a function that lets it end."""
+    gate = site.folder / "gate"
+
+    def finish() -> Response:
+        gate.unlink()
+        return request.result()
+
     with ThreadPoolExecutor() as pool:
-        request = pool.submit(lambda: site.get("counter", cookie, pause=str(PAUSE_S), **query))
-        time.sleep(PAUSE_S / 2)
-        yield request
+        request = pool.submit(lambda: site.get("counter", cookie, gate=str(gate), **query))
+        try:
+            wait_until(gate.exists, what="an open session", timeout_s=TIMEOUT_S, interval_s=0.01)
+            yield finish
+        finally:
+            gate.unlink(missing_ok=True)
 
 
 @contextmanager
@@ -113,13 +124,11 @@ def test_unwritable_session_gives_503_and_releases_its_lock(
     site: Site, pair: Pair, failure: str
 ) -> None:
     cookie = visitor(site)
-    with running_request(site, cookie) as request, FAILURES[failure](pair.master):
-        response = request.result()
+    with running_request(site, cookie) as finish, FAILURES[failure](pair.master):
+        response = finish()
     assert is_unavailable(response), response
     pair.sync()
-    started = time.monotonic()
     assert count(site.get("counter", cookie)) == 2
-    assert time.monotonic() - started < 2, "the next request waited for the lock of the failed one"
 
 
 def test_failure_logs_one_line(site: Site, pair: Pair) -> None:
@@ -127,7 +136,7 @@ def test_failure_logs_one_line(site: Site, pair: Pair) -> None:
     before = len(site.log().splitlines())
     with isolated(pair.master):
         site.get("counter", cookie)
-    (line,) = site.log().splitlines()[before:]
+    (line,) = (line for line in site.log().splitlines()[before:] if not OF_FPM.match(line))
     assert line.endswith(
         f"redis-ha: a session could not be read: 127.0.0.1:{pair.master.port} answers NOREPLICAS"
     )
@@ -135,6 +144,7 @@ def test_failure_logs_one_line(site: Site, pair: Pair) -> None:
 
 def test_unconfirmed_session_gives_503(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(confirm_timeout_ms=50)
     with stopped(pair.replica):
         assert is_unavailable(site.get("counter", cookie))
         site.configure(confirm_replicas=0)
@@ -153,7 +163,7 @@ def test_lock_of_another_machine_gives_503_after_the_wait(site: Site, pair: Pair
     cookie = visitor(site)
     site.configure(lock_wait_s=0.3)
     with pair.master.client as client:
-        client.set(f"session-lock:{cookie}", "elsewhere", px=20_000)
+        client.set(f"session-lock:{cookie}", "elsewhere", px=LIFETIME_MS)
         assert is_unavailable(site.get("counter", cookie))
         assert client.get(f"session-lock:{cookie}") == b"elsewhere"
         client.delete(f"session-lock:{cookie}")
@@ -164,18 +174,15 @@ def test_lock_of_a_killed_request_is_removed(site: Site) -> None:
     cookie = visitor(site)
     with pytest.raises(ConnectionError):
         site.get("counter", cookie, do="die")
-    started = time.monotonic()
     assert count(site.get("counter", cookie)) == 2
-    assert time.monotonic() - started < 2
 
 
 def test_lock_of_a_killed_php_fpm_is_removed(site: Site, pair: Pair, tmp_path: Path) -> None:
     cookie = visitor(site)
-    with servers.served(tmp_path, pair.master) as other, ThreadPoolExecutor() as pool:
-        request = pool.submit(lambda: other.get("counter", cookie, pause="10"))
-        wait_until(lambda: is_locked(pair, cookie), what="the lock", timeout_s=5)
+    with servers.served(tmp_path, pair.master) as other, running_request(other, cookie) as finish:
         other.kill()
-        assert isinstance(request.exception(), ConnectionError)
+        with pytest.raises(ConnectionError):
+            finish()
     assert is_locked(pair, cookie)
     assert count(site.get("counter", cookie)) == 2
 
@@ -190,7 +197,7 @@ def test_lock_of_another_host_or_container_stays(site: Site, pair: Pair, part: s
         "PID namespace": f"{socket.gethostname()}:1:999999999:ab",
     }
     with pair.master.client as client:
-        client.set(f"session-lock:{cookie}", tokens[part], px=20_000)
+        client.set(f"session-lock:{cookie}", tokens[part], px=LIFETIME_MS)
         assert is_unavailable(site.get("counter", cookie))
         client.delete(f"session-lock:{cookie}")
 
@@ -202,10 +209,12 @@ def is_locked(pair: Pair, cookie: str) -> bool:
 
 def test_session_create_id_keeps_the_lock(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    with running_request(site, cookie, do="create_id") as request:
+    with running_request(site, cookie, do="create_id") as finish:
         assert is_locked(pair, cookie)
-        assert count(site.get("counter", cookie)) == 3
-        assert count(request.result()) == 2
+        site.configure(lock_wait_s=0.1)
+        assert is_unavailable(site.get("counter", cookie))
+        assert count(finish()) == 2
+    assert count(site.get("counter", cookie)) == 3
     with pair.master.client as client:
         assert not client.keys("session-lock:*")
 
@@ -220,26 +229,26 @@ def test_exception_in_the_application_releases_the_lock(site: Site, pair: Pair) 
 
 def test_expired_lock_does_not_overwrite_another_request(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    with pair.master.client as client, running_request(site, cookie) as request:
+    with pair.master.client as client, running_request(site, cookie) as finish:
         client.delete(f"session-lock:{cookie}")
         assert count(site.get("counter", cookie)) == 2
-        assert is_unavailable(request.result())
+        assert is_unavailable(finish())
         assert client.get(f"session:{cookie}") == b"count|i:2;"
 
 
 def test_expired_lock_without_other_request_saves(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    with pair.master.client as client, running_request(site, cookie) as request:
+    with pair.master.client as client, running_request(site, cookie) as finish:
         client.delete(f"session-lock:{cookie}")
-        assert count(request.result()) == 2
+        assert count(finish()) == 2
     assert count(site.get("counter", cookie)) == 3
 
 
 def test_closed_connection_is_reopened(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    with pair.master.client as client, running_request(site, cookie) as request:
+    with pair.master.client as client, running_request(site, cookie) as finish:
         client.client_kill_filter(_type="normal", skipme=True)
-        assert count(request.result()) == 2
+        assert count(finish()) == 2
     assert count(site.get("counter", cookie)) == 3
 
 
@@ -254,10 +263,10 @@ def test_unknown_cookie_is_replaced_and_leaves_no_lock(site: Site, pair: Pair) -
 def test_unchanged_session_is_extended_but_not_written(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
     with pair.master.client as client:
-        client.pexpire(f"session:{cookie}", 5_000)
-        with running_request(site, cookie, do="unchanged") as request:
+        client.pexpire(f"session:{cookie}", LIFETIME_MS // 2)
+        with running_request(site, cookie, do="unchanged") as finish:
             client.set(f"session:{cookie}", "count|i:7;")
-            assert request.result().status == 200
+            assert finish().status == 200
         assert client.get(f"session:{cookie}") == b"count|i:7;"
         assert client.pttl(f"session:{cookie}") > LIFETIME_MS * 0.9
         assert not client.exists(f"session-lock:{cookie}")
@@ -291,6 +300,7 @@ def test_destroyed_session_is_deleted_with_its_lock(site: Site, pair: Pair) -> N
 
 def test_unconfirmed_destroy_gives_503(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(confirm_timeout_ms=50)
     with stopped(pair.replica):
         assert is_unavailable(site.get("counter", cookie, do="destroy"))
 
@@ -308,7 +318,7 @@ def test_session_that_is_only_read_releases_its_lock(site: Site, pair: Pair, act
 def test_session_that_is_only_read_is_extended(site: Site, pair: Pair, action: str) -> None:
     cookie = visitor(site)
     with pair.master.client as client:
-        client.pexpire(f"session:{cookie}", 5_000)
+        client.pexpire(f"session:{cookie}", LIFETIME_MS // 2)
         assert site.get("counter", cookie, do=action).status == 200
         assert client.pttl(f"session:{cookie}") > LIFETIME_MS * 0.9
 
@@ -333,8 +343,8 @@ def test_changes_in_shutdown_functions_are_saved(site: Site) -> None:
 
 def test_failure_after_the_page_was_sent_is_logged(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    with running_request(site, cookie, do="flush") as request, isolated(pair.master):
-        assert count(request.result()) == 2
+    with running_request(site, cookie, do="flush") as finish, isolated(pair.master):
+        assert count(finish()) == 2
     assert "(after the page had been sent)" in site.log()
     assert count(site.get("counter", cookie)) == 2
 
@@ -394,11 +404,9 @@ def test_password_is_not_in_output_or_log(site: Site, pair: Pair) -> None:
         assert password not in text
 
 
-def test_refused_connection_gives_503_at_once(site: Site) -> None:
+def test_refused_connection_gives_503(site: Site) -> None:
     site.configure(port=1)
-    started = time.monotonic()
     assert is_unavailable(site.get("counter", "a" * 32))
-    assert time.monotonic() - started < 1
 
 
 def test_parallel_visitors_have_separate_counters(site: Site) -> None:
@@ -416,29 +424,72 @@ def test_sessions_return_after_a_restart_of_redis(site: Site, pair: Pair) -> Non
     with stopped(pair.master):
         assert is_unavailable(site.get("counter", cookie))
     pair.sync()
-    response = wait_until(
-        lambda: site.get("counter", cookie),
-        what="a page",
-        timeout_s=5,
-        accept=lambda response: response.status == 200,
-    )
-    assert count(response) == 2
+    assert count(site.get("counter", cookie)) == 2
 
 
-def silent_after_login(command: list[str]) -> bytes:
-    return resp.OK if command[0] == "AUTH" else silent(command)
+@contextmanager
+def silent_server(site: Site, answered: str) -> Iterator[None]:
+    """Give the site a timeout of 1 s, and a server that answers only one command."""
+    has_ended = Event()
 
+    def answer(command: list[str]) -> bytes:
+        if command[0] != answered:
+            has_ended.wait()
+        return resp.OK
 
-def silent(command: list[str]) -> bytes:
-    del command
-    time.sleep(10)
-    return resp.OK
-
-
-@pytest.mark.parametrize("answer", [silent, silent_after_login], ids=["always", "after login"])
-def test_silent_server_gives_503_after_one_timeout(site: Site, answer: resp.Answer) -> None:
     with resp.served(answer) as port:
         site.configure(port=port, read_timeout_s=1.0)
-        started = time.monotonic()
+        try:
+            yield
+        finally:
+            has_ended.set()
+
+
+SILENT = pytest.mark.parametrize("answered", ["", "AUTH"], ids=["always", "after login"])
+
+
+@SILENT
+def test_silent_server_gives_503(site: Site, answered: str) -> None:
+    with silent_server(site, answered):
         assert site.get("counter").status == 503
-        assert time.monotonic() - started < 4
+
+
+@contextmanager
+def within(limit_s: float) -> Iterator[None]:
+    started = time.monotonic()
+    yield
+    assert time.monotonic() - started < limit_s
+
+
+@pytest.mark.night
+@SILENT
+def test_silent_server_costs_one_timeout(site: Site, answered: str) -> None:
+    with silent_server(site, answered), within(4):
+        site.get("counter")
+
+
+@pytest.mark.night
+def test_refused_connection_costs_no_timeout(site: Site) -> None:
+    site.configure(port=1)
+    with within(1):
+        site.get("counter", "a" * 32)
+
+
+@pytest.mark.night
+def test_lock_of_a_killed_request_costs_no_wait(site: Site) -> None:
+    cookie = visitor(site)
+    with pytest.raises(ConnectionError):
+        site.get("counter", cookie, do="die")
+    with within(2):
+        site.get("counter", cookie)
+
+
+@pytest.mark.night
+@pytest.mark.parametrize("failure", FAILURES)
+def test_lock_of_a_failed_request_costs_no_wait(site: Site, pair: Pair, failure: str) -> None:
+    cookie = visitor(site)
+    with running_request(site, cookie) as finish, FAILURES[failure](pair.master):
+        finish()
+    pair.sync()
+    with within(2):
+        site.get("counter", cookie)

@@ -18,14 +18,13 @@ from redis_ha.provision import typo3_settings
 from redis_ha.roles.typo3 import PASSWORD_FILE
 from redis_ha.typo3.versions import VERSIONS
 from redis_ha.wait import wait_until
-from tests.php.servers import ADDRESS, PHP, Pair, Server, redis_pair
+from tests.php.servers import ADDRESS, PHP, TIMEOUT_S, Pair, Server, redis_pair
 from tests.unit import builders
 
 PROGRAMS = Path(__file__).with_name("watch")
 A, B, C = "a" * 40, "b" * 40, "c" * 40
 NONE = "0" * 40
 PAGES = 5
-TIMEOUT_S = 20
 
 
 def info(role: str, id_: str, offset: int, previous: str = NONE, end: int = -1) -> str:
@@ -165,6 +164,22 @@ def wait_log(site: Site, text: str) -> None:
     wait_until(lambda: text in site.log, what=f"the log has `{text}`", timeout_s=TIMEOUT_S)
 
 
+def wait_saved(site: Site, master: Server) -> None:
+    """Wait until the watcher has stored its master, which it does after the line in its log."""
+    path = site.folder / "master.json"
+    wait_until(
+        lambda: path.exists() and f"{ADDRESS}:{master.port}" in path.read_text(),
+        what="the watcher stores the master",
+        timeout_s=TIMEOUT_S,
+    )
+
+
+def assert_flushed_once(site: Site) -> None:
+    """Assert one flush, besides those that the watcher repeats after a late reply of Redis."""
+    assert set(site.commands) == {"cache:flush --group pages"}
+    assert len(site.commands) <= 1 + site.log.count("flush failed")
+
+
 def promote(two: Pair) -> None:
     """Make the replica a master, as a failover does."""
     with two.replica.client as client:
@@ -191,6 +206,7 @@ def start_first(site: Site, two: Pair) -> None:
     site.set_master(two.master)
     with watching(site):
         wait_log(site, "is master at the first start")
+        wait_saved(site, two.master)
     site.set_master(two.replica)
     site.set_flushed(two.replica)
 
@@ -202,6 +218,7 @@ def test_change_without_lost_writes_keeps_the_caches(site: Site, two: Pair) -> N
     demote(two)
     with watching(site):
         wait_log(site, "no writes were lost")
+        wait_saved(site, two.replica)
     assert site.commands == []
     with watching(site):  # the change is handled
         time.sleep(1)
@@ -216,7 +233,7 @@ def test_recent_edit_flushes_the_caches(site: Site, two: Pair) -> None:
     with watching(site):
         wait_log(site, "page caches flushed")
     assert "1 recent edits" in site.log
-    assert site.commands == ["cache:flush --group pages"]
+    assert_flushed_once(site)
 
 
 def test_lost_writes_flush_the_caches(site: Site, two: Pair) -> None:
@@ -227,7 +244,7 @@ def test_lost_writes_flush_the_caches(site: Site, two: Pair) -> None:
     with watching(site):
         wait_log(site, "page caches flushed")
     assert "bytes that the new one lacks" in site.log
-    assert site.commands == ["cache:flush --group pages"]
+    assert_flushed_once(site)
 
 
 def test_stopped_master_flushes_the_caches(site: Site, two: Pair) -> None:
@@ -237,7 +254,7 @@ def test_stopped_master_flushes_the_caches(site: Site, two: Pair) -> None:
     with watching(site):
         wait_log(site, "page caches flushed")
     assert "the old master does not answer" in site.log
-    assert site.commands == ["cache:flush --group pages"]
+    assert_flushed_once(site)
 
 
 def test_failed_flush_is_repeated(site: Site, two: Pair) -> None:
@@ -246,8 +263,8 @@ def test_failed_flush_is_repeated(site: Site, two: Pair) -> None:
     two.master.stop()
     promote(two)
     with watching(site):
-        wait_log(site, "retry in 0.5 s: TYPO3 did not flush. Its output: done")
-        wait_log(site, "retry in 1 s: TYPO3 did not flush. Its output: done")
+        for text in ("retry in 0.5 s", "retry in 1 s", "TYPO3 did not flush. Its output: done"):
+            wait_log(site, text)
         site.set_flushed(two.replica)
         wait_log(site, "page caches flushed")
     assert len(site.commands) > 1

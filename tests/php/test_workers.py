@@ -9,7 +9,7 @@ import redis
 
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
-from tests.php.servers import ADDRESS, Pair
+from tests.php.servers import ADDRESS, TIMEOUT_S, Pair
 
 EXAMPLE = re.compile(r"```php\n(function connected.*?)```", re.DOTALL)
 WORK = "function work(string $job): void { file_put_contents(getenv('DONE'), $job, FILE_APPEND); }"
@@ -38,4 +38,6 @@ def run_job(pair: Pair, output: Path, job: str) -> None:
     master = pair.master
     with redis.Redis(host=ADDRESS, port=master.port, password=master.password) as client:
         client.lpush("jobs", job)
-    wait_until(lambda: job in output.read_text(), what=f"the {job} job is done", timeout_s=30)
+    wait_until(
+        lambda: job in output.read_text(), what=f"the {job} job is done", timeout_s=TIMEOUT_S
+    )

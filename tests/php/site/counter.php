@@ -1,6 +1,9 @@
 <?php
 
-/** A visitor's counter. `do` lists further actions, `pause` is the seconds before the end of the request. */
+/*
+ * A visitor's counter. `do` lists further actions, `pause` is the seconds before the end of the request.
+ * With `gate` the request creates that file, and keeps its session open until the file is gone.
+ */
 
 declare(strict_types=1);
 
@@ -21,6 +24,12 @@ if (isset($actions['mark'])) {
 echo json_encode(['count' => $_SESSION['count'] ?? 0, 'handler' => session_module_name()] + $_SESSION);
 if (isset($_GET['pause'])) {
     usleep((int) (1e6 * (float) $_GET['pause']));
+}
+if (isset($_GET['gate'])) {
+    touch($_GET['gate']);
+    while (file_exists($_GET['gate'])) {
+        usleep(2_000);
+    }
 }
 if (isset($actions['flush'])) {
     echo str_repeat(' ', 100_000);
