@@ -11,7 +11,6 @@ from redis_ha.cluster import config_file
 from redis_ha.cluster.client import SENTINELS, send
 from redis_ha.cluster.config_file import DEFAULT_USER
 from redis_ha.cluster.state import NO_FAILOVER, MissingPermission
-from redis_ha.version import Version
 
 CHANNELS = frozenset({"&*", "resetchannels"})
 """Every line of ACL LIST has one of these."""
@@ -114,16 +113,13 @@ class Right:
         rule: the ACL rule that grants it.
         command: a command that needs it.
         without: the effect on the Redis if it is missing.
-        valkey: the first major version of Valkey whose Sentinel needs it; 0 for all servers.
     """
 
     rule: str
     command: str
     without: str = NO_FAILOVER
-    valkey: int = 0
 
 
-NO_SWITCHOVER = "takes part in no planned switchover"
 NEEDED = (
     Right("+ping", "PING"),
     Right("+info", "INFO"),
@@ -134,9 +130,6 @@ NEEDED = (
     Right("+exec", "EXEC"),
     Right("+publish", f"PUBLISH {HELLO} 1", "lets no new Sentinel find the others"),
     Right("+client|setname", "CLIENT SETNAME 1", "cannot tell Sentinels from clients"),
-    Right("+failover", "FAILOVER", NO_SWITCHOVER, valkey=9),
-    Right("+client|pause", "CLIENT PAUSE 1 WRITE", NO_SWITCHOVER, valkey=9),
-    Right("+client|unpause", "CLIENT UNPAUSE", NO_SWITCHOVER, valkey=9),
 )
 """Sentinel sends several commands as one transaction. One missing permission aborts them all."""
 ACL_LOG = 1
@@ -161,23 +154,19 @@ def add_rights(pipeline: redis.Redis, account: str) -> None:
 
 
 def read_rights(
-    client: redis.Redis, replies: Sequence[Any], info: Mapping[str, Any], account: str
+    client: redis.Redis, replies: Sequence[Any], account: str
 ) -> tuple[MissingPermission, ...]:
     """Return the missing permissions; needs another query if Sentinels use another user.
 
     Args:
         replies: those to the commands of `add_rights`.
-        info: the server's INFO.
     """
     connections, log, subscribers, *dry_runs = replies
     users = {*_connected_users(connections, subscribers), *_denied_users(log)}
-    valkey = Version("Valkey", str(info.get("valkey_version", 0))).numbers[0]
     return tuple(
         permission
         for user in sorted(users) or [account]
-        for permission in _missing_permissions(
-            client, user, dry_runs if user == account else None, valkey
-        )
+        for permission in _missing_permissions(client, user, dry_runs if user == account else None)
     )
 
 
@@ -193,15 +182,13 @@ def _add_dry_runs(pipeline: redis.Redis, user: str) -> None:
 
 
 def _missing_permissions(
-    client: redis.Redis, user: str, replies: Sequence[Any] | None, valkey: int
+    client: redis.Redis, user: str, replies: Sequence[Any] | None
 ) -> Iterator[MissingPermission]:
     if replies is None:
         pipeline = client.pipeline(transaction=False)
         _add_dry_runs(pipeline, user)
         replies = pipeline.execute(raise_on_error=False)
     for right, reply in zip(NEEDED, replies, strict=True):
-        if right.valkey > valkey:
-            continue
         permission = MissingPermission(user, right.command, right.rule, right.without)
         if isinstance(reply, redis.ResponseError):
             if "not found" in str(reply) and "Command" in str(reply):

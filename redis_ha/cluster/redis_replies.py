@@ -76,7 +76,7 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT) -> RedisReplies:
     return RedisReplies(
         info,
         settings if isinstance(settings, dict) else {},
-        acl.read_rights(client, rights, info, account),
+        acl.read_rights(client, rights, account),
         acl.refused_login_s(rights[acl.ACL_LOG]),
         tuple(users) if isinstance(users, list) else (),
         logs.clock_of_info(info, sent_s),

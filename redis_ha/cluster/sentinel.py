@@ -17,7 +17,6 @@ from redis_ha.version import Version, of_info
 
 PING_S = 1.0
 """The interval of Sentinel's PING: its PING-PERIOD, or `down-after` if that is shorter."""
-UNKNOWN_OPTION = ("wrong number of arguments", "syntax error")
 
 
 @dataclass(frozen=True)
@@ -128,23 +127,6 @@ class SentinelClient:
             redis.ResponseError: NOGOODSLAVE, or one is under way (INPROG).
         """
         self._send("FAILOVER", self._master_name)
-
-    def coordinated_failover(self) -> bool:
-        """Start a failover in which the master takes part; return False if Sentinel has none.
-
-        Valkey 9 has it: Sentinel sends FAILOVER to the master, which pauses writes, waits for the
-        replica, and hands over.
-
-        Raises:
-            redis.ResponseError: as for `failover`.
-        """
-        try:
-            self._send("FAILOVER", self._master_name, "COORDINATED")
-        except redis.ResponseError as error:
-            if any(text in str(error).lower() for text in UNKNOWN_OPTION):
-                return False
-            raise
-        return True
 
     def _send(self, *words: str) -> Any:
         return send(self._client, "SENTINEL", *words)

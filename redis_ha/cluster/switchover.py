@@ -3,9 +3,12 @@
 After `SENTINEL FAILOVER` alone the old master still acknowledges writes for a second or more, and
 the new one never gets them. So writes are paused first (`CLIENT PAUSE … WRITE`), until the replica
 has all data. As soon as it is master, the old one becomes its replica, and the pause ends: the
-waiting writes fail, and clients repeat them on the new master. If Sentinel can do all this itself
-(`COORDINATED`), it does. When every Sentinel names the new master, the old one closes the
-connections of its clients: some do not look for a new master before that.
+waiting writes fail, and clients repeat them on the new master. When every Sentinel names the new
+master, the old one closes the connections of its clients: some do not look for a new master before
+that.
+
+Valkey's `SENTINEL FAILOVER … COORDINATED` loses no write either, but stops writes more than twice
+as long.
 """
 
 from collections.abc import Iterator
@@ -21,7 +24,7 @@ from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.failover_time import NONE_AGREES, FailoverSentinel
 from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.errors import CheckFailed, TimedOut, Unreachable
+from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.guard import CANDIDATE
@@ -101,7 +104,7 @@ class Timing:
     """When all Sentinels named the new master, after `at_s`; null if one was late."""
     was_asked_early: bool | None = None
     """The Sentinel sent INFO to the replica just before its promotion, and the next one a second
-    later; null for a coordinated failover."""
+    later; null in older records of Valkey's COORDINATED failover."""
 
 
 @dataclass(frozen=True)
@@ -206,33 +209,12 @@ def _switch_once(
         _connected(environment, new) as new_client,
         failover_time.choose_sentinel(environment, before, new) as leader,
     ):
+        leader.wait_for_moment()
         start_s = now_s()
-        if ask_sentinel(environment, before, coordinated=True):
-            with _abort_on_timeout(old_client):
-                _wait_for_role(old_client, "slave", f"{old.name} has handed over")
-            _wait_for_role(new_client, "master", f"{new.name} is promoted")
-            was_asked_early = None
-        else:
-            leader.wait_for_moment()
-            start_s = now_s()
-            was_asked_early = _hand_over(environment, before, old_client, new_client, leader)
+        was_asked_early = _hand_over(environment, before, old_client, new_client, leader)
         paused_s = now_s() - start_s
         named_s = failover_time.wait_announced(environment, before, new)
         return Timing(start_s, paused_s, named_s and named_s - start_s, was_asked_early)
-
-
-@contextmanager
-def _abort_on_timeout(old_client: redis.Redis) -> Iterator[None]:
-    """Abort a coordinated failover that takes too long.
-
-    Otherwise the master would pause writes for as long as it waits for the replica.
-    """
-    try:
-        yield
-    except TimedOut:
-        with suppress(redis.RedisError):  # it has ended by now, or never began
-            send(old_client, "FAILOVER", "ABORT")
-        raise
 
 
 def _hand_over(
@@ -264,7 +246,7 @@ def _hand_over(
         _pause_writes(old_client, PAUSE_S)
         request_s = now_s()
         ask_sentinel(environment, before)
-        _wait_for_role(new_client, "master", f"{new.name} is promoted")
+        _wait_for_promotion(new_client, new.name)
         was_asked_early = leader.has_asked_since(request_s)
         _replicate_from(environment, before.masters[0], new)
     finally:
@@ -275,7 +257,7 @@ def _hand_over(
     return was_asked_early
 
 
-def _wait_for_role(client: redis.Redis, expected: str, what: str) -> None:
+def _wait_for_promotion(client: redis.Redis, name: str) -> None:
     def read_role() -> str:
         try:
             return str(send(client, "ROLE")[0])
@@ -284,8 +266,8 @@ def _wait_for_role(client: redis.Redis, expected: str, what: str) -> None:
 
     wait_until(
         read_role,
-        accept=lambda role: role == expected,
-        what=what,
+        accept=lambda role: role == "master",
+        what=f"{name} is promoted",
         timeout_s=PROMOTED_S,
         interval_s=0.01,
     )
@@ -295,16 +277,10 @@ def _pause_writes(client: redis.Redis, duration_s: float) -> None:
     send(client, "CLIENT", "PAUSE", str(int(duration_s * 1000)), "WRITE")
 
 
-def ask_sentinel(
-    environment: Environment, snapshot: Snapshot, *, coordinated: bool = False
-) -> bool:
-    """Start a failover (SENTINEL FAILOVER); return whether it has begun.
+def ask_sentinel(environment: Environment, snapshot: Snapshot) -> None:
+    """Start a failover (SENTINEL FAILOVER).
 
     The request goes to the Sentinels that agree with the others, until one of them answers.
-
-    Args:
-        coordinated: start only a failover in which the master takes part. Not every Sentinel has
-            this.
 
     Raises:
         CheckFailed: the Sentinel refuses, or none answers.
@@ -312,21 +288,20 @@ def ask_sentinel(
     errors = [NONE_AGREES]
     for sentinel in snapshot.agreeing():
         try:
-            return _ask_one(environment, sentinel, coordinated=coordinated)
+            _ask_one(environment, sentinel)
         except Unreachable as error:
             errors.append(str(error))
+        else:
+            return
     raise CheckFailed(errors[-1])
 
 
-def _ask_one(environment: Environment, state: SentinelState, *, coordinated: bool) -> bool:
+def _ask_one(environment: Environment, state: SentinelState) -> None:
     with sentinel_client(environment, environment.node(state.node), state.port) as sentinel:
         try:
-            if coordinated:
-                return sentinel.coordinated_failover()
             sentinel.failover()
         except redis.ResponseError as error:
             raise CheckFailed(f"Sentinel {state.name} refuses: {error}") from None
-    return True
 
 
 def _replicate_from(environment: Environment, old: RedisState, new: RedisState) -> None:

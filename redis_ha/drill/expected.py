@@ -181,8 +181,8 @@ class SwitchoverResult:
     """When all Sentinels named the new master, after `at_s`; null if one did not in time."""
     was_asked_early: bool | None = None
     """The Sentinel read the role of the new master just before the promotion, and again only a
-    second later: writes stall for that second. null if the servers did the switchover themselves
-    (COORDINATED)."""
+    second later: writes stall for that second. null in older records of Valkey's COORDINATED
+    failover."""
     again_s: dict[str, Seconds] = field(default_factory=dict)
     """When each kind of client wrote to another node than the old master, after `at_s`; null for
     never."""

@@ -9,7 +9,6 @@ import pytest
 from redis_ha import report
 from redis_ha.cluster import query, switchover, wait
 from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.sentinel import SentinelClient
 from redis_ha.drill import checks, external_clients, run, web_clients
 from redis_ha.drill.checks import Locks, account_for
 from redis_ha.drill.external_clients import DETECTOR
@@ -36,12 +35,9 @@ while it connects."""
 
 @pytest.mark.timeout(300)
 @pytest.mark.usefixtures("web_node", "quick_sentinels")
-@pytest.mark.parametrize("is_coordinated", [False, True], ids=["by redis-ha", "by Sentinel"])
 def test_third_party_clients_reconnect_after_switchovers_and_lose_nothing(
-    environment: Environment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_coordinated: bool
+    environment: Environment, tmp_path: Path
 ) -> None:
-    if not is_coordinated:  # as with Sentinels of Redis, which do not support it
-        monkeypatch.setattr(SentinelClient, "coordinated_failover", lambda _: False)
     wait.wait_settled(environment)
     clients = external_clients.external_clients(environment, external_clients.EXTERNAL_KINDS)
     with Workload(environment, tmp_path / "all.csv", share=LOAD, external_clients=clients) as load:

@@ -8,7 +8,6 @@ import pytest
 
 from redis_ha import report
 from redis_ha.cluster.failover_time import FailoverSentinel
-from redis_ha.cluster.sentinel import SentinelClient
 from redis_ha.drill import run
 from redis_ha.drill.clients import NAIVE
 from redis_ha.drill.plan import DrillPlan
@@ -36,12 +35,6 @@ WRITES_PER_ERROR = 200
 """One of so many writes may fail during a live change, as on a busy machine without a change."""
 MAX_STALLS = 2
 """The maximum number of gaps over half a second in a rolling restart."""
-
-
-@pytest.fixture
-def without_coordination(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let Sentinels refuse FAILOVER COORDINATED, as those of Redis do."""
-    monkeypatch.setattr(SentinelClient, "coordinated_failover", lambda _: False)
 
 
 def run_rounds(environment: Environment, fault: str, rounds: int) -> Drill:
@@ -115,7 +108,6 @@ def table(name: str, drill: Drill) -> Iterator[str]:
         yield f"  {kind}: {errors} errors"
 
 
-@pytest.mark.usefixtures("without_coordination")
 @pytest.mark.parametrize("size", [0, DATA], ids=["empty", "with data"])
 def test_a_switchover_at_the_right_moment_has_shorter_stalls(
     environment: Environment, save_record: SaveRecord, rounds: int, size: int
@@ -138,14 +130,6 @@ def test_a_switchover_at_the_right_moment_has_shorter_stalls(
     assert (drill.verdict, lost_writes(drill)) == ("valid", 0)
     assert early_infos(drill) <= max(1, rounds // ROUNDS_PER_EARLY_INFO)
     assert ratio < MAX_RATIO
-
-
-def test_switchovers_of_these_sentinels_lose_no_write(
-    environment: Environment, save_record: SaveRecord, rounds: int
-) -> None:
-    drill = run_rounds(environment, "switchover", rounds)
-    save_record("planned-rounds", drill.as_json(), *table("switchover by these Sentinels", drill))
-    assert (drill.verdict, lost_writes(drill)) == ("valid", 0)
 
 
 @pytest.mark.parametrize("fault", ["rolling-restart", "setting-restart"])

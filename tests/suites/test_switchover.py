@@ -10,7 +10,6 @@ from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
-from redis_ha.version import Version, of_info
 from redis_ha.wait import now_s
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
@@ -18,21 +17,6 @@ from tests.suites.server_settings import file_differences
 
 WRITES_PER_ERROR = 200
 """One of so many writes may fail during a live change, as on a busy machine without a change."""
-FIRST_COORDINATED = Version("Valkey", "9.0")
-"""The first version whose Sentinel supports FAILOVER COORDINATED."""
-
-
-def was_coordinated(environment: Environment, node: str) -> bool:
-    """Say whether a node has received FAILOVER since its start. Only Sentinel sends it."""
-    with redis_client(environment, environment.node(node)) as client:
-        return "cmdstat_failover" in client.info("commandstats")
-
-
-def can_coordinate(environment: Environment) -> bool:
-    """Say whether the Sentinels support FAILOVER COORDINATED."""
-    with redis_client(environment, environment.redis_nodes[0]) as client:
-        version = of_info(client.info("server"))
-    return version.product == "Valkey" and version.numbers >= FIRST_COORDINATED.numbers
 
 
 @pytest.mark.timeout(300)
@@ -58,10 +42,6 @@ def test_no_client_loses_an_acknowledged_write(
             round_.new_master,
         )
         assert switchover_.again_s[CONFIRMED] is not None
-        if fault == "switchover":
-            assert was_coordinated(environment, str(round_.old_master)) is can_coordinate(
-                environment
-            )
     assert health.is_healthy(query.read_snapshot(environment))
     assert file_differences(environment) == []
 
@@ -123,9 +103,7 @@ def test_a_failed_switchover_restores_writes_and_priorities(
     before = wait.wait_settled(environment)
     last = max(before.replicas, key=lambda view: view.priority)
 
-    def refuse(*_: object, coordinated: bool = False) -> bool:
-        if coordinated:
-            return False
+    def refuse(*_: object) -> None:
         raise CheckFailed("refused, in the middle of it")
 
     monkeypatch.setattr(switchover, "ask_sentinel", refuse)

@@ -114,26 +114,6 @@ def test_unnamed_sentinels_are_found_by_their_number(
 
 
 @pytest.mark.parametrize(
-    ("version", "rules"),
-    [
-        ("redis_version:8.0.2", []),
-        ("valkey_version:8.1.0", []),
-        ("valkey_version:9.1.2", ["+failover"]),
-    ],
-)
-def test_switchover_of_valkey_9_needs_more_permissions(
-    version: str, rules: list[str], query: Query
-) -> None:
-    changes = {
-        "INFO everything": resp.bulk(f"role:master\r\n{version}\r\n"),
-        "ACL DRYRUN default FAILOVER": denied("default", "failover"),
-    }
-    denials = query(changes).denials
-    assert [denial.rule for denial in denials] == rules
-    assert all(denial.effect == "takes part in no planned switchover" for denial in denials)
-
-
-@pytest.mark.parametrize(
     ("entry", "is_found"),
     [
         (("channel", 3.5, "guard", "sentinel-a1-pubsub"), True),

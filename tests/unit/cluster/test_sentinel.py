@@ -109,44 +109,6 @@ def test_missing_quorum_is_a_problem(sentinel: Connect) -> None:
     assert client.info().quorum_problem == "NOQUORUM 1 usable Sentinels."
 
 
-@pytest.mark.parametrize(
-    ("answer", "is_known"),
-    [
-        (resp.OK, True),
-        (resp.error("ERR wrong number of arguments for 'sentinel|failover' command"), False),
-        (resp.error("ERR Wrong number of arguments for 'sentinel FAILOVER'"), False),
-        (resp.error("ERR syntax error"), False),
-    ],
-    ids=["Valkey 9", "Redis 8", "with capitals", "another word"],
-)
-def test_sentinel_without_coordinated_failover_returns_false(answer: bytes, is_known: bool) -> None:
-    commands: list[list[str]] = []
-
-    def sentinel(words: list[str]) -> bytes:
-        if words[0] == "SENTINEL":
-            commands.append(words)
-            return answer
-        return resp.OK
-
-    with resp.served(sentinel) as port:
-        client = connect("127.0.0.1", port, "secret")
-        assert (
-            SentinelClient(client, "mymaster", "Sentinel redis1:26379").coordinated_failover()
-            is is_known
-        )
-        client.close()
-    assert commands == [["SENTINEL", "FAILOVER", "mymaster", "COORDINATED"]]
-
-
-def test_refused_coordinated_failover_is_an_error() -> None:
-    refusal = resp.error("NOGOODSLAVE No suitable replica to promote")
-    with resp.served(lambda words: refusal if words[0] == "SENTINEL" else resp.OK) as port:
-        client = connect("127.0.0.1", port, "secret")
-        with pytest.raises(redis.ResponseError, match="No suitable replica"):
-            SentinelClient(client, "mymaster", "Sentinel redis1:26379").coordinated_failover()
-        client.close()
-
-
 def test_refused_failover_is_an_error(sentinel: Connect) -> None:
     sentinel({"FAILOVER": resp.OK}).failover()
     with pytest.raises(redis.ResponseError, match="INPROG"):

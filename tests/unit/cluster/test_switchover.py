@@ -105,9 +105,7 @@ def stage(monkeypatch: pytest.MonkeyPatch) -> Stage:
     def redis_client(_: Environment, node: Node) -> Iterator[Stage]:
         yield stage
 
-    def refuse(*_: object, coordinated: bool = False) -> bool:
-        if coordinated:
-            return False
+    def refuse(*_: object) -> None:
         raise CheckFailed("Sentinel of redis1 refuses: NOGOODSLAVE")
 
     monkeypatch.setattr(switchover, "redis_client", redis_client)
@@ -142,16 +140,6 @@ def test_no_failover_begins_if_the_replica_does_not_catch_up(stage: Stage, tmp_p
         switchover.switch_over(builders.folders(tmp_path))
     assert stage.commands.count("CLIENT UNPAUSE") == 1
     assert "CLIENT PAUSE 8000 WRITE" not in stage.commands
-
-
-def test_coordinated_failover_that_takes_too_long_is_aborted(
-    stage: Stage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(switchover, "ask_sentinel", lambda *_, coordinated=False: True)
-    monkeypatch.setattr(switchover, "PROMOTED_S", 0)
-    with pytest.raises(TimedOut, match=r"redis1 has handed over: .* last seen: master"):
-        switchover.switch_over(builders.folders(tmp_path))
-    assert stage.commands.count("FAILOVER ABORT") == 1
 
 
 @pytest.mark.parametrize(("cuts", "is_sent"), [(1, True), (2, True), (3, False)])
@@ -244,14 +232,13 @@ def test_sentinel_that_agrees_with_the_others_gets_the_request(
 ) -> None:
     sent: list[str] = []
 
-    def ask_one(_: Environment, view: SentinelState, *, coordinated: bool) -> bool:
+    def ask_one(_: Environment, view: SentinelState) -> None:
         sent.append(view.name)
         if view.node == "silent1":
             raise Unreachable("gone")
-        return not coordinated
 
     monkeypatch.setattr(switchover, "_ask_one", ask_one)
-    assert switchover.ask_sentinel(builders.folders(tmp_path), snapshot(sentinels=sentinels))
+    switchover.ask_sentinel(builders.folders(tmp_path), snapshot(sentinels=sentinels))
     assert sent == expected
 
 
@@ -266,7 +253,7 @@ def test_error_if_no_sentinel_can_start_a_failover(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def ask_one(_: Environment, view: SentinelState, *, coordinated: bool) -> bool:
+    def ask_one(_: Environment, view: SentinelState) -> None:
         raise Unreachable(f"{view.node} is gone")
 
     monkeypatch.setattr(switchover, "_ask_one", ask_one)
