@@ -1,41 +1,16 @@
 """The command line: each task parses its options, calls the library and sets the exit status."""
 
-from __future__ import annotations
-
-import sys
 from collections.abc import Iterator
-from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from invoke.collection import Collection
+from invoke.tasks import Task
 
 from redis_ha import roles
-
-if TYPE_CHECKING:
-    from invoke.collection import Collection
-    from invoke.tasks import Task
-
-MOCK = "unittest.mock"
-
-
-def _import_invoke() -> None:
-    """Import Invoke without `unittest.mock`, which would import asyncio.
-
-    Only Invoke's class for tests uses it, and each completion with the Tab key would wait for it.
-    """
-    if MOCK not in sys.modules:
-        sys.modules[MOCK] = ModuleType(MOCK)
-        vars(sys.modules[MOCK])["Mock"] = None
-        import invoke  # noqa: F401 - for all later imports
-
-        del sys.modules[MOCK]
-
-
-_import_invoke()
 
 
 def namespace() -> Collection:
     """Return all tasks under their names on the command line."""
-    from invoke.collection import Collection
-
     collection = Collection(*_single_tasks())
     for name, tasks in _task_families().items():
         collection.add_collection(Collection(name, **tasks))

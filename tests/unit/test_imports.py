@@ -1,37 +1,27 @@
-"""Slow packages are imported only if a command needs them."""
+"""Imports change no other library, and slow packages are imported only if a command needs them."""
 
 import subprocess
 import sys
 
 import pytest
 
-IMPORTS = "import sys, redis_ha, redis, invoke.program; "
-
 
 def run_python(code: str) -> str:
-    """Return the output of code in a new Python that has imported the libraries."""
+    """Return the output of code in a new Python."""
     process = subprocess.run(
-        (sys.executable, "-c", f"{IMPORTS}{code}"), capture_output=True, text=True, check=True
+        (sys.executable, "-c", f"import sys; {code}"), capture_output=True, text=True, check=True
     )
     return process.stdout.strip()
 
 
-def test_unused_package_is_not_imported_with_its_library() -> None:
-    assert (
-        run_python("print({'redis.asyncio.client', 'invoke.vendor.yaml.loader'} & {*sys.modules})")
-        == "set()"
-    )
+def test_the_package_imports_nothing() -> None:
+    code = "before = {*sys.modules}; import redis_ha; print({*sys.modules} - before)"
+    assert run_python(code) == "{'redis_ha'}"
 
 
-def test_unused_package_is_imported_at_its_first_use() -> None:
-    assert run_python("print(redis.asyncio.Redis.__module__)") == "redis.asyncio.client"
-    assert run_python("from redis.asyncio import Redis; print(Redis.__name__)") == "Redis"
-    assert run_python("from invoke.util import yaml; print(yaml.safe_load('a: 1'))") == "{'a': 1}"
-
-
-def test_module_of_an_unused_package_can_be_imported_first() -> None:
-    code = "from redis.asyncio.client import Redis; print(redis.asyncio.Redis is Redis)"
-    assert run_python(code) == "True"
+def test_the_mocks_of_invoke_work_beside_the_tasks() -> None:
+    code = "import redis_ha.cli, invoke; print(invoke.MockContext(run='ok').run('any').stdout)"
+    assert run_python(code) == "ok"
 
 
 STATUS = "redis_ha.recover, redis_ha.doctor.differences, redis_ha.provision.observed"

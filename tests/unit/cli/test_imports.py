@@ -10,7 +10,7 @@ import pytest
 
 from redis_ha.templates import PROJECT
 
-SLOW = ("asyncio", "jinja2", "pydantic", "fabric", "paramiko", "docker", "redis", "jsonschema")
+SLOW = ("jinja2", "pydantic", "fabric", "paramiko", "docker", "redis", "jsonschema")
 
 
 @pytest.fixture(scope="module")
