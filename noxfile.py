@@ -1,24 +1,51 @@
 """The sessions of all checks and suites, for this machine and GitHub Actions."""
 
-import json
 import os
+import subprocess
 import sys
-from collections.abc import Sequence
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent
+VENV = ROOT / ".venv"
+
+
+def _hand_over() -> None:
+    """Continue in the Nox of the locked `.venv`, which `./inv` creates."""
+    if status := subprocess.call([ROOT / "inv", "--version"], stdout=subprocess.DEVNULL):
+        sys.exit(status)
+    words = sys.argv[1:]
+    end = [*words, "--"].index("--")
+    words[end:end] = ["--noxfile", str(ROOT / "noxfile.py")]  # Nox has changed the current folder
+    os.execv(VENV / "bin/nox", (VENV / "bin/nox", *words))
+
+
+# Any Nox gets this far. `nox.needs_version` would refuse an old one before this file runs.
+if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exists():
+    _hand_over()
+
+import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from pathlib import Path
-from typing import Any
+from hashlib import sha256
 
 import nox
+from filelock import FileLock
 
-from tests.runner import machine_lock
-from tests.runner.sessions import OWN_NODES, TAGS, provider_unavailable
+from tests.runner.sessions import (
+    NIGHTLY,
+    QUICK,
+    REST,
+    WITH_WEB,
+    WITHOUT_WEB,
+    list_sessions,
+    obstacle,
+)
 
-nox.needs_version = ">=2026.10"
 nox.options.default_venv_backend = "none"  # suites run in the locked .venv that nox runs in
 nox.options.error_on_external_run = True
 nox.options.error_on_missing_interpreters = True
-nox.options.sessions = ["lint", "unit", "shell"]
+nox.options.sessions = ["lint", "unit", "shell", "lifecycle"]
 
 PYTHON = sys.executable
 REPORTS = Path("reports")
@@ -28,107 +55,122 @@ SCRIPTS = [
     ".ci/run",
     *sorted(str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}")),
 ]
-PROVIDERS = tuple(nox.param(name, id=name, tags=[name]) for name in ("local", "docker", "vagrant"))
-VAGRANT = PROVIDERS[-1]
 EXTENSION_SITES = "tests/extension/test_site.py"
 SITES = (12, 13, 14)
 """The versions of TYPO3; each has an inventory."""
-NIGHTLY = tuple(nox.param(param.id, id=param.id, tags=["nightly"]) for param in PROVIDERS)
-NIGHTLY_LOCAL, NIGHTLY_DOCKER, _ = NIGHTLY
-OWN = tuple(nox.param(name, id=name, tags=[name, OWN_NODES]) for name in ("local", "docker"))
-"""For suites that start nodes of their own."""
-LOCAL, DOCKER = OWN
 
 
-@nox.session(venv_backend="virtualenv", reuse_venv=True, tags=["source"])
+@nox.session(venv_backend="virtualenv", reuse_venv=True, tags=[QUICK])
 def lint(session: nox.Session) -> None:
     """Check style, types, imports, shell scripts, workflows and documentation."""
     session.install("-q", "--require-hashes", "-r", "requirements/lint.txt", silent=True)
-    with machine_lock.lock():
-        session.run("ruff", "check")
-        session.run("ruff", "format", "--check")
-        session.run("mypy")
-        session.run("lint-imports", "--no-cache", env={"PYTHONPATH": "."})
-        session.run("shellcheck", "--external-sources", *SCRIPTS)
-        session.run("shfmt", "--diff", *SCRIPTS)
-        session.run("actionlint")
-        session.run("zizmor", "--offline", "--quiet", ".github")
-        session.run("rumdl", "check", "--quiet", ".")
+    session.run("ruff", "check")
+    session.run("ruff", "format", "--check")
+    session.run("mypy")
+    session.run("lint-imports", "--no-cache", env={"PYTHONPATH": "."})
+    session.run("shellcheck", "--external-sources", *SCRIPTS)
+    session.run("shfmt", "--diff", *SCRIPTS)
+    session.run("actionlint")
+    session.run("zizmor", "--offline", "--quiet", ".github")
+    session.run("rumdl", "check", "--quiet", ".")
     session.run("pytest", "--quiet", "tests/lint")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[QUICK])
 def unit(session: nox.Session) -> None:
-    """Test the library without nodes."""
-    _pytest(session, "tests/unit", "unit")
+    """Test the library without nodes, and the procedures on a fake set."""
+    _pytest(session, "tests/unit", "--quiet", "--numprocesses=auto", "--dist=worksteal")
 
 
-@nox.session(tags=["nightly"])
+@nox.session(tags=[NIGHTLY])
 def anything(session: nox.Session) -> None:
     """Test inventories and command lines with much more random input than `unit`. Nightly."""
     files = ("tests/unit/inventory/test_any_inventory.py", "tests/unit/cli/test_any_line.py")
-    _pytest(session, files[0], "anything", files[1], "--hypothesis-profile=night", "--timeout=3000")
+    _pytest(session, *files, "--hypothesis-profile=night", "--timeout=3000")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[QUICK])
 def shell(session: nox.Session) -> None:
     """Test the shell scripts with bats."""
-    REPORTS.mkdir(exist_ok=True)
-    report = ("--report-formatter", "junit", "--output", str(REPORTS))
-    name = {"BATS_REPORT_FILENAME": "junit-shell.xml"}
-    with machine_lock.lock():
-        session.run("bats", *report, "tests/shell", external=True, env=name)
+    _bats(session, "!root")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[REST])
+def shell_as_root(session: nox.Session) -> None:
+    """Run the tests of shell scripts that need root."""
+    _bats(session, "root")
+
+
+@nox.session(tags=[QUICK])
+def lifecycle(session: nox.Session) -> None:
+    """Take one real local set through up, failover, switchover, backup, restore and down."""
+    _pytest(session, "tests/suites/test_lifecycle.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
+def servers(session: nox.Session) -> None:
+    """Test up, a failover and a switchover on every supported server, with and without users."""
+    _pytest(session, "tests/suites/test_servers.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
 def php(session: nox.Session) -> None:
     """Test the PHP code with a real php-fpm and Redis."""
-    _pytest(session, "tests/php", "php")
+    _pytest(session, "tests/php")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[REST])
 def extension(session: nox.Session) -> None:
     """The Sentinel library for PHP and the TYPO3 extension, which is written to `dist`."""
     others = f"--deselect={EXTENSION_SITES}::test_an_administrator_sees_redis_and_no_password[12.4]"
-    _pytest(session, "tests/extension", "extension", others)
+    _pytest(session, "tests/extension", others)
     session.run(PYTHON, "-m", "redis_ha.typo3.extension", "dist")
 
 
-@nox.session(tags=["nightly"])
+@nox.session(tags=[NIGHTLY])
 def extension_sites(session: nox.Session) -> None:
     """Install the TYPO3 extension in every version of TYPO3. Nightly."""
-    _pytest(session, EXTENSION_SITES, "extension-sites")
+    _pytest(session, EXTENSION_SITES)
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[REST])
 def typo3(session: nox.Session) -> None:
     """Test the printed settings with every version of TYPO3; skipped without its packages."""
-    _pytest(session, "tests/typo3", "typo3")
+    _pytest(session, "tests/typo3")
 
 
-@nox.session(tags=["vagrantfile"])
+@nox.session(tags=[REST])
 def vagrantfile(session: nox.Session) -> None:
     """Validate the Vagrantfile for every inventory and hypervisor, without machines."""
-    _pytest(session, "tests/vagrantfile", "vagrantfile")
+    _pytest(session, "tests/vagrantfile")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[REST])
 def contract(session: nox.Session) -> None:
     """Test exit statuses, JSON records and error messages of the commands, on local nodes."""
-    _pytest(session, "tests/contract", "contract")
+    _pytest(session, "tests/contract")
 
 
-@nox.session(tags=["source"])
+@nox.session(tags=[REST])
 def package(session: nox.Session) -> None:
     """Test the installed wheel: `redis-ha up` in an empty folder."""
-    _pytest(session, "tests/package", "package")
+    _pytest(session, "tests/package")
 
 
-@nox.session(venv_backend="virtualenv", reuse_venv=True, tags=["source"])
+@nox.session(tags=[REST])
 def pages(session: nox.Session) -> None:
     """Test the report and the status page in Chromium: narrow and wide, light and dark."""
+    _require(session)
     _install_browser_packages(session)
-    _pytest(session, "tests/pages", "pages")
+    _pytest(session, "tests/pages")
+
+
+LOCAL, DOCKER = {"local": REST}, {"docker": REST}
+NIGHTLY_LOCAL, NIGHTLY_DOCKER = {"local": NIGHTLY}, {"docker": NIGHTLY}
+VAGRANT = {"vagrant": NIGHTLY}
+EVERYWHERE = LOCAL | NIGHTLY_DOCKER | VAGRANT
+"""A pull request runs a suite on local nodes. The other providers follow at night."""
+NIGHTLY_EVERYWHERE = NIGHTLY_LOCAL | NIGHTLY_DOCKER | VAGRANT
 
 
 @dataclass(frozen=True)
@@ -137,16 +179,18 @@ class Suite:
 
     Args:
         summary: its description in `nox --list`.
-        providers: where it runs, and when.
+        tiers: the tier in which it runs, for each of its providers.
         flags: more words for pytest. With `--inventory` it starts nodes of its own.
         name: the name of its file, if it differs from that of the session.
+        nodes: the tag of the nodes that it shares in `./inv test --all`; empty for its own.
         has_browser: whether it controls Chromium.
     """
 
     summary: str
-    providers: Sequence[Any] = PROVIDERS
+    tiers: Mapping[str, str]
     flags: tuple[str, ...] = ()
     name: str = ""
+    nodes: str = ""
     has_browser: bool = False
 
 
@@ -157,231 +201,292 @@ def _own(name: str) -> tuple[str]:
 
 SUITES = {
     "provision": Suite(
-        "Test that `provision` is idempotent, removes drift and keeps the master after a failover."
+        "Test that `provision` is idempotent, removes drift and keeps the master after a failover.",
+        LOCAL | DOCKER | VAGRANT,
+        nodes=WITHOUT_WEB,
     ),
     "settings": Suite(
         "Test changes of settings in running servers, and that unmanaged ones remain.",
-        (LOCAL, NIGHTLY_DOCKER, VAGRANT),
+        EVERYWHERE,
         (
             *_own("settings"),
             *(f"tests/suites/test_{name}.py" for name in ("unmanaged", "directives", "keeping")),
         ),
     ),
     "sentinel": Suite(
-        "Test that all Sentinels agree and know every replica, and find unexpected servers."
+        "Test that all Sentinels agree and know every replica, and find unexpected servers.",
+        EVERYWHERE,
+        nodes=WITHOUT_WEB,
     ),
     "ability": Suite(
         "Test that problems which would prevent a failover are reported and fixed.",
-        flags=("tests/suites/test_differences.py",),
+        EVERYWHERE,
+        ("tests/suites/test_differences.py",),
+        nodes=WITHOUT_WEB,
     ),
-    "write_and_read": Suite("Test that writes to the master arrive on every replica."),
+    "write_and_read": Suite(
+        "Test that writes to the master arrive on every replica.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
     "backup": Suite(
-        "Test that a backup disturbs no client, and that all nodes have its data after `restore`."
+        "Test that a backup disturbs no client, and that all nodes have its data after `restore`.",
+        EVERYWHERE,
+        nodes=WITHOUT_WEB,
     ),
-    "memory": Suite("Test the estimates of `memory` against a full count."),
-    "benchmark": Suite("Compare the throughput with the vendor's configuration."),
-    "failover": Suite("Run failover drills under load, and count lost writes."),
-    "faults": Suite("Test the effect of every fault, and that everything works again afterwards."),
+    "memory": Suite(
+        "Test the estimates of `memory` against a full count.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
+    "benchmark": Suite(
+        "Compare the throughput with the vendor's configuration.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
+    "failover": Suite(
+        "Run failover drills under load, and count lost writes.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
+    "faults": Suite(
+        "Test the effect of every fault, and that everything works again afterwards.",
+        LOCAL | DOCKER | VAGRANT,
+        nodes=WITH_WEB,
+    ),
     "site": Suite(
-        "Test the TYPO3 site: installation, repair and logins. Nightly on docker.",
-        (LOCAL, NIGHTLY_DOCKER),
+        "Test the TYPO3 site: installation, repair and logins.",
+        LOCAL | NIGHTLY_DOCKER,
         _own("typo3-site"),
     ),
     "site_upgrades": Suite(
         "Upgrade a TYPO3 site from 12.4 to 13.4 and 14.3 while it serves pages. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("typo3-site"),
     ),
-    "ddev": Suite("Run drills with `--site` on the DDEV add-on. Nightly.", (NIGHTLY_DOCKER,)),
+    "ddev": Suite("Run drills with `--site` on the DDEV add-on. Nightly.", NIGHTLY_DOCKER),
     "site_page": Suite(
         "Edit a page of a TYPO3 site in Chromium while the master is killed.",
-        (LOCAL, NIGHTLY_DOCKER),
+        LOCAL | NIGHTLY_DOCKER,
         ("--inventory=site",),
         has_browser=True,
     ),
     "project": Suite(
-        "Test that a copy of one's own TYPO3 project runs, and reaches no other system.", (DOCKER,)
+        "Test that a copy of one's own TYPO3 project runs, and reaches no other system.", DOCKER
     ),
-    "switchover": Suite("Test that switchovers and rolling restarts lose no write."),
-    "proxy": Suite("Test the proxy during failovers, switchovers and restarts."),
+    "switchover": Suite(
+        "Test that switchovers and rolling restarts lose no write.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
+    "proxy": Suite(
+        "Test the proxy during failovers, switchovers and restarts.", EVERYWHERE, nodes=WITH_WEB
+    ),
     "proxy_long": Suite(
-        "Test the proxy in a long outage of Redis, and measure its overhead. Nightly.", NIGHTLY
+        "Test the proxy in a long outage of Redis, and measure its overhead. Nightly.",
+        NIGHTLY_EVERYWHERE,
     ),
     "proxy_of_two": Suite(
         "Test the proxy after the loss of one of two machines. Nightly.",
-        NIGHTLY[1:],
+        NIGHTLY_DOCKER | VAGRANT,
         ("--inventory=two-nodes",),
     ),
-    "clients": Suite("Test that third-party clients and web visitors continue after a switchover."),
-    "notification": Suite("Test notification scripts of Sentinel, and the events of a failover."),
-    "killed": Suite("Test that `up` reverts the changes of killed commands."),
+    "clients": Suite(
+        "Test that third-party clients and web visitors continue after a switchover.",
+        EVERYWHERE,
+        nodes=WITH_WEB,
+    ),
+    "notification": Suite(
+        "Test notification scripts of Sentinel, and the events of a failover.",
+        EVERYWHERE,
+        nodes=WITHOUT_WEB,
+    ),
+    "killed": Suite(
+        "Test that `up` reverts the changes of killed commands.", EVERYWHERE, nodes=WITHOUT_WEB
+    ),
     "guard": Suite(
         "Test that only a replica with all data is promoted, and no master starts without its "
         "data.",
-        (LOCAL, DOCKER, VAGRANT),
+        EVERYWHERE,
         _own("guard"),
     ),
     "newest_data": Suite(
         "Test that newer data are never replaced by older data or by none.",
-        (LOCAL,),
+        LOCAL,
         _own("newest-data"),
     ),
     "inventory_changes": Suite(
-        "Test that random inventory changes keep all keys, or are refused.",
-        (LOCAL,),
-        ("--rounds=12",),
+        "Test that random inventory changes keep all keys, or are refused.", LOCAL, ("--rounds=12",)
     ),
     "many_inventory_changes": Suite(
         "The same with 300 other changes every day. Nightly.",
-        (NIGHTLY_LOCAL,),
+        NIGHTLY_LOCAL,
         ("--rounds=300", f"--seed={datetime.now(UTC).toordinal()}"),
         name="inventory_changes",
     ),
     "data_faults": Suite(
         "Test that replicas without data cause no loss; `-- --rounds 2`. Nightly.",
-        NIGHTLY[:2],
+        NIGHTLY_LOCAL | NIGHTLY_DOCKER,
         _own("data-faults"),
     ),
     "data_faults_of_two": Suite(
         "The same with two Redis nodes. Nightly.",
-        NIGHTLY[:2],
+        NIGHTLY_LOCAL | NIGHTLY_DOCKER,
         _own("data-faults-of-two"),
         name="data_faults",
     ),
     "upgrade_from_release": Suite(
-        "Test that `up` upgrades an environment of the first release. Nightly.", (NIGHTLY_DOCKER,)
+        "Test that `up` upgrades an environment of the first release. Nightly.", NIGHTLY_DOCKER
     ),
     "refusals": Suite(
         "Test that every command explains the error replies of Redis.",
-        OWN,
+        LOCAL | NIGHTLY_DOCKER,
         _own("refusals"),
     ),
     "firewall": Suite(
         "Test that only allowed networks reach Redis, and that a wrong firewall ends by itself.",
-        (DOCKER,),
+        DOCKER,
         _own("firewall"),
     ),
     "firewalld": Suite(
         "Test the firewall on a node with firewalld, which is installed for that. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("firewall"),
     ),
     "users": Suite(
         "Test that a running set changes to ACL users and back, and to new passwords, under load.",
-        OWN,
+        LOCAL | NIGHTLY_DOCKER,
         _own("users"),
     ),
     "tls": Suite(
         "Test that a running set changes to TLS and back, and to new certificates, under load.",
-        (DOCKER,),
+        DOCKER,
         _own("tls"),
     ),
     "access_rounds": Suite(
         "Measure changes of access at full load, and drills with and without them. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         (*_own("users"), "--rounds=3"),
     ),
     "hosts": Suite(
         "Test existing machines: through a jump host, with a password for sudo, over IPv6.",
-        (DOCKER,),
+        DOCKER,
         _own("hosts"),
     ),
     "obstacles": Suite(
         "Test existing machines that are full, read-only, locked or without repositories. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("hosts"),
     ),
     "production": Suite(
         "Test daily work on existing machines with users, TLS, a firewall and a site. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("hosts"),
     ),
     "by_hand": Suite(
         "Install machines with the steps that `render --to` writes. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("hosts"),
     ),
     "two_machines": Suite(
         "Test the loss of one of two Redis nodes, without and with a third Sentinel. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
     ),
     "adopt": Suite(
         "Test that a set made by hand on Debian is adopted under load, and left again.",
-        (DOCKER,),
+        DOCKER,
         (*_own("adopt"), "-k", "debian and not daily"),
     ),
     "adopt_all": Suite(
         "Test the same, and daily work, with sets of Ansible roles and Bitnami's paths. Nightly.",
-        (NIGHTLY_DOCKER,),
+        NIGHTLY_DOCKER,
         _own("adopt"),
         name="adopt",
     ),
     "sessions": Suite(
-        "Test PHP sessions on two web nodes during failovers.", OWN, _own("sessions")
+        "Test PHP sessions on two web nodes during failovers.",
+        LOCAL | NIGHTLY_DOCKER,
+        _own("sessions"),
     ),
-    "made_up_role": Suite(
-        "Test that an additional role works like those of redis-ha.", (LOCAL, DOCKER, VAGRANT)
+    "made_up_role": Suite("Test that an additional role works like those of redis-ha.", EVERYWHERE),
+    "web": Suite(
+        "Test the web node: pages, PHP, permissions, changes and a reboot.",
+        EVERYWHERE,
+        nodes=WITH_WEB,
     ),
-    "web": Suite("Test the web node: pages, PHP, permissions, changes and a reboot."),
     "web_of_bookworm": Suite(
-        "Test the web node on Debian 12. Nightly.", (NIGHTLY_DOCKER,), _own("bookworm"), name="web"
+        "Test the web node on Debian 12. Nightly.", NIGHTLY_DOCKER, _own("bookworm"), name="web"
     ),
     "commander": Suite(
         "Test the console in Chromium: logins, keys, and the new master after a failover.",
+        EVERYWHERE,
+        nodes=WITHOUT_WEB,
         has_browser=True,
     ),
     "web_page": Suite(
         "Test the status page of the web node in Chromium during changes of the master.",
+        EVERYWHERE,
+        nodes=WITH_WEB,
         has_browser=True,
     ),
     "upgrade": Suite(
         "Test that `upgrade` loses no write, and stops at a node with a broken package.",
-        (DOCKER, VAGRANT),
+        DOCKER | VAGRANT,
         _own("upgrade"),
     ),
     "killed_everywhere": Suite(
-        "Kill every command and drill at each of its changes. Nightly.", NIGHTLY
+        "Kill every command and drill at each of its changes. Nightly.", NIGHTLY_EVERYWHERE
     ),
     "web_rounds": Suite(
-        "Run drills with visitors of the web node; `-- --rounds 3`. Nightly.", (NIGHTLY_DOCKER,)
+        "Run drills with visitors of the web node; `-- --rounds 3`. Nightly.", NIGHTLY_DOCKER
     ),
     "planned_rounds": Suite(
-        "Run many switchovers and restarts at full load; `-- --rounds 20`. Nightly.", NIGHTLY[:2]
+        "Run many switchovers and restarts at full load; `-- --rounds 20`. Nightly.",
+        NIGHTLY_LOCAL | NIGHTLY_DOCKER,
     ),
 }
+
+
+def _providers(tiers: Mapping[str, str], nodes: str = "") -> list[nox.param]:
+    return [
+        nox.param(provider, id=provider, tags=[*filter(None, (tier, provider, nodes))])
+        for provider, tier in tiers.items()
+    ]
+
+
+def _run_suite(session: nox.Session, name: str, provider: str, *flags: str) -> None:
+    suite = SUITES[name]
+    _require(session, provider)
+    if suite.has_browser:
+        _install_browser_packages(session)
+    path = f"tests/suites/test_{suite.name or name}.py"
+    _pytest(session, path, f"--provider={provider}", *suite.flags, *flags)
 
 
 def _add_session(name: str, suite: Suite) -> None:
     """Add the session of a suite; `-- --keep` keeps the nodes that it starts."""
 
     def run(session: nox.Session, provider: str) -> None:
-        _require(session, provider)
-        if suite.has_browser:
-            _install_browser_packages(session)
-        path = f"tests/suites/test_{suite.name or name}.py"
-        _pytest(session, path, f"{name}-{provider}", f"--provider={provider}", *suite.flags)
+        _run_suite(session, name, provider)
 
     run.__doc__ = suite.summary
-    backend = "virtualenv" if suite.has_browser else None
-    add = nox.session(name=name, venv_backend=backend, reuse_venv=True)
-    add(nox.parametrize("provider", suite.providers)(run))
+    nox.session(name=name)(nox.parametrize("provider", _providers(suite.tiers, suite.nodes))(run))
 
 
 for _name, _suite in SUITES.items():
     _add_session(_name, _suite)
 
+WITH_MACHINE_TESTS = ("ability", "commander", "failover", "proxy", "web", "web_page")
 
-@nox.session
-@nox.parametrize("version", [nox.param(site, id=str(site), tags=["nightly"]) for site in SITES])
+
+@nox.session(tags=[REST, "docker", WITH_WEB])
+@nox.parametrize("name", WITH_MACHINE_TESTS, ids=WITH_MACHINE_TESTS)
+def machines(session: nox.Session, name: str) -> None:
+    """Run those tests of a suite on Docker that local nodes cannot run."""
+    _run_suite(session, name, "docker", "-m", "machine")
+
+
+@nox.session(tags=[NIGHTLY, "docker"])
+@nox.parametrize("version", SITES, ids=map(str, SITES))
 def site_drills(session: nox.Session, version: int) -> None:
     """Run drills with a TYPO3 site, and stop all Redis servers for a time. Nightly."""
     flags = ("--provider=docker", f"--inventory=tests/suites/site-{version}.toml", "--rounds=3")
     _require(session, "docker")
-    _pytest(session, "tests/suites/test_site_drills.py", f"site_drills-{version}", *flags)
+    _pytest(session, "tests/suites/test_site_drills.py", *flags)
 
 
 @nox.session
-@nox.parametrize("provider", NIGHTLY)
+@nox.parametrize("provider", _providers(NIGHTLY_EVERYWHERE))
 def drill(session: nox.Session, provider: str) -> None:
     """Run a drill with every fault and write a report; `-- --rounds 3`. Nightly."""
     _require(session, provider)
@@ -401,31 +506,55 @@ def speed(session: nox.Session) -> None:
 
 @nox.session
 def matrix(session: nox.Session) -> None:
-    """Print the sessions of CI as JSON. In GitHub Actions, also write them to the step's output."""
-    words = ("--list-sessions", "--json", "--tags", *TAGS)
-    listed = json.loads(str(session.run(PYTHON, "-m", "nox", *words, silent=True)))
-    names = [entry["session"] for entry in listed]
-    line = f"sessions={json.dumps(names)}\n"
-    sys.stdout.write(line)
+    """Print the sessions of each workflow as JSON, also as outputs for GitHub Actions."""
+    del session
+    tags = list_sessions(QUICK, REST, NIGHTLY)
+    del tags["vagrantfile"]  # it has a job of its own, in a container
+    lists = {
+        "checks": [name for name in tags if NIGHTLY not in tags[name]],
+        "nightly": [name for name in tags if "vagrant" not in tags[name]],
+        "vagrant": [name for name in tags if "vagrant" in tags[name]],
+    }
+    lines = "".join(f"{key}={json.dumps(names)}\n" for key, names in lists.items())
+    sys.stdout.write(lines)
     if output := os.environ.get("GITHUB_OUTPUT"):
         with Path(output).open("a", encoding="utf-8") as file:
-            file.write(line)
+            file.write(lines)
 
 
-def _require(session: nox.Session, provider: str) -> None:
-    """Skip a session whose provider is not available; in CI this is an error."""
-    if reason := provider_unavailable(provider):
-        end = session.error if os.environ.get("CI") == "true" else session.skip
-        end(reason)
+def _require(session: nox.Session, provider: str = "") -> None:
+    """Skip a session that cannot run here. In CI that is an error if the command names it."""
+    if reason := obstacle(session.name, [provider]):
+        is_required = os.environ.get("CI") == "true" and session.name in sys.argv
+        (session.error if is_required else session.skip)(reason)
 
 
 def _install_browser_packages(session: nox.Session) -> None:
-    """Install the packages that control Chromium, next to the locked ones."""
-    session.install("-q", "--require-hashes", "-r", "requirements/browser.txt", silent=True)
-    home = Path(session.virtualenv.location)
-    session.env["PYTHONPATH"] = str(next(home.glob("lib/python*/site-packages")).resolve())
+    """Install the packages that control Chromium in a folder of their own, once for each lock."""
+    lock = Path("requirements/browser.txt")
+    folder = ROOT / ".nox" / f"browser-{sha256(lock.read_bytes()).hexdigest()[:12]}"
+    folder.parent.mkdir(exist_ok=True)
+    with FileLock(f"{folder}.lock"):
+        if not folder.exists():
+            words = ("--quiet", "--require-hashes", f"--requirement={lock}", f"--target={folder}")
+            session.run(PYTHON, "-m", "pip", "install", *words, silent=True)
+    session.env["PYTHONPATH"] = str(folder)
 
 
-def _pytest(session: nox.Session, path: str, name: str, *flags: str) -> None:
-    junit = f"--junitxml={REPORTS / f'junit-{name}.xml'}"
-    session.run(PYTHON, "-m", "pytest", path, junit, *flags, *session.posargs, external=True)
+def _report_name(session: nox.Session) -> str:
+    """Return the name of the session's JUnit file: `junit-failover-local.xml`."""
+    return f"junit-{session.name.replace('(', '-').removesuffix(')')}.xml"
+
+
+def _pytest(session: nox.Session, *words: str) -> None:
+    _require(session)
+    junit = f"--junitxml={REPORTS / _report_name(session)}"
+    session.run(PYTHON, "-m", "pytest", junit, *words, *session.posargs)
+
+
+def _bats(session: nox.Session, tags: str) -> None:
+    _require(session)
+    REPORTS.mkdir(exist_ok=True)
+    report = ("--report-formatter", "junit", "--output", str(REPORTS))
+    name = {"BATS_REPORT_FILENAME": _report_name(session)}
+    session.run("bats", *report, "--filter-tags", tags, "tests/shell", env=name)

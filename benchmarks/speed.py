@@ -3,7 +3,7 @@
 The table has the median of several rounds and the goal on two cores. Use a separate inventory:
 the benchmark creates its environment and deletes it with its data.
 
-    .venv/bin/nox -s speed -- --provider docker --rounds 5
+    nox -s speed -- --provider docker --rounds 5
 """
 
 import argparse

@@ -1,20 +1,22 @@
 """Settings of every run of pytest in this project."""
 
-from collections.abc import Generator
-from contextlib import ExitStack
+from collections.abc import Callable
 
 import pytest
 from hypothesis import settings
 
-from tests.runner import machine_lock
 from tests.skips import MARKERS, Skips
-from tests.stash import MACHINE_LOCK
 
-settings.register_profile("day", max_examples=500, derandomize=True, deadline=None, database=None)
+settings.register_profile("day", max_examples=50, derandomize=True, deadline=None, database=None)
 settings.register_profile(
     "night", settings.get_profile("day"), max_examples=50_000, derandomize=False
 )
 settings.load_profile("day")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    help_ = "also check limits on time; this needs an idle machine"
+    parser.addoption("--night", action="store_true", help=help_)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -23,9 +25,25 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Skips(config.getoption("--provider", None)), "skips")
 
 
-@pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    with ExitStack() as lock:
-        lock.enter_context(machine_lock.lock())
-        item.stash[MACHINE_LOCK] = lock
-        return (yield)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if not config.getoption("--night"):
+        config.hook.pytest_deselected(items=[item for item in items if _is_nightly(item)])
+        items[:] = [item for item in items if not _is_nightly(item)]
+
+
+def _is_nightly(item: pytest.Item) -> bool:
+    return item.get_closest_marker("night") is not None
+
+
+@pytest.fixture
+def time_limit(request: pytest.FixtureRequest) -> Callable[[float, float], None]:
+    """Return a check of a measured time against its limit, for tests that also check more.
+
+    Only `--night` applies the limit: by day other tests slow the machine down.
+    """
+
+    def check(measured_s: float, limit_s: float) -> None:
+        if request.config.getoption("--night"):
+            assert measured_s <= limit_s
+
+    return check

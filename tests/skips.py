@@ -8,19 +8,22 @@ Two markers name the condition:
 
 import os
 import shutil
-import tomllib
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cache
-from pathlib import Path
 
 import pytest
+
+from tests.runner.sessions import read_requirements
 
 MARKERS = (
     "only_on(*providers, reason): skip the test on other providers",
     "needs(name): skip the test on machines without it",
+    "machine: `only_on` leaves out local nodes; this plugin adds the marker",
 )
+HAS_REASON = ("skipped by", "marker")
+"""A property of a test. It reaches the report also from a worker of pytest-xdist."""
 
 
 def missing_php() -> str | None:
@@ -38,14 +41,7 @@ def missing_typo3() -> str | None:
 
 def missing_site_programs() -> str | None:
     """Return why no site can run on local nodes, None if one can."""
-    from redis_ha import tool
-
-    sessions = tomllib.loads(Path(__file__).with_name("sessions.toml").read_text())
-    for name in sessions["needs"]["site(local)"]:
-        program = sessions["programs"][name]
-        if not any(map(tool.locate, program["any"])):
-            return f"this machine has no {name}: {program['mend']}"
-    return None
+    return next(read_requirements().missing("site(local)"), None)
 
 
 NEEDS: dict[str, Callable[[], str | None]] = {
@@ -82,18 +78,20 @@ class Skips:
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         for item in items:
+            if any("local" not in marker.args for marker in item.iter_markers("only_on")):
+                item.add_marker("machine")
             if reason := skip_reason(item, self.provider):
-                self.reasons[item.nodeid] = reason
+                item.user_properties.append(HAS_REASON)
                 item.add_marker(pytest.mark.skip(reason=reason))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._record(report)
+        if report.skipped and HAS_REASON in map(tuple, report.user_properties):
+            self.reasons[report.nodeid] = report.longrepr[2].removeprefix("Skipped: ")
+        elif report.skipped:
+            self.others.append(report.nodeid)
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        self._record(report)
-
-    def _record(self, report: pytest.TestReport | pytest.CollectReport) -> None:
-        if report.skipped and report.nodeid not in self.reasons:
+        if report.skipped:
             self.others.append(report.nodeid)
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:

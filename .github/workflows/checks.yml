@@ -19,7 +19,7 @@ jobs:
     permissions:
       contents: read
     outputs:
-      sessions: ${{ steps.matrix.outputs.sessions }}
+      checks: ${{ steps.matrix.outputs.checks }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -57,7 +57,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session: ${{ fromJson(needs.sessions.outputs.sessions) }}
+        session: ${{ fromJson(needs.sessions.outputs.checks) }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:

@@ -11,9 +11,34 @@ concurrency:
   group: nightly
   cancel-in-progress: false
 
+env:
+  # Each session has a machine to itself, so the limits on time apply
+  PYTEST_ADDOPTS: --night
+
 jobs:
+  sessions:
+    name: nox -s matrix
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      contents: read
+    outputs:
+      nightly: ${{ steps.matrix.outputs.nightly }}
+      vagrant: ${{ steps.matrix.outputs.vagrant }}
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
+        with:
+          python-version: "3.11"
+      - run: ./inv --version
+      - id: matrix
+        run: .venv/bin/nox -s matrix
+
   session:
     name: nox -s ${{ matrix.session }}
+    needs: sessions
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ startsWith(matrix.session, 'killed_everywhere') && 350 || 90 }}
     permissions:
@@ -21,41 +46,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session:
-          - access_rounds(docker)
-          - anything
-          - data_faults(local)
-          - data_faults(docker)
-          - data_faults_of_two(local)
-          - data_faults_of_two(docker)
-          - drill(local)
-          - drill(docker)
-          - adopt_all(docker)
-          - firewalld(docker)
-          - obstacles(docker)
-          - production(docker)
-          - by_hand(docker)
-          - two_machines(docker)
-          - killed_everywhere(local)
-          - killed_everywhere(docker)
-          - proxy_long(local)
-          - proxy_long(docker)
-          - proxy_of_two(docker)
-          - settings(docker)
-          - site(docker)
-          - site_upgrades(docker)
-          - ddev(docker)
-          - web_of_bookworm(docker)
-          - web_rounds(docker)
-          - site_page(docker)
-          - site_drills(12)
-          - site_drills(13)
-          - site_drills(14)
-          - many_inventory_changes(local)
-          - extension_sites
-          - upgrade_from_release(docker)
-          - planned_rounds(local)
-          - planned_rounds(docker)
+        session: ${{ fromJson(needs.sessions.outputs.nightly) }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -64,7 +55,7 @@ jobs:
       - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
         with:
           python-version: "3.11"
-      - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends haproxy nginx-light php-fpm php-redis php-apcu redis-tools composer php-curl php-intl php-mbstring php-xml php-zip unzip php-sqlite3
+      - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends age bats haproxy redis-tools nginx-light php-fpm php-redis php-apcu composer php-curl php-intl php-mbstring php-xml php-zip unzip php-sqlite3 phpunit
       - run: ./inv --version
       - run: .venv/bin/nox -s "$SESSION"
         env:
@@ -122,6 +113,7 @@ jobs:
 
   machines:
     name: nox -s ${{ matrix.session }}
+    needs: sessions
     runs-on: ubuntu-24.04
     container:
       # Ubuntu 24.04 has no package of Vagrant
@@ -134,34 +126,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session:
-          - guard(vagrant)
-          - killed(vagrant)
-          - web(vagrant)
-          - notification(vagrant)
-          - made_up_role(vagrant)
-          - clients(vagrant)
-          - proxy(vagrant)
-          - proxy_long(vagrant)
-          - proxy_of_two(vagrant)
-          - provision(vagrant)
-          - settings(vagrant)
-          - sentinel(vagrant)
-          - ability(vagrant)
-          - write_and_read(vagrant)
-          - memory(vagrant)
-          - backup(vagrant)
-          - benchmark(vagrant)
-          - failover(vagrant)
-          - faults(vagrant)
-          - switchover(vagrant)
-          - commander(vagrant)
-          - web_page(vagrant)
-          - upgrade(vagrant)
-          - drill(vagrant)
-          - killed_everywhere(vagrant)
+        session: ${{ fromJson(needs.sessions.outputs.vagrant) }}
     steps:
-      - run: apt-get -qq update && apt-get -qq install --no-install-recommends ca-certificates chromium git iproute2 npm python3-venv redis-tools
+      - run: apt-get -qq update && apt-get -qq install --no-install-recommends age ca-certificates chromium git iproute2 npm python3-venv redis-tools
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false

@@ -88,27 +88,31 @@ def machines(environment: Environment) -> None:
     sys.stdout.write(f"{provider.described()}\n")
 
 
-@task(TaskGroup.DEVELOPMENT)
-def test() -> None:
-    """Run all tests that this machine can run.
+@task(
+    TaskGroup.DEVELOPMENT,
+    help={
+        "all": "run everything that a pull request needs; some of it needs Docker",
+        "rest": "run only what --all adds",
+    },
+)
+def test(all: bool = False, rest: bool = False) -> None:  # noqa: A002 - the name of the option
+    """Run the quick tests, which need no root and no Docker.
 
     With CI=true a test that cannot run is a failure.
     """
-    _require_checkout()
-    from tests.runner import run
-
-    run.run_parallel()
+    _run_tests(has_quick=all or not rest, has_rest=all or rest)
 
 
 @task(TaskGroup.DEVELOPMENT)
 def ci() -> None:
-    """Run the sessions of continuous integration."""
-    _require_checkout()
-    from tests.runner import run
-
-    run.run_in_order()
+    """Run the tests of a pull request, as test --all does."""
+    _run_tests(has_quick=True, has_rest=True)
 
 
-def _require_checkout() -> None:
+def _run_tests(*, has_quick: bool, has_rest: bool) -> None:
     if not IS_CHECKOUT:
         raise RedisHaError("an installed package has no tests; clone redis-ha to run them")
+    from tests.runner.run import run_tiers
+    from tests.runner.sessions import QUICK, REST
+
+    run_tiers(*[QUICK] * has_quick, *[REST] * has_rest)

@@ -371,6 +371,7 @@ def test_options_that_need_own_nodes_are_refused(task: tuple[str, ...], servers:
     assert (result.status, f"{task[1]}: not for existing servers" in result.error) == (2, True)
 
 
+@pytest.mark.night
 def test_doctor_takes_less_than_two_seconds_of_processor_time(servers: Servers) -> None:
     for existing, options in (
         (servers.plain, ()),

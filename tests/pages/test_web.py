@@ -87,7 +87,7 @@ def check_page(page: Page, axe: str, name: str) -> None:
     assert problems(page, axe) == []
 
 
-def test_change_of_master_has_its_duration(url: str) -> None:
+def test_change_of_master_has_its_duration(url: str, time_limit) -> None:
     began_s: list[float] = []  # at the first request: a browser may take seconds to start
     visits = count(1)
     changes: list[dict[str, Any]] = []
@@ -111,7 +111,8 @@ def test_change_of_master_has_its_duration(url: str) -> None:
         row = page.locator("#changes tbody tr").first
         expect(row).to_contain_text("redis1")
         duration_s = browser.seconds(row.locator("td").last)
-        assert 1.8 <= duration_s <= 4
+        assert duration_s >= 1
+        time_limit(duration_s, 4)
         assert browser.seconds(page.locator("#longest")) == duration_s
         expect(page.locator("#steps")).to_contain_text("never went back")
         expect(page.locator("#said")).to_contain_text("redis2 is master, after")

@@ -1,26 +1,24 @@
 """The Nox sessions of the checks, and the programs that each of them needs."""
 
 import json
-import shutil
 import subprocess
 import sys
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha import tool
-from redis_ha.places import ROOT_CMD
-from redis_ha.providers import docker_engine
+from redis_ha.errors import ProviderError
+from redis_ha.providers import docker_engine, vagrant_host
 from redis_ha.templates import PROJECT
 
 NOX = (sys.executable, "-m", "nox", "-f", str(PROJECT / "noxfile.py"))
-PROVIDERS = ("docker", "local")
-TAGS = ("source", *PROVIDERS)
-"""Tags of the sessions that need no more than a container engine."""
-OWN_NODES = "apart"
-"""Tag of sessions that start nodes of their own."""
-ALL_TAGS = (*TAGS, OWN_NODES, "vagrantfile")
+QUICK, REST, NIGHTLY = "quick", "rest", "nightly"
+"""The tags of the tiers: `./inv test`, what `--all` adds, and what runs only at night."""
+WITH_WEB, WITHOUT_WEB = "with-web", "without-web"
+SHARED_NODES = {WITH_WEB: "default", WITHOUT_WEB: "tests/suites/without-web.toml"}
+"""The tags of suites that can share their nodes, with the inventory of these nodes."""
 REQUIREMENTS = PROJECT / "tests" / "sessions.toml"
 
 
@@ -49,8 +47,12 @@ class Requirements:
     sessions: dict[str, tuple[str, ...]]
 
     def missing(self, session: str) -> Iterator[str]:
-        """Yield the missing programs of a session, each with the command that installs it."""
-        for name in self.sessions.get(session, ()):
+        """Yield the missing programs of a session, each with the command that installs it.
+
+        An entry without a provider applies to all providers that have no entry of their own.
+        """
+        suite = session.partition("(")[0]
+        for name in self.sessions.get(session) or self.sessions.get(suite, ()):
             program = self.programs[name]
             if not program.path():
                 yield f"no {program.names[0]}: {program.fix}"
@@ -66,26 +68,33 @@ def read_requirements(path: Path = REQUIREMENTS) -> Requirements:
     return Requirements(programs, {name: tuple(names) for name, names in table["needs"].items()})
 
 
-def list_sessions() -> dict[str, list[str]]:
-    """Return the tags of every session of CI by its name."""
-    command = (*NOX, "--list-sessions", "--json", "--tags", *ALL_TAGS)
+def list_sessions(*tags: str) -> dict[str, list[str]]:
+    """Return the sessions that have one of these tags, each with all its tags."""
+    command = (*NOX, "--list-sessions", "--json", "--tags", *tags)
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     return {session["session"]: session["tags"] for session in json.loads(output)}
 
 
-def unavailable(sessions: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
-    """Yield the sessions that cannot run on this machine, and why."""
-    requirements = read_requirements()
-    for name, tags in sessions.items():
-        reasons = [*map(provider_unavailable, tags), *requirements.missing(name)]
-        yield from ((name, reason) for reason in reasons if reason)
+def obstacle(name: str, tags: Collection[str]) -> str | None:
+    """Return why a session cannot run on this machine, None if it can."""
+    providers = (find() for provider, find in PROVIDER_OBSTACLES.items() if provider in tags)
+    return next(filter(None, [*providers, *read_requirements().missing(name)]), None)
 
 
-def provider_unavailable(provider: str) -> str | None:
-    """Return why a provider cannot start nodes on this machine, None if it can."""
-    if provider == "docker":
-        engine = docker_engine.find_engine()
-        return None if engine.answers else engine.refusal
-    if provider == "vagrant" and not shutil.which("vagrant"):
-        return f"no vagrant: {ROOT_CMD} vagrant.install"
+def _docker_obstacle() -> str | None:
+    engine = docker_engine.find_engine()
+    return docker_engine.compose_problem() if engine.answers else engine.refusal
+
+
+def _vagrant_obstacle() -> str | None:
+    try:
+        vagrant_host.require_programs(vagrant_host.choose_hypervisor((), vagrant_host.AUTOMATIC))
+    except ProviderError as error:
+        return str(error)
     return None
+
+
+PROVIDER_OBSTACLES: dict[str, Callable[[], str | None]] = {
+    "docker": _docker_obstacle,
+    "vagrant": _vagrant_obstacle,
+}

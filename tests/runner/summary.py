@@ -1,6 +1,5 @@
 """The sum of all test results, from the JUnit files of the sessions."""
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -9,25 +8,13 @@ from xml.etree import ElementTree
 
 from redis_ha.text import shorten
 
-LOST = re.compile(r"(\b|_)lost(\b|_)")
-"""The text of a failure about lost data."""
-TEST_NAME = re.compile(r"\btest_\w+")
-"""A traceback has the name of its test, whichever assertion has failed."""
-
 
 @dataclass
 class TestSummary:
-    """The tests of all sessions; skipped ones by reason.
-
-    Args:
-        unstable: the failures of sessions that ran a second time.
-        has_lost_data: whether a test failed because of lost writes or keys.
-    """
+    """The tests of all sessions; skipped ones by reason."""
 
     passed: int = 0
     failed: list[str] = field(default_factory=list)
-    unstable: list[str] = field(default_factory=list)
-    has_lost_data: bool = False
     skipped: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
 
     def add(self, case: ElementTree.Element, session: str) -> None:
@@ -39,8 +26,6 @@ class TestSummary:
             error := case.find("error")
         ) is not None:
             self.failed.append(f"{name}: {shorten(_message(error))}")
-            text = f"{error.get('message')} {error.text}"
-            self.has_lost_data |= bool(LOST.search(TEST_NAME.sub("", text)))
         else:
             self.passed += 1
 
@@ -51,7 +36,6 @@ class TestSummary:
             yield from (f"  {name}" for name in names)
         skipped = sum(map(len, self.skipped.values()))
         yield f"{self.passed} passed, {len(self.failed)} failed, {skipped} skipped"
-        yield from (f"failed in the first run: {name}" for name in self.unstable)
         yield from (f"failed: {name}" for name in self.failed)
 
 

@@ -1,8 +1,7 @@
 """Fixtures of the suites. They use the running environment, or start one."""
 
-import os
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,10 +17,6 @@ from redis_ha.providers import PROVIDERS
 from redis_ha.provision import apply
 from tests import periods
 from tests.contract.inv import Inv
-from tests.runner import machine_lock
-from tests.runner.machine_lock import MachineLock
-from tests.runner.run import INVENTORY
-from tests.stash import MACHINE_LOCK
 from tests.suites.other_machine import CLIENT, OUTSIDER, Container
 from tests.suites.visitor_drills import LIGHT_LOAD
 
@@ -31,7 +26,7 @@ SUMMARY = pytest.StashKey[list[str]]()
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--provider", choices=list(PROVIDERS), required=True)
-    parser.addoption("--inventory", default=os.environ.get(INVENTORY, "default"))
+    parser.addoption("--inventory", default="default")
     parser.addoption("--rounds", type=int, default=10, help="rounds of each fault in long suites")
     parser.addoption("--seed", type=int, default=0, help="seed of random changes")
     parser.addoption("--every", type=int, default=1, help="kill at every Nth journal entry only")
@@ -88,15 +83,6 @@ def settled(environment: Environment) -> None:
 
 
 @pytest.fixture
-def alone(request: pytest.FixtureRequest) -> MachineLock:
-    """Run alone on this machine, for tests that measure time; includes `settled`."""
-    lock: ExitStack = request.node.stash[MACHINE_LOCK]
-    lock.close()  # other tests may run until the Sentinels are ready
-    request.getfixturevalue("settled")
-    return lock.enter_context(machine_lock.lock(exclusive=True))
-
-
-@pytest.fixture
 def default_periods_until_healed(settled: None, monkeypatch: pytest.MonkeyPatch) -> None:
     """Use the default periods of Sentinel until a drill measures nothing more.
 
@@ -109,20 +95,6 @@ def default_periods_until_healed(settled: None, monkeypatch: pytest.MonkeyPatch)
             return wait_recovered(environment, *arguments)
 
     monkeypatch.setattr(run, "_wait_recovered", wait_with_short_periods)
-
-
-@pytest.fixture
-def alone_until_healed(
-    alone: MachineLock, default_periods_until_healed: None, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Run alone on this machine until the fault of a drill with one round ends."""
-    wait_recovered = run._wait_recovered
-
-    def share_and_wait(*arguments: Any) -> Any:
-        alone.share()
-        return wait_recovered(*arguments)
-
-    monkeypatch.setattr(run, "_wait_recovered", share_and_wait)
 
 
 @pytest.fixture

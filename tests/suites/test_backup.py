@@ -111,13 +111,13 @@ def test_restore_takes_append_only_files_of_another_redis(
 
 
 def test_drill_finds_every_write_after_a_restore(
-    environment: Environment, light_load: float
+    environment: Environment, light_load: float, time_limit
 ) -> None:
     plan = DrillPlan("restore", report.HISTORIES, load=light_load)
     (round_,) = run.run_drill(environment, plan, print_round).rounds
     assert (round_.writes.lost, round_.problems, round_.verdict) == (0, (), "valid")
-    assert round_.rto_s is not None
-    assert 0 < round_.rto_s < LONGEST_S
+    assert round_.rto_s > 0
+    time_limit(round_.rto_s, LONGEST_S)
 
 
 def test_a_damaged_backup_is_refused_before_any_change(

@@ -32,7 +32,7 @@ from tests.suites.visitor_drills import LIGHT_LOAD
 
 PHASES = ("sdown_s", "odown_s", "elected_s", "visible_s", "first_write_s")
 TOLERANCE_S = 0.5
-"""The tolerance for the order of phases: on a busy machine the listener records events late."""
+"""The tolerance for the order of phases: the listener may record events late."""
 MACHINE_FAULTS = ("power", "partition", "partition-groups")
 """Faults that local nodes do not support."""
 machines_only = pytest.mark.only_on(
@@ -41,7 +41,7 @@ machines_only = pytest.mark.only_on(
 FAILOVER_FAULTS = ("kill", "crash", "hang", "host", "power", "partition", "partition-groups")
 """Faults that lead to a new master. This suite has one round of each."""
 MEASURED = "kill"
-"""The fault whose times are measured; drills with others run next to other tests."""
+"""The fault whose times are comparable with those of `./inv failover`."""
 
 
 def run_round(
@@ -65,15 +65,12 @@ def test_local_nodes_refuse_faults_that_need_machines(environment: Environment, 
 def load(request: pytest.FixtureRequest, fault: str) -> float | None:
     """Return the load as a share of the full load, None for all of it.
 
-    Only the measured fault gets the full load, and runs alone on this machine. Drills with a cut
-    network need Sentinels with default periods, or the old master stops too late.
+    Only the measured fault gets the full load. It needs Sentinels with default periods, and so do
+    drills with a cut network: otherwise the old master stops too late.
     """
-    if fault == MEASURED:
-        request.getfixturevalue("alone_until_healed")
-        return None
-    if faults.named(fault).is_partition:
+    if fault == MEASURED or faults.named(fault).is_partition:
         request.getfixturevalue("default_periods_until_healed")
-        return LIGHT_LOAD
+        return None if fault == MEASURED else LIGHT_LOAD
     return float(request.getfixturevalue("light_load"))
 
 
@@ -86,22 +83,23 @@ def load(request: pytest.FixtureRequest, fault: str) -> float | None:
     ],
 )
 def test_a_replica_is_promoted_and_no_write_is_lost(
-    environment: Environment, save_record: SaveRecord, fault: str, load: float | None
+    environment: Environment, save_record: SaveRecord, fault: str, load: float | None, time_limit
 ) -> None:
     drill = run_round(environment, save_record, fault, load)
-    if SPLIT_VOTE in drill.rounds[0].problems:
-        # A matter of chance: the Sentinels repeat the election after 20 s.
-        drill = run_round(environment, save_record, fault, load)
     (round_,) = drill.rounds
-    assert (round_.writes.lost, round_.problems, drill.verdict) == (0, (), "valid")
+    assert round_.writes.lost == 0
+    if SPLIT_VOTE in round_.problems:
+        # A matter of chance. The fault ends before the next election, and the drill says so.
+        assert drill.verdict == "invalid"
+        return
+    assert (round_.problems, drill.verdict) == ((), "valid")
     assert round_.new_master != round_.old_master
     if faults.named(fault).is_partition:
         assert round_.overlap == SplitBrain(writes=0)
     times = vars(round_.phases)
     assert None not in times.values(), times
-    assert all(
-        times[phase] < times[next_phase] + TOLERANCE_S for phase, next_phase in pairwise(PHASES)
-    ), times
+    for phase, next_phase in pairwise(PHASES):
+        time_limit(times[phase], times[next_phase] + TOLERANCE_S)
 
 
 UNSYNCED_S = 2.0

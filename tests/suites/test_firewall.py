@@ -156,6 +156,7 @@ def test_firewall_that_locks_this_machine_out_ends_by_itself(
     protected: Environment,
     containers: tuple[Container, Container],
     monkeypatch: pytest.MonkeyPatch,
+    time_limit,
 ) -> None:
     def without_ssh(template: str, **values: Any) -> str:
         text = render(template, **values)
@@ -168,7 +169,7 @@ def test_firewall_that_locks_this_machine_out_ends_by_itself(
         patch.setattr(firewall, "BACK_S", 10)
         with pytest.raises(RedisHaError, match="redis1: the new firewall locked this machine out"):
             change(protected)
-    assert now_s() - start_s < LONGEST_S
+    time_limit(now_s() - start_s, LONGEST_S)
     address = protected.node("redis1").address
     assert containers[0].ask(address, 6379) == REFUSED
     assert containers[1].ask(address, 6379).startswith("-NOAUTH")

@@ -20,7 +20,7 @@ from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
 from tests.suites.server_settings import file_differences
 
-pytestmark = [pytest.mark.usefixtures("alone"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 
 FULL_LOAD = 1.0
 COMPARED_ROUNDS = 3

@@ -124,7 +124,7 @@ def host_fault(environment: Environment) -> str:
 
 @pytest.mark.parametrize(("fault", "max_failed"), [("kill", 0), ("hang", 30), (HOST_LOSS, 30)])
 def test_the_proxy_holds_new_connections_during_a_failover(
-    environment: Environment, save_record: SaveRecord, fault: str, max_failed: int
+    environment: Environment, save_record: SaveRecord, fault: str, max_failed: int, time_limit
 ) -> None:
     fault = host_fault(environment) if fault == HOST_LOSS else fault
     target = make_target(environment, fault)
@@ -135,11 +135,13 @@ def test_the_proxy_holds_new_connections_during_a_failover(
     save_record("proxy", {"fault": fault, **results}, f"{fault}: {results}")
     assert len([write for write in record.failed(NEW) if write.began_s > fault_s]) <= max_failed
     assert 1 <= len(record.failed(KEPT)) <= 3
-    assert max(reconnect_times(record, at_s, target.master).values()) < RECONNECT_S
+    time_limit(max(reconnect_times(record, at_s, target.master).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
 
 
-def test_the_proxy_follows_a_switchover(environment: Environment, save_record: SaveRecord) -> None:
+def test_the_proxy_follows_a_switchover(
+    environment: Environment, save_record: SaveRecord, time_limit
+) -> None:
     old = str(query.read_snapshot(environment).master)
     with writing(environment) as record:
         start_s = now_s()
@@ -149,13 +151,13 @@ def test_the_proxy_follows_a_switchover(environment: Environment, save_record: S
     save_record("proxy", {"fault": "switchover", **results}, f"switchover: {results}")
     assert record.writes_of(NEW)[-1].node == record.writes_of(KEPT)[-1].node == result.new_master
     assert len(record.failed(NEW)) <= 3  # the proxy detects the change within 0.1 s
-    assert max(reconnect_times(record, start_s, old).values()) < RECONNECT_S
+    time_limit(max(reconnect_times(record, start_s, old).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
 
 
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes have no network of their own")
 def test_the_proxy_disconnects_clients_from_an_isolated_master(
-    environment: Environment, save_record: SaveRecord
+    environment: Environment, save_record: SaveRecord, time_limit
 ) -> None:
     target = make_target(environment, "partition")
     with writing(environment) as record, faults.inject("partition", target) as at_s:
@@ -165,12 +167,12 @@ def test_the_proxy_disconnects_clients_from_an_isolated_master(
     results = {**figures(record, at_s, target.master), "late_s": round(max(late), 3)}
     save_record("proxy", {"fault": "partition", **results}, f"partition: {results}")
     assert record.written_to_old_master() == []
-    assert max(late) < DISCONNECT_S
+    time_limit(max(late), DISCONNECT_S)
     assert record.first_s(NEW, at_s, target.master) > 0
 
 
 def test_a_restarted_proxy_connects_only_to_the_master(
-    environment: Environment, proxy_node: Node
+    environment: Environment, proxy_node: Node, time_limit
 ) -> None:
     master = query.read_snapshot(environment).master
     with writing(environment) as record:
@@ -180,7 +182,7 @@ def test_a_restarted_proxy_connects_only_to_the_master(
     acknowledged = [write.node for write in record.writes if write.node]
     assert set(acknowledged) == {master}
     assert not [write for write in record.writes if "READONLY" in write.error]
-    assert max(write.took_s for write in record.writes if write.node) < RECONNECT_S
+    time_limit(max(write.took_s for write in record.writes if write.node), RECONNECT_S)
 
 
 def test_a_reloaded_proxy_closes_old_connections_after_a_switchover(

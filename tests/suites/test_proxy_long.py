@@ -57,7 +57,7 @@ def test_the_proxy_refuses_connections_at_once_in_a_long_outage(
     assert max(reconnect_s.values()) < RECONNECT_S
 
 
-@pytest.mark.usefixtures("alone")
+@pytest.mark.usefixtures("settled")
 def test_the_overhead_of_the_proxy_is_limited(
     environment: Environment, save_record: SaveRecord
 ) -> None:

@@ -27,7 +27,7 @@ from tests.suites.site_drills import SiteRound
 from tests.suites.test_tls import provision
 
 pytestmark = [
-    pytest.mark.usefixtures("alone"),
+    pytest.mark.usefixtures("settled"),
     pytest.mark.timeout(3600),
     pytest.mark.needs("TYPO3"),
 ]

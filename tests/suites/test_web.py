@@ -342,7 +342,7 @@ def test_the_session_handler_of_php_redis_works(
 
 
 def test_pages_without_sessions_work_while_redis_is_down(
-    inv: Inv, running: Environment, base: str
+    inv: Inv, running: Environment, base: str, time_limit
 ) -> None:
     try:
         for node in running.redis_nodes:
@@ -351,7 +351,7 @@ def test_pages_without_sessions_work_while_redis_is_down(
         start_s = now_s()
         status, body, _ = load(f"{base}/")
         assert (status, "The web node works" in body) == (200, True)
-        assert now_s() - start_s < PAGE_TIMEOUT_S
+        time_limit(now_s() - start_s, PAGE_TIMEOUT_S)
     finally:
         up = inv("up")
     assert up.status == 0, up.err

@@ -89,7 +89,7 @@ def test_the_status_page_shows_the_master_and_a_counter(
     ],
 )
 def test_the_status_page_shows_the_new_master_and_the_outage(
-    environment: Environment, url: str, master: str, save_record: SaveRecord, fault: str
+    environment: Environment, url: str, master: str, save_record: SaveRecord, fault: str, time_limit
 ) -> None:
     name = f"web-page-{environment.choice.name}-{fault}"
     with browser.page(url) as page:
@@ -105,7 +105,8 @@ def test_the_status_page_shows_the_new_master_and_the_outage(
         expect(page.locator("#steps")).to_contain_text("never went back")
     assert observer.counts == sorted(observer.counts)
     low, high = OUTAGE_S[fault]
-    assert low <= outage_s <= high
+    assert outage_s >= low
+    time_limit(outage_s, high)
     if fault in ("kill", "hang"):
         assert observer.had_no_master
     save_record(

@@ -28,7 +28,7 @@ from tests.suites import visitor_drills
 from tests.suites.conftest import SaveRecord
 from tests.suites.visitor_drills import VisitorRound
 
-pytestmark = [pytest.mark.usefixtures("web_node", "alone"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.usefixtures("web_node", "settled"), pytest.mark.timeout(3600)]
 
 MAX_ERRORS = {"kill": 2, "switchover": 2, "hang": 10, "power": 10}
 """The limit for errors in one round. There are 25 visitors with one request at a time."""

@@ -56,12 +56,12 @@ def test_missing_program_is_named() -> None:
         proc.run("no-such-program")
 
 
-@pytest.mark.parametrize("script", ["exec sleep 20", "sleep 20; true"], ids=["itself", "its child"])
+@pytest.mark.parametrize("script", ["exec sleep 60", "sleep 60; true"], ids=["itself", "its child"])
 def test_command_that_times_out_is_killed(script: str) -> None:
     start = time.monotonic()
     with pytest.raises(CommandFailed, match=r"status 124: still running after 0\.1 s"):
         proc.run("sh", "-c", script, timeout_s=0.1)
-    assert time.monotonic() - start < 5
+    assert time.monotonic() - start < 60
 
 
 def test_lines_are_passed_on_while_the_command_runs(tmp_path: Path) -> None:

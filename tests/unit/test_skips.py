@@ -39,9 +39,14 @@ def _project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None
     monkeypatch.setenv("CI", "true")
 
 
-def run(pytester: pytest.Pytester, tests: str) -> pytest.RunResult:
+def run(pytester: pytest.Pytester, tests: str, *flags: str) -> pytest.RunResult:
     pytester.makepyfile(test_it=tests)
-    return pytester.runpytest_inprocess("-p", "no:cacheprovider")
+    return pytester.runpytest_inprocess("-p", "no:cacheprovider", *flags)
+
+
+def test_tests_that_local_nodes_cannot_run_can_be_selected(pytester: pytest.Pytester) -> None:
+    result = run(pytester, TESTS, "-m", "machine", "--collect-only", "--quiet")
+    assert [line for line in result.outlines if "::" in line] == ["test_it.py::test_network"]
 
 
 def test_markers_skip_with_a_reason(pytester: pytest.Pytester) -> None:
@@ -77,3 +82,20 @@ def test_skip_without_a_marker_is_listed_outside_ci(
     result = run(pytester, TESTS + WITHOUT_MARKER)
     assert result.ret == 0
     result.stdout.fnmatch_lines(["skipped without a marker *::test_silent"])
+
+
+NIGHT = """
+import pytest
+
+@pytest.mark.night
+def test_speed(): assert False
+
+def test_data_and_speed(time_limit): time_limit(2.0, 1.0)
+"""
+
+
+def test_limits_on_time_apply_only_at_night(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("from tests.conftest import *")
+    pytester.makeini("[pytest]\nmarkers = night")
+    run(pytester, NIGHT).assert_outcomes(passed=1, deselected=1)
+    run(pytester, NIGHT, "--night").assert_outcomes(failed=2)

@@ -13,14 +13,13 @@ import yaml
 
 from redis_ha.templates import PROJECT
 from tests.runner import run
-from tests.runner.sessions import ALL_TAGS, PROVIDERS
+from tests.runner.sessions import NIGHTLY, QUICK, REST, list_sessions
 
 WORKFLOWS = sorted((PROJECT / ".github" / "workflows").glob("*.yml"))
 SESSION = re.compile(r"nox -s ['\"]?([\w(),]+|\$SESSION)['\"]?")
 PREPARES = ("./inv --version", "./inv vagrant.install", "sudo apt-get ", "apt-get ")
 PINNED = re.compile(r"^[\w./-]+@[0-9a-f]{40}$")
-NIGHTLY_TAGS = ("nightly", "vagrant")
-FROM_NOX = "${{ fromJson(needs.sessions.outputs.sessions) }}"
+FROM_NOX = re.compile(r"\$\{\{ fromJson\(needs\.sessions\.outputs\.(\w+)\) }}")
 
 
 def nox(*words: str) -> str:
@@ -31,8 +30,7 @@ def nox(*words: str) -> str:
 @pytest.fixture(scope="module")
 def tagged() -> dict[str, set[str]]:
     """Return the tags of every session that has one."""
-    output = nox("--list-sessions", "--json", "--tags", *ALL_TAGS, *NIGHTLY_TAGS)
-    return {entry["session"]: set(entry["tags"]) for entry in json.loads(output)}
+    return {name: set(tags) for name, tags in list_sessions(QUICK, REST, NIGHTLY).items()}
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +53,7 @@ def problems(jobs: dict[str, Any], known: set[str]) -> list[str]:
         sessions = job.get("strategy", {}).get("matrix", {}).get("session", [])
         if isinstance(sessions, list):
             found += [f"{name}: no session {entry}" for entry in sessions if entry not in known]
-        elif sessions != FROM_NOX:
+        elif not FROM_NOX.fullmatch(sessions):
             found.append(f"{name}: its sessions are not Nox's own list")
         for step in job["steps"]:
             if "uses" in step and not PINNED.match(step["uses"]):
@@ -77,18 +75,24 @@ def test_jobs_call_sessions_that_exist_and_nothing_else(path: Path, known: set[s
     assert problems(jobs(path), known) == []
 
 
-def test_the_checks_run_every_session_of_ci(tagged: dict[str, set[str]]) -> None:
-    output = nox("-s", "matrix")
-    line = next(line for line in output.splitlines() if line.startswith("sessions="))
-    alone = having(tagged, "vagrantfile")
-    of_the_matrix = set(json.loads(line.removeprefix("sessions=")))
-    assert of_the_matrix == tagged.keys() - alone - having(tagged, *NIGHTLY_TAGS)
-    checks = jobs(WORKFLOWS[0])
-    matrices = [job.get("strategy", {}).get("matrix") for job in checks.values()]
-    assert {"session": FROM_NOX} in matrices
-    lines = [step.get("run", "") for job in checks.values() for step in job["steps"]]
-    called = {name for line in lines for name in SESSION.findall(line)}
-    assert called == {"matrix", "$SESSION"} | alone
+@pytest.fixture(scope="module")
+def matrices() -> dict[str, list[str]]:
+    """Return the lists of sessions that `nox -s matrix` gives to the workflows."""
+    lines = (line.partition("=") for line in nox("-s", "matrix").splitlines())
+    return {key: json.loads(names) for key, _, names in lines}
+
+
+def sessions_of(workflow: str, matrices: dict[str, list[str]]) -> set[str]:
+    """Return the sessions that a workflow runs."""
+    text = (PROJECT / ".github/workflows" / workflow).read_text(encoding="utf-8")
+    for key in re.findall(r"needs\.sessions\.outputs\.(\w+)", text):
+        assert f"{key}: ${{{{ steps.matrix.outputs.{key} }}}}" in text
+    listed = {name for key in FROM_NOX.findall(text) for name in matrices[key]}
+    return listed | set(SESSION.findall(text)) - {"matrix", "$SESSION"}
+
+
+def test_a_pull_request_runs_the_first_two_tiers(tagged, matrices) -> None:
+    assert sessions_of("checks.yml", matrices) == having(tagged, QUICK, REST)
 
 
 @pytest.mark.parametrize(
@@ -110,10 +114,14 @@ def test_the_workflows_are_found() -> None:
     assert [path.name for path in WORKFLOWS] == ["checks.yml", "nightly.yml"]
 
 
-def test_nightly_workflow_runs_every_nightly_session(tagged: dict[str, set[str]]) -> None:
-    matrices = [job["strategy"]["matrix"] for job in jobs(WORKFLOWS[1]).values()]
-    rows = [entry["session"] for entry in matrices if "session" in entry]
-    assert sorted(entry for row in rows for entry in row) == sorted(having(tagged, *NIGHTLY_TAGS))
+def test_the_night_runs_all_tiers_with_their_limits_on_time(tagged, matrices) -> None:
+    assert sessions_of("nightly.yml", matrices) == tagged.keys() - {"vagrantfile"}
+    assert yaml.safe_load(WORKFLOWS[1].read_text())["env"] == {"PYTEST_ADDOPTS": "--night"}
+
+
+def test_plain_nox_runs_the_quick_tier(tagged: dict[str, set[str]]) -> None:
+    selected = {entry["session"] for entry in json.loads(nox("--list-sessions", "--json"))}
+    assert selected == having(tagged, QUICK)
 
 
 def test_nightly_workflow_tests_every_python_on_both_architectures() -> None:
@@ -128,4 +136,4 @@ def test_nightly_workflow_tests_every_python_on_both_architectures() -> None:
 
 
 def test_the_longest_jobs_exist(tagged: dict[str, set[str]]) -> None:
-    assert {*run.FIRST} <= {*PROVIDERS, *tagged}
+    assert {*run.FIRST} <= tagged.keys()

@@ -37,12 +37,14 @@ def test_a_missing_program_comes_with_its_fix(machine: set[str]) -> None:
         "no npm: make npm",
         "no chromium: apt-get install chromium",
     ]
+    assert len(list(REQUIREMENTS.missing("it(docker)"))) == 2
     assert list(REQUIREMENTS.missing("another")) == []
 
 
 def test_the_table_has_only_existing_sessions_and_programs() -> None:
     table = sessions.read_requirements()
-    assert set(table.sessions) <= set(sessions.list_sessions())
+    listed = sessions.list_sessions(sessions.QUICK, sessions.REST)
+    assert set(table.sessions) <= {*listed, *(name.partition("(")[0] for name in listed)}
     assert {name for names in table.sessions.values() for name in names} == set(table.programs)
 
 
