@@ -112,7 +112,7 @@ def test_machine_that_does_not_start_is_an_error(
         *("the variable goes before it", "machines stay where they are", "other machines"),
     ],
 )
-def test_hypervisor_is_selected_in_this_order(  # noqa: PLR0917 - a table's columns
+def test_hypervisor_is_selected_in_this_order(
     here: str,
     setting: str,
     variable: str,
