@@ -1,18 +1,74 @@
-"""The errors that end a command, each with its exit status."""
+"""The errors that end a command, each with its exit status, and the parts of their messages."""
 
-import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 
 from redis_ha.text import printable
 
 
+@dataclass(frozen=True)
+class Diagnosis:
+    """What is wrong, where, and what to do. Code reads the fields; the sentence is for users.
+
+    Args:
+        problem: what is wrong. With a server it continues that name: `is down`.
+        server: the Redis or Sentinel as messages name it.
+        node: the name of the node. Without a server the sentence begins with it and a colon.
+        fix: what the operator can do, or can expect.
+        kind: a name for this problem that does not depend on its wording.
+        is_temporary: it may end by itself.
+    """
+
+    problem: str
+    server: str = ""
+    node: str = ""
+    fix: str = ""
+    kind: str = ""
+    is_temporary: bool = False
+
+    @property
+    def statement(self) -> str:
+        """Return the sentence without the fix."""
+        if self.server:
+            return f"{self.server} {self.problem}"
+        return f"{self.node}: {self.problem}" if self.node else self.problem
+
+    def __str__(self) -> str:
+        return f"{self.statement}; {self.fix}" if self.fix else self.statement
+
+
 class RedisHaError(Exception):
-    """The command cannot do its work; the message has the reason and the fix (exit status 2)."""
+    """The command cannot do its work (exit status 2).
+
+    Args:
+        problems: diagnoses, or a text that makes one with `server`, `node` and `fix`.
+    """
 
     exit_status = 2
 
+    def __init__(self, *problems: object, server: str = "", node: str = "", fix: str = "") -> None:
+        super().__init__(*problems)
+        self.diagnoses = [
+            item if isinstance(item, Diagnosis) else Diagnosis(str(item), server, node, fix)
+            for item in problems or ("",)
+        ]
+
+    @property
+    def diagnosis(self) -> Diagnosis:
+        """Return the first diagnosis; most errors have only one."""
+        return self.diagnoses[0]
+
+    def revise(self, change: Callable[[Diagnosis], Diagnosis]) -> None:
+        """Change every diagnosis, and with them the message."""
+        self.diagnoses = [*map(change, self.diagnoses)]
+        self.args = tuple(self.diagnoses)
+
     def __str__(self) -> str:
-        return printable(super().__str__())
+        """Return one line; a fix that all diagnoses share comes once, at the end."""
+        *others, last = self.diagnoses
+        is_shared = all(other.fix == last.fix for other in others)
+        parts = [other.statement if is_shared else str(other) for other in others]
+        return printable("; ".join([*parts, str(last)]))
 
 
 class InventoryError(RedisHaError):
@@ -51,8 +107,8 @@ class ServerRefused(RedisHaError):
         reply: the unchanged reply.
     """
 
-    def __init__(self, message: str, *, command: str = "", reply: str = "") -> None:
-        super().__init__(message)
+    def __init__(self, problem: str | Diagnosis, *, command: str = "", reply: str = "") -> None:
+        super().__init__(problem)
         self.command, self.reply = command, reply
 
 
@@ -82,9 +138,8 @@ class CommandFailed(RedisHaError):
     def __init__(self, where: str, argv: tuple[str, ...], status: int, output: str) -> None:
         self.where, self.argv, self.status, self.output = where, argv, status, output
         tail = " | ".join(line.strip() for line in output.strip().splitlines()[-3:])
-        super().__init__(
-            f"{where}: `{' '.join(argv)}` ended with status {status}: {tail or 'no output'}"
-        )
+        problem = f"`{' '.join(argv)}` ended with status {status}: {tail or 'no output'}"
+        super().__init__(problem, node=where)
 
 
 class Unwritable(RedisHaError):
@@ -97,8 +152,8 @@ class Unwritable(RedisHaError):
 
     def __init__(self, where: str, path: str, output: str) -> None:
         reason = (output.strip().splitlines() or ["unknown reason"])[0].rpartition(": ")[2]
-        node = f"{where}: " if where else ""
-        super().__init__(f"{node}cannot write {path}: {reason}; fix this and repeat the command")
+        fix = "fix this and repeat the command"
+        super().__init__(f"cannot write {path}: {reason}", node=where, fix=fix)
 
 
 class NotStarted(RedisHaError):
@@ -114,20 +169,12 @@ class SeveralFailed(RedisHaError):
 
     def __init__(self, errors: Mapping[str, RedisHaError]) -> None:
         self.exit_status = max(error.exit_status for error in errors.values())
-        super().__init__(_join_messages([_with_name(*item) for item in errors.items()]))
-
-
-def _with_name(name: str, error: RedisHaError) -> str:
-    """Return the message of an error, with the node's name unless it begins with that."""
-    message = str(error)
-    start = re.split(r": |\(", message, maxsplit=1)[0]
-    return message if re.search(rf"\b{re.escape(name)}\b", start) else f"{name}: {message}"
-
-
-def _join_messages(messages: list[str]) -> str:
-    """Join messages in one line; if all have the same fix, it comes once at the end."""
-    parts = [message.partition("; ") for message in messages]
-    fixes = {fix for _, _, fix in parts}
-    if len(fixes) > 1:
-        return "; ".join(messages)
-    return "; ".join([*(reason for reason, _, _ in parts), *filter(None, fixes)])
+        super().__init__(
+            *(
+                item
+                if item.server or item.node == name
+                else replace(item, problem=item.statement, node=name)
+                for name, error in errors.items()
+                for item in error.diagnoses
+            )
+        )

@@ -90,7 +90,7 @@ def run(
                 process_group=0,
             )
         except OSError as error:
-            raise ProviderError(f"{where}: cannot run `{argv[0]}`: {error.strerror}") from error
+            raise ProviderError(f"cannot run `{argv[0]}`: {error.strerror}", node=where) from error
         with (
             process,
             interrupt.ended_by(lambda: _send(signal.SIGTERM, process)),
@@ -182,7 +182,7 @@ def background(*argv: str, where: str = HERE) -> Iterator[Background]:
                 process_group=0,
             )
         except OSError as error:
-            raise ProviderError(f"{where}: cannot run `{argv[0]}`: {error.strerror}") from error
+            raise ProviderError(f"cannot run `{argv[0]}`: {error.strerror}", node=where) from error
         with process:
             try:
                 yield Background(process, errors)

@@ -167,8 +167,10 @@ def _require_room(node: Node, size: int) -> None:
     needed_mib = max(int(used[0]), size >> 20) + 1
     if int(free) <= needed_mib:
         raise CheckFailed(
-            f"{node.name}: {folder} has {free} MiB free, and needs more than {needed_mib} to keep "
-            "the present data; nothing was changed: make room, and repeat the command"
+            f"{folder} has {free} MiB free, and needs more than {needed_mib} to keep "
+            "the present data",
+            node=node.name,
+            fix="nothing was changed: make room, and repeat the command",
         )
 
 
@@ -188,7 +190,7 @@ def _upload(node: Node, file: Source) -> None:
     checked = rdb.run_check(node, f"{folder}/{FILE}")
     if not checked.ok:
         reason = last_line(checked.stdout + checked.stderr)
-        raise CheckFailed(f"{node.name} cannot load {file.path}: {reason}")
+        raise CheckFailed(f"cannot load {file.path}: {reason}", server=node.name)
 
 
 def _delete_upload(node: Node) -> None:

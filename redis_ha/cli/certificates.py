@@ -44,8 +44,8 @@ def certificates(environment: Environment, json: bool = False) -> None:
             for entry in served
         )
         show(table("", columns, rows))
-    if problems := [str(entry) for entry in served if entry.problem]:
-        raise CheckFailed("; ".join(problems))
+    if problems := [entry.diagnosis for entry in served if entry.diagnosis]:
+        raise CheckFailed(*problems)
 
 
 @environment_task(

@@ -94,7 +94,7 @@ def up(
     note(steps.summary)
     for service, reason in result.missing_services.items():
         note(f"no {service}: {reason}")
-    for problem in peers.peer_problems(result.snapshot):
+    for problem in map(str, peers.peer_problems(result.snapshot)):
         note(problem)
     if json:
         _print_status(environment, result.snapshot)

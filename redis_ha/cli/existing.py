@@ -7,6 +7,7 @@ import stat
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -37,7 +38,7 @@ def opened(
             note(f"master {environment.topology.name}, existing servers: nothing is changed")
             yield environment
     except RedisHaError as error:
-        error.args = (existing.by_hand(str(error)).replace(existing.ADD_TLS, tls_fix),)
+        error.revise(partial(existing.by_hand, fixes=existing.BY_HAND | {"tls": tls_fix}))
         raise
 
 
@@ -52,23 +53,22 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
             with masked(login.secrets):
                 return existing.discover(sentinels, servers["master"], login)
         except existing.PasswordNeeded as error:
-            passwords[error.role] = _ask_password(error, users[error.role])
+            passwords[error.role] = _ask_password(error.diagnosis.server, users[error.role])
 
 
-def _ask_password(error: RedisHaError, user: str) -> str:
+def _ask_password(server: str, user: str) -> str:
     """Ask for a password in the terminal.
 
     Raises:
         RedisHaError: there is no terminal, or no answer.
     """
-    if sys.stdin.isatty():
-        name = str(error).partition(" (")[0]
-        if password := getpass.getpass(f"Password of {user or 'default'} on {name}: "):
-            return password
-    server = str(error).partition(" refuses")[0]
+    prompt = f"Password of {user or 'default'} on {server}: "
+    if sys.stdin.isatty() and (password := getpass.getpass(prompt)):
+        return password
     raise RedisHaError(
-        f"{server} asks for a password: use --password-file, or set REDIS_HA_REDIS_PASSWORD and "
-        "REDIS_HA_SENTINEL_PASSWORD"
+        "asks for a password: use --password-file, or set REDIS_HA_REDIS_PASSWORD and "
+        "REDIS_HA_SENTINEL_PASSWORD",
+        server=server,
     )
 
 

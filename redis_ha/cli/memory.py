@@ -119,15 +119,9 @@ def _fill(environment: Environment, size: str, *, json: bool) -> None:
 def _show(memory: Memory, findings: Sequence[Finding]) -> None:
     from redis_ha.cli.doctor import settings_table
     from redis_ha.memory import model
-    from redis_ha.providers import EXISTING
 
-    summary = model.memory_verdict(memory)
-    if memory.provider == EXISTING:
-        from redis_ha.cluster import existing
-
-        summary = existing.by_hand(summary)
     good = not any(finding.is_wrong for finding in findings)
-    verdict(summary, good=good)
+    verdict(model.memory_verdict(memory), good=good)
     say(memory_facts(memory))
     show(purposes(memory))
     if any(purpose.keys_a_minute is not None for purpose in memory.purposes):

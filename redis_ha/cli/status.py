@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
@@ -14,7 +15,7 @@ from rich.text import Text
 
 from redis_ha.cli import output
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.text import endpoint
 from redis_ha.wait import ticks
@@ -152,18 +153,26 @@ def changes_between(before: Snapshot, after: Snapshot) -> Iterator[str]:
         yield from (f"Sentinel {now.name}: {change}" for change in _sentinel_changes(sentinel, now))
 
 
+def _without_name(refusal: Diagnosis | None) -> str:
+    return str(replace(refusal, server="", node="")) if refusal else ""
+
+
 def _redis_changes(old: RedisState, new: RedisState) -> Iterator[str]:
     if old.role != new.role:
         yield f"{old.role} -> {new.role}"
     elif old.link != new.link:
         yield f"link to its master {old.link} -> {new.link}"
     if old.refusal != new.refusal:
-        yield (new.refusal or "accepts commands again").removeprefix(f"{new.name} ")
+        yield _without_name(new.refusal) or "accepts commands again"
 
 
 def _sentinel_changes(old: SentinelState, new: SentinelState) -> Iterator[str]:
     if (old.error is None) != (new.error is None):
-        yield "answers again" if new.error is None else new.refusal or "does not answer"
+        yield (
+            "answers again"
+            if new.error is None
+            else _without_name(new.refusal) or "does not answer"
+        )
     elif old.master != new.master:
         yield f"names {new.master} as master, before {old.master}"
     elif old.is_in_tilt != new.is_in_tilt:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import wraps
 from types import MappingProxyType
@@ -58,7 +58,8 @@ def masked(owner: Environment | Secrets) -> Iterator[None]:
     try:
         yield
     except RedisHaError as error:
-        error.args = (owner.masked(str(error)),)
+        mask = owner.masked
+        error.revise(lambda item: replace(item, problem=mask(item.problem), fix=mask(item.fix)))
         raise
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from redis_ha.cluster.client import Server, all_servers, server_connection
 from redis_ha.concurrency import run_each
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 
@@ -26,14 +26,14 @@ class ServedCertificate:
         issuer: the name of its CA.
         until: the end of its validity.
         serial: its serial number in hexadecimal digits.
-        problem: why clients cannot use the server with TLS, empty if they can.
+        diagnosis: why clients cannot use the server with TLS, None if they can.
     """
 
     server: str
     subject: str = ""
     issuer: str = ""
     until: datetime | None = None
-    problem: str = ""
+    diagnosis: Diagnosis | None = None
     serial: str = ""
 
     @property
@@ -46,13 +46,16 @@ class ServedCertificate:
         """Say whether it should be renewed now."""
         return self.days is not None and self.days < WARN_DAYS
 
-    def __str__(self) -> str:
-        is_named = self.problem.startswith(self.server)
-        return self.problem if is_named else f"{self.server}: {self.problem}"
+    @property
+    def problem(self) -> str:
+        """Return the diagnosis in words, empty without one."""
+        return str(self.diagnosis or "")
 
     def as_json(self) -> dict[str, Any]:
         until = self.until and self.until.isoformat(timespec="seconds")
-        return {**vars(self), "until": until, "days": self.days}
+        record = {**vars(self), "until": until, "problem": self.problem, "days": self.days}
+        del record["diagnosis"]
+        return record
 
 
 def served_certificates(environment: Environment) -> list[ServedCertificate]:
@@ -64,12 +67,14 @@ def served_certificates(environment: Environment) -> list[ServedCertificate]:
             connection: Any = client.connection_pool.get_connection()
             socket = connection._sock
             if not isinstance(socket, ssl.SSLSocket):
-                return ServedCertificate(server.name, problem="it does not use TLS")
+                raise RedisHaError("does not use TLS", server=server.name)
             return _parsed(server, socket.getpeercert() or {})
 
     results = run_each(all_servers(environment), read)
     return [
-        ServedCertificate(name, problem=str(result)) if isinstance(result, RedisHaError) else result
+        ServedCertificate(name, diagnosis=result.diagnosis)
+        if isinstance(result, RedisHaError)
+        else result
         for name, result in results.items()
     ]
 
@@ -77,7 +82,8 @@ def served_certificates(environment: Environment) -> list[ServedCertificate]:
 def _parsed(server: Server, certificate: dict[str, Any]) -> ServedCertificate:
     """Return a certificate from the form of `getpeercert`."""
     until = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
-    problem = "it has expired" if until < datetime.now(UTC) else ""
+    expired = Diagnosis("has an expired certificate", server.name, kind="certificate")
+    problem = expired if until < datetime.now(UTC) else None
     subject, issuer = (_common_name(certificate[part]) for part in ("subject", "issuer"))
     return ServedCertificate(
         server.name, subject, issuer, until, problem, certificate["serialNumber"]

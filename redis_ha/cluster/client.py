@@ -4,14 +4,14 @@ import socket
 import ssl
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, WrongPassword
+from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable, WrongPassword
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Connect, Environment
@@ -19,77 +19,83 @@ from redis_ha.places import CMD
 from redis_ha.providers import routes
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
-from redis_ha.text import endpoint
+from redis_ha.text import bracketed, endpoint
 
-CONFIG_HINT = "was it brought up with REDIS_HA_REDIS_PASSWORD or REDIS_HA_SENTINEL_PASSWORD set?"
 TLS = "TLS"
 """Stands for the reply of a server that accepts only TLS."""
 EXPIRED = "certificate has expired"
 """Stands for that of a server with such a certificate. The library for TLS calls it so."""
 
-
-@dataclass(frozen=True)
-class ErrorHint:
-    """The meaning of an error reply.
-
-    Args:
-        text: follows the server's name.
-        fix: what the operator can do.
-        is_temporary: the error may end within seconds.
-    """
-
-    text: str
-    fix: str
-    is_temporary: bool = False
-
-
-HINTS: Mapping[str, ErrorHint] = {
-    "OOM": ErrorHint(
-        "has used up its maxmemory and may evict nothing", "raise `redis.maxmemory` or delete keys"
+WRONG_PASSWORD = Diagnosis(
+    "refuses the password",
+    fix="was this environment brought up with REDIS_HA_REDIS_PASSWORD or "
+    "REDIS_HA_SENTINEL_PASSWORD set?",
+    kind="password",
+)
+HINTS: Mapping[str, Diagnosis] = {
+    "OOM": Diagnosis(
+        "has used up its maxmemory and may evict nothing",
+        fix="raise `redis.maxmemory` or delete keys",
+        kind="memory",
     ),
-    "MISCONF": ErrorHint(
+    "MISCONF": Diagnosis(
         "takes no writes because its last save failed",
-        "see its log; most often the disk is full",
+        fix="its log says why, most often the disk is full",
+        kind="disk",
     ),
-    "NOREPLICAS": ErrorHint(
-        "takes no writes because too few replicas are in sync", f"`{CMD} status` names them", True
+    "NOREPLICAS": Diagnosis(
+        "takes no writes because too few replicas are in sync",
+        fix=f"`{CMD} status` names them",
+        kind="few_replicas",
+        is_temporary=True,
     ),
-    "READONLY": ErrorHint("is a replica and takes no writes", f"`{CMD} status` names the master"),
-    "BUSY": ErrorHint(
+    "READONLY": Diagnosis(
+        "is a replica and takes no writes", fix=f"`{CMD} status` names the master", kind="read_only"
+    ),
+    "BUSY": Diagnosis(
         "is busy with a script or function",
-        f"`{CMD} heal` ends it where the server allows that",
+        fix=f"`{CMD} heal` ends it where the server allows that",
+        kind="busy",
     ),
-    "LOADING": ErrorHint("loads its data", "wait until it has", is_temporary=True),
-    "MASTERDOWN": ErrorHint(
-        "has lost its master and serves no old data", f"`{CMD} status` shows the cause", True
+    "LOADING": Diagnosis(
+        "loads its data", fix="wait until it has", kind="loading", is_temporary=True
     ),
-    "NOPERM": ErrorHint(
-        "denies this tool's user a right", "give that user all rights again (ACL SETUSER)"
+    "MASTERDOWN": Diagnosis(
+        "has lost its master and serves no old data",
+        fix=f"`{CMD} status` shows the cause",
+        kind="link",
+        is_temporary=True,
     ),
-    "NOAUTH": ErrorHint("refuses the password of this environment", CONFIG_HINT),
-    "WRONGPASS": ErrorHint("refuses the password of this environment", CONFIG_HINT),
-    "ERR max number of clients reached": ErrorHint(
+    "NOPERM": Diagnosis(
+        "denies this tool's user a right",
+        fix="give that user all rights again (ACL SETUSER)",
+        kind="own_rights",
+    ),
+    "NOAUTH": WRONG_PASSWORD,
+    "WRONGPASS": WRONG_PASSWORD,
+    "ERR max number of clients reached": Diagnosis(
         "refuses new connections because `maxclients` is reached",
-        "end some or raise `maxclients`",
+        fix="end some or raise `maxclients`",
+        kind="maxclients",
     ),
-    "DENIED": ErrorHint(
+    "DENIED": Diagnosis(
         "is in protected mode and accepts only local connections",
-        f"it is not provisioned yet: `{CMD} provision`",
+        fix=f"it is not provisioned yet: `{CMD} provision`",
+        kind="protected_mode",
     ),
-    TLS: ErrorHint(
-        "speaks TLS, this environment does not",
-        "turn `port` on and `tls-port` off in its redis.conf",
+    TLS: Diagnosis(
+        "speaks TLS",
+        fix="this environment does not: turn `port` on and `tls-port` off in its redis.conf",
+        kind="tls",
     ),
-    EXPIRED: ErrorHint("has an expired certificate", f"`{CMD} certificates.renew` replaces it"),
+    EXPIRED: Diagnosis(
+        "has an expired certificate",
+        fix=f"`{CMD} certificates.renew` replaces it",
+        kind="certificate",
+    ),
 }
-"""By the beginning of the reply."""
-
-NO_HINT = ErrorHint("refuses", "its log may say more")
-
-
-def hint_for(reply: str) -> ErrorHint:
-    """Return the meaning of an error reply."""
-    return next((hint for start, hint in HINTS.items() if reply.startswith(start)), NO_HINT)
+"""The meaning of an error reply, by its beginning."""
+NO_HINT = Diagnosis("refuses", fix="its log may say more", kind="refusal")
 
 
 def server_error(server: str, command: str, reply: str) -> RedisHaError:
@@ -99,11 +105,21 @@ def server_error(server: str, command: str, reply: str) -> RedisHaError:
         server: its name in the message.
         command: the command that failed, empty if unknown.
     """
-    kind = WrongPassword if reply.startswith(("NOAUTH", "WRONGPASS")) else ServerRefused
-    hint, source = hint_for(reply), f"{command}: " if command else ""
+    hint = next((hint for start, hint in HINTS.items() if reply.startswith(start)), NO_HINT)
+    source = f"{command}: " if command else ""
     first_sentence = reply.split(". ", maxsplit=1)[0].rstrip(".")
     details = "" if reply in (TLS, EXPIRED) else f" ({source}{first_sentence})"
-    return kind(f"{server} {hint.text}; {hint.fix}{details}", command=command, reply=reply)
+    diagnosis = replace(hint, server=server, problem=hint.problem + details)
+    error = WrongPassword if hint is WRONG_PASSWORD else ServerRefused
+    return error(diagnosis, command=command, reply=reply)
+
+
+def with_address(server: str, address: str, port: int) -> str:
+    """Return the name of a server for messages. An existing server has only its address."""
+    place = endpoint(address, port)
+    if server in (place, f"Sentinel {place}"):
+        return server
+    return place if server == bracketed(address) else f"{server} ({place})"
 
 
 def server_reply(error: redis.RedisError) -> str | None:
@@ -374,7 +390,7 @@ def connection(
         yield client
     except redis.RedisError as error:
         raise _converted(
-            error, client, f"{server} ({endpoint(address, port)})", address, port
+            error, client, with_address(server, address, port), address, port
         ) from None
     finally:
         client.close()
@@ -391,9 +407,9 @@ def _converted(
         reply = connect_error(address, port)
     if reply is None:
         reason = str(error).rstrip(".").split(". ")[-1]
-        return Unreachable(f"{server} does not answer: {reason}")
+        return Unreachable(f"does not answer: {reason}", server=server)
     if UNPROTECTED in reply:
-        return Unreachable(f"{server} asks for no password: it is not provisioned yet")
+        return Unreachable("asks for no password: it is not provisioned yet", server=server)
     command = client.last_command if isinstance(client, RememberingClient) else ""
     return server_error(server, command, reply)
 

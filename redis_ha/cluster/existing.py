@@ -14,11 +14,11 @@ from types import MappingProxyType
 from typing import Any, NoReturn, cast
 
 from redis_ha.cluster import health, peers, query
-from redis_ha.cluster.client import CONFIG_HINT, HINTS, TLS, connection, send
+from redis_ha.cluster.client import connection, send
 from redis_ha.cluster.sentinel import SentinelClient, SentinelInfo, pairs
 from redis_ha.cluster.state import UNREACHABLE, RedisState, Snapshot, UnexpectedServer
 from redis_ha.concurrency import run_each
-from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError, WrongPassword
+from redis_ha.errors import CheckFailed, Diagnosis, NotApplicable, RedisHaError, WrongPassword
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.node import NodeSpec
@@ -26,7 +26,6 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Connect, Environment
 from redis_ha.nodes.limited import LimitedNode, LimitedUnits
-from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, Choice, Host
 from redis_ha.roles.process import Processes
 from redis_ha.roles.sentinel import Sentinel
@@ -107,7 +106,7 @@ class PasswordNeeded(WrongPassword):
     """
 
     def __init__(self, error: WrongPassword, role: str) -> None:
-        super().__init__(str(error), command=error.command, reply=error.reply)
+        super().__init__(error.diagnosis, command=error.command, reply=error.reply)
         self.role = role
 
 
@@ -378,7 +377,11 @@ def read_snapshot(existing: ExistingSet) -> Snapshot:
     nodes = tuple(
         _as_reported(node, served.get(f"{node.address}:{node.port}")) for node in snapshot.nodes
     )
-    return replace(snapshot, nodes=nodes, watched=MappingProxyType({}))
+    sentinels = tuple(
+        replace(sentinel, refusal=sentinel.refusal and by_hand(sentinel.refusal))
+        for sentinel in snapshot.sentinels
+    )
+    return replace(snapshot, nodes=nodes, sentinels=sentinels, watched=MappingProxyType({}))
 
 
 def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
@@ -392,9 +395,13 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
         priority = node.info.get("slave_priority")
     refusal = node.refusal and by_hand(node.refusal)
     if node.is_locked:
-        refusal = (
-            f"{endpoint(node.address, node.port)} refuses the password that the master accepts, so "
-            "clients cannot log in after a failover; set the same password on all nodes"
+        refusal = Diagnosis(
+            "refuses the password that the master accepts, so clients cannot log in after a "
+            "failover",
+            endpoint(node.address, node.port),
+            node.name,
+            fix="set the same password on all nodes",
+            kind="other_password",
         )
     return replace(
         node,
@@ -407,39 +414,38 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
 
 ADD_TLS = "add --tls or --ca FILE"
 BY_HAND = {
-    f"`{CMD} provision` gives it all rights again": "ACL SETUSER there gives it them",
-    f"`{CMD} provision` sets it": "set the right one there",
-    f"`{CMD} heal` repairs the network": "look at the network and its firewalls",
-    f"`{CMD} heal` repairs it": "look at the network and its firewalls",
-    f"`{CMD} heal` ends it where the server allows that": "SCRIPT KILL or FUNCTION KILL ends it "
-    "if it has not written",
-    f"`{CMD} up` starts missing nodes": "start the missing replicas",
-    "`redis.maxmemory`": "`maxmemory`",
-    ", which is not in the inventory,": "",
-    f" of this environment; {CONFIG_HINT}": "",
-    HINTS["NOPERM"].fix: "log in as a user who has it (--user, --sentinel-user)",
-    HINTS["DENIED"].fix: "set a password there, or run this command on that machine",
-    f"{HINTS[TLS].text}; {HINTS[TLS].fix}": f"speaks TLS; {ADD_TLS}",
+    "busy": "SCRIPT KILL or FUNCTION KILL ends it if it has not written",
+    "certificate": "replace it there",
+    "few_replicas": "start the missing replicas",
+    "memory": "raise `maxmemory` or delete keys",
+    "network": "look at the network and its firewalls",
+    "own_rights": "log in as a user who has it (--user, --sentinel-user)",
+    "password": "",
+    "protected_mode": "set a password there, or run this command on that machine",
+    "sentinel_login": "set the right one there",
+    "sentinel_rights": "ACL SETUSER there allows it",
+    "tls": ADD_TLS,
 }
-"""What this tool does on its own nodes, and what an operator does on existing servers."""
-_TWICE = re.compile(r"(\S+) \((\1(?::\d+)?)\)")
-"""A server whose name is its address."""
+"""The fixes for existing servers, by the kinds of problems whose fix needs an inventory."""
 
 
-def by_hand(message: str) -> str:
-    """Return a message about an existing server: without commands that only change own nodes."""
-    for command, manual in BY_HAND.items():
-        message = message.replace(command, manual)
-    return _TWICE.sub(r"\2", message)
+def by_hand(diagnosis: Diagnosis, fixes: Mapping[str, str] = BY_HAND) -> Diagnosis:
+    """Return a diagnosis with the fix for existing servers."""
+    return replace(diagnosis, fix=fixes.get(diagnosis.kind, diagnosis.fix))
+
+
+def diagnose(existing: ExistingSet, snapshot: Snapshot) -> list[Diagnosis]:
+    """Return all problems of an existing set."""
+    return [
+        *map(by_hand, health.diagnose_servers(snapshot)),
+        *_no_candidate(snapshot),
+        *(_remembered_problem(existing, snapshot, server) for server in remembered(snapshot)),
+    ]
 
 
 def problems(existing: ExistingSet, snapshot: Snapshot) -> list[str]:
-    """Return all problems of an existing set in words."""
-    return [
-        *map(by_hand, health.failures(snapshot)),
-        *_no_candidate(snapshot),
-        *(remembered_text(existing, snapshot, server) for server in remembered(snapshot)),
-    ]
+    """Return the result of `diagnose` in words."""
+    return [*map(str, diagnose(existing, snapshot))]
 
 
 def require_master(existing: ExistingSet) -> None:
@@ -450,20 +456,24 @@ def require_master(existing: ExistingSet) -> None:
     """
     snapshot = read_snapshot(existing)
     if snapshot.master is None:
-        raise CheckFailed("; ".join(problems(existing, snapshot)))
+        raise CheckFailed(*diagnose(existing, snapshot))
 
 
-def _no_candidate(snapshot: Snapshot) -> Iterator[str]:
-    replicas = snapshot.replicas
+def _no_candidate(snapshot: Snapshot) -> Iterator[Diagnosis]:
+    replicas, fix = snapshot.replicas, ""
     known = [server for server in peers.unexpected_servers(snapshot) if server.kind == "replica"]
     if not snapshot.master and known:
         names = ", ".join(server.address for server in known)
-        yield f"{names} were not asked: only the master tells which replicas are connected"
+        problem = f"{names} were not asked: only the master tells which replicas are connected"
     elif snapshot.master and not replicas:
-        yield f"{snapshot.master} has no replica that could replace it"
+        problem = f"{snapshot.master} has no replica that could replace it"
     elif replicas and not any(replica.priority for replica in replicas):
         names = ", ".join(replica.name for replica in replicas)
-        yield f"no replica can be promoted: `replica-priority` is 0 on {names}; set it to 100"
+        problem = f"no replica can be promoted: `replica-priority` is 0 on {names}"
+        fix = "set it to 100"
+    else:
+        return
+    yield Diagnosis(problem, fix=fix, kind="no_candidate")
 
 
 def remembered(snapshot: Snapshot) -> list[UnexpectedServer]:
@@ -479,21 +489,22 @@ def remembered(snapshot: Snapshot) -> list[UnexpectedServer]:
     ]
 
 
-def remembered_text(existing: ExistingSet, snapshot: Snapshot, server: UnexpectedServer) -> str:
-    """Return the effect of such a server, and what to do."""
-    name = f"{server.kind} {server.address}"
+REMEMBERED = {"replica": "remembered_replica", "Sentinel": "remembered_sentinel"}
+"""The kinds of problem for such servers."""
+
+
+def _remembered_problem(
+    existing: ExistingSet, snapshot: Snapshot, server: UnexpectedServer
+) -> Diagnosis:
+    name, kind = f"{server.kind} {server.address}", REMEMBERED[server.kind]
     if server.lives:
-        return f"{name} answers the Sentinels, but the master does not list it as connected"
-    effect = ""
+        problem = "answers the Sentinels, but the master does not list it as connected"
+        return Diagnosis(problem, name, kind=kind)
+    problem = "is remembered, does not answer"
     if server.kind == "Sentinel":
-        effect = f" and counts in the majority ({peers.describe_votes(snapshot)})"
-    return f"{name} is remembered, does not answer{effect}; start it, or {forget(existing)}"
-
-
-def forget(existing: ExistingSet) -> str:
-    """Return how to make Sentinels forget servers."""
-    name = existing.topology.name
-    return (
-        f"send `SENTINEL RESET {name}` to one Sentinel after the other, 30 s apart, while the "
-        "master runs"
+        problem += f" and counts in the majority ({peers.describe_votes(snapshot)})"
+    fix = (
+        f"start it, or send `SENTINEL RESET {existing.topology.name}` to one Sentinel after the "
+        "other, 30 s apart, while the master runs"
     )
+    return Diagnosis(problem, name, fix=fix, kind=kind)

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, replace
 from typing import Any
 
 from redis_ha import version
@@ -14,7 +14,7 @@ from redis_ha.cluster.state import (
     SentinelState,
     Snapshot,
 )
-from redis_ha.errors import CheckFailed
+from redis_ha.errors import CheckFailed, Diagnosis
 from redis_ha.places import CMD
 from redis_ha.roles.users import DEFAULT
 
@@ -22,78 +22,66 @@ SOON_S = 3.0
 """The longest time between a refused login and the end of the last connection to the server."""
 RECONNECTS_S = 15.0
 """The time that all Sentinels need to reconnect after a start."""
+PROVISION = f"`{CMD} provision` sets it"
 
 
-@dataclass(frozen=True)
-class FailoverBlocker:
-    """A problem that prevents or endangers a failover.
-
-    Args:
-        message: the problem in words.
-        needs_action: it does not end by itself.
-        fix: the command or setting that fixes it.
-    """
-
-    message: str
-    needs_action: bool = True
-    fix: str = f"{CMD} provision"
-
-
-def blockers(snapshot: Snapshot) -> Iterator[FailoverBlocker]:
+def blockers(snapshot: Snapshot) -> Iterator[Diagnosis]:
     """Yield every problem that prevents or endangers a failover."""
     yield from cluster_blockers(snapshot)
     for sentinel in snapshot.sentinels:
         if not sentinel.error and (blocker := sentinel_blocker(sentinel, snapshot)):
-            yield replace(blocker, message=f"Sentinel {sentinel.name} {blocker.message}")
+            yield blocker
 
 
-def cluster_blockers(snapshot: Snapshot) -> Iterator[FailoverBlocker]:
+def cluster_blockers(snapshot: Snapshot) -> Iterator[Diagnosis]:
     """Yield missing permissions, duplicate Sentinel ids and wrong Sentinel settings."""
     for node in snapshot.nodes:
         yield from _missing_rights(node)
     for sentinels in _with_same_myid(snapshot):
-        yield FailoverBlocker(
-            f"Sentinels {' and '.join(sentinel.name for sentinel in sentinels)} have the same myid "
-            "and count as one: on one of them, stop Sentinel, take the lines `sentinel myid` and "
+        yield Diagnosis(
+            "have the same myid and count as one",
+            f"Sentinels {' and '.join(sentinel.name for sentinel in sentinels)}",
+            fix="on one of them, stop Sentinel, take the lines `sentinel myid` and "
             "`sentinel known-sentinel` out of its sentinel.conf, and start it",
-            fix="another `sentinel myid`",
+            kind="same_myid",
         )
     for sentinel in snapshot.sentinels:
         for name, value in sentinel.settings.items():
             expected = snapshot.watched.get(name, value)
             if value != expected:
-                yield FailoverBlocker(
-                    f"Sentinel {sentinel.name} runs with {name} {value}, the inventory has "
-                    f"{expected}: `{CMD} provision` sets it"
-                )
+                problem = f"runs with {name} {value}, the inventory has {expected}"
+                yield _about(sentinel, "sentinel_setting", problem, PROVISION)
 
 
-def sentinel_blocker(sentinel: SentinelState, snapshot: Snapshot) -> FailoverBlocker | None:
-    """Return why a Sentinel cannot use servers that answer, in words after its name."""
+def sentinel_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
+    """Return why a Sentinel cannot use servers that answer."""
     return _redis_blocker(sentinel, snapshot) or _peer_blocker(sentinel, snapshot)
 
 
-def _missing_rights(node: RedisState) -> Iterator[FailoverBlocker]:
+def _about(state: RedisState | SentinelState, kind: str, problem: str, fix: str = "") -> Diagnosis:
+    """Return a problem of one server."""
+    if isinstance(state, SentinelState):
+        return Diagnosis(problem, f"Sentinel {state.name}", state.node, fix, kind)
+    return Diagnosis(problem, state.name, state.name, fix, kind)
+
+
+def _missing_rights(node: RedisState) -> Iterator[Diagnosis]:
     unknown = [permission for permission in node.denials if permission.is_unknown]
     if unknown:
-        yield FailoverBlocker(
-            f"{node.name} has no {_commands(unknown)} for Sentinel, and takes part in no failover: "
-            "take `rename-command` out of its redis.conf and restart it"
-        )
+        problem = f"has no {_commands(unknown)} for Sentinel, and takes part in no failover"
+        fix = "take `rename-command` out of its redis.conf and restart it"
+        yield _about(node, "renamed_command", problem, fix)
     by_effect = defaultdict(list)
     for permission in node.denials:
         if not permission.is_unknown:
             by_effect[permission.user, permission.effect].append(permission)
     for (user, effect), missing in by_effect.items():
+        problem = f"denies Sentinel's user {user} {_commands(missing)}, and {effect}"
         rules = " ".join(permission.rule for permission in missing)
-        fix = (
-            f"`{CMD} provision` gives it all rights again"
-            if user == DEFAULT or missing[0].is_managed
-            else f"`ACL SETUSER {user} {rules}` there allows it"
-        )
-        yield FailoverBlocker(
-            f"{node.name} denies Sentinel's user {user} {_commands(missing)}, and {effect}: {fix}"
-        )
+        kind, fix = "user_rights", f"`ACL SETUSER {user} {rules}` there allows it"
+        if user == DEFAULT or missing[0].is_managed:
+            kind, fix = "sentinel_rights", f"`{CMD} provision` gives it all rights again"
+        yield _about(node, kind, problem, fix)
 
 
 def _commands(permissions: list[MissingPermission]) -> str:
@@ -107,7 +95,7 @@ def _with_same_myid(snapshot: Snapshot) -> list[list[SentinelState]]:
     return [sentinels for myid, sentinels in by_id.items() if myid and len(sentinels) > 1]
 
 
-def _redis_blocker(sentinel: SentinelState, snapshot: Snapshot) -> FailoverBlocker | None:
+def _redis_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
     alive = {node.name: node for node in snapshot.nodes if not (node.has_error or node.denials)}
     lost = {
         server.node: _has_refused_login(alive[server.node], server)
@@ -115,15 +103,16 @@ def _redis_blocker(sentinel: SentinelState, snapshot: Snapshot) -> FailoverBlock
         if server.node and server.node in alive and not server.is_usable
     }
     return _connection_blocker(
+        sentinel,
         lost,
         _has_just_started(sentinel, [alive[name] for name in lost if name]),
-        f"cannot log in to {{names}}: its `auth-pass` is wrong there; `{CMD} provision` sets it",
+        "cannot log in to {names}: its `auth-pass` is wrong there",
         "cannot use {names}, which answers: the network between them is cut, or a command that it "
-        f"needs is denied; `{CMD} heal` repairs the network",
+        "needs is denied",
     )
 
 
-def _peer_blocker(sentinel: SentinelState, snapshot: Snapshot) -> FailoverBlocker | None:
+def _peer_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
     duplicates = {peer.name for group in _with_same_myid(snapshot) for peer in group}
     alive = {
         (peer.node, peer.port): peer
@@ -136,12 +125,11 @@ def _peer_blocker(sentinel: SentinelState, snapshot: Snapshot) -> FailoverBlocke
         if peer.node and (peer.node, peer.port) in alive and not peer.is_usable
     }
     return _connection_blocker(
+        sentinel,
         lost,
         _has_just_started(sentinel, [peer for peer in alive.values() if peer.name in lost]),
-        f"cannot log in to Sentinels {{names}}: its `sentinel-pass` is wrong; `{CMD} provision` "
-        "sets it",
-        "cannot reach Sentinels {names}, which answer: the network between them is cut; "
-        f"`{CMD} heal` repairs it",
+        "cannot log in to Sentinels {names}: its `sentinel-pass` is wrong",
+        "cannot reach Sentinels {names}, which answer: the network between them is cut",
     )
 
 
@@ -157,8 +145,12 @@ def _has_just_started(
 
 
 def _connection_blocker(
-    lost: Mapping[str, bool], has_started: bool, no_login: str, no_route: str
-) -> FailoverBlocker | None:
+    sentinel: SentinelState,
+    lost: Mapping[str, bool],
+    has_started: bool,
+    no_login: str,
+    no_route: str,
+) -> Diagnosis | None:
     """Return why a Sentinel cannot use servers that answer.
 
     Args:
@@ -166,16 +158,18 @@ def _connection_blocker(
         has_started: a recent start explains the missing connections.
         no_login, no_route: the messages for a refused login and for other causes, with `{names}`.
     """
-    refusing = [name for name, refuses in lost.items() if refuses]
-    if refusing:
-        return FailoverBlocker(no_login.format(names=", ".join(refusing)))
+    if not lost:
+        return None
+    if refusing := ", ".join(name for name, refuses in lost.items() if refuses):
+        return _about(sentinel, "sentinel_login", no_login.format(names=refusing), PROVISION)
     names = ", ".join(lost)
-    if lost and has_started:
-        text = f"has not reconnected to {names} yet after a start; it does within seconds"
-        return FailoverBlocker(text, needs_action=False, fix=f"{CMD} status")
-    if lost:
-        return FailoverBlocker(no_route.format(names=names), needs_action=False, fix=f"{CMD} heal")
-    return None
+    if has_started:
+        problem = f"has not reconnected to {names} yet after a start"
+        blocker = _about(sentinel, "reconnecting", problem, "it does within seconds")
+    else:
+        fix = f"`{CMD} heal` repairs the network"
+        blocker = _about(sentinel, "network", no_route.format(names=names), fix)
+    return replace(blocker, is_temporary=True)
 
 
 def _has_refused_login(server: RedisState | SentinelState, entry: KnownServer) -> bool:
@@ -199,32 +193,42 @@ INTERNAL = {
 }
 """Fields of a Redis that records omit. Some contain passwords."""
 
-SENTINEL_KEYS = ("node", "port", "master", "quorum_ok", "refusal")
-"""Fields of a Sentinel in records."""
+SENTINEL_KEYS = ("node", "port", "master", "quorum_ok")
+"""Fields of a Sentinel in records, beside its refusal."""
 
 
-def problems(snapshot: Snapshot) -> list[str]:
-    """Return all problems in words; an empty list means healthy."""
+def diagnose(snapshot: Snapshot) -> list[Diagnosis]:
+    """Return all problems; an empty list means healthy."""
     return [
-        *version.too_old(snapshot.versions),
-        *failures(snapshot),
+        *(Diagnosis(text, kind="version") for text in version.too_old(snapshot.versions)),
+        *diagnose_servers(snapshot),
         *peers.peer_problems(snapshot),
     ]
 
 
-def failures(snapshot: Snapshot) -> list[str]:
+def diagnose_servers(snapshot: Snapshot) -> list[Diagnosis]:
     """Return the problems of servers, without old versions and unexpected servers."""
     if all(node.is_down for node in snapshot.nodes) and all(
         sentinel.error for sentinel in snapshot.sentinels
     ):
-        return ["no Redis and no Sentinel answers"]
+        return [Diagnosis("no Redis and no Sentinel answers", kind="down")]
     sentinels = (_sentinel_problem(sentinel, snapshot) for sentinel in snapshot.sentinels)
     return [
         *_master_problems(snapshot),
         *_replica_problems(snapshot),
         *filter(None, sentinels),
-        *(blocker.message for blocker in cluster_blockers(snapshot)),
+        *cluster_blockers(snapshot),
     ]
+
+
+def problems(snapshot: Snapshot) -> list[str]:
+    """Return the result of `diagnose` in words."""
+    return [*map(str, diagnose(snapshot))]
+
+
+def failures(snapshot: Snapshot) -> list[str]:
+    """Return the result of `diagnose_servers` in words."""
+    return [*map(str, diagnose_servers(snapshot))]
 
 
 def require_master(snapshot: Snapshot) -> str:
@@ -234,7 +238,7 @@ def require_master(snapshot: Snapshot) -> str:
         CheckFailed: there is none, or more than one.
     """
     if snapshot.master is None:
-        raise CheckFailed("; ".join(problems(snapshot)))
+        raise CheckFailed(*diagnose(snapshot))
     return snapshot.master
 
 
@@ -277,7 +281,7 @@ def silent_servers(snapshot: Snapshot) -> list[str]:
 def needs_intervention(snapshot: Snapshot) -> bool:
     """Say whether a problem does not end by itself."""
     return any(node.stays_refused for node in snapshot.nodes) or any(
-        blocker.needs_action for blocker in blockers(snapshot)
+        not blocker.is_temporary for blocker in blockers(snapshot)
     )
 
 
@@ -296,72 +300,83 @@ def as_json(snapshot: Snapshot) -> dict[str, Any]:
         "master": snapshot.master,
         "nodes": [
             {key: value for key, value in asdict(node).items() if key not in INTERNAL}
+            | _refusal(node)
             for node in snapshot.nodes
         ],
         "sentinels": [
-            {key: getattr(sentinel, key) for key in SENTINEL_KEYS}
+            {key: getattr(sentinel, key) for key in SENTINEL_KEYS} | _refusal(sentinel)
             for sentinel in snapshot.sentinels
         ],
         "strangers": [asdict(server) for server in peers.unexpected_servers(snapshot)],
     }
 
 
-def _master_problems(snapshot: Snapshot) -> Iterator[str]:
-    yield from (node.refusal or f"{node.name} is down" for node in snapshot.nodes if node.has_error)
+def _refusal(state: RedisState | SentinelState) -> dict[str, str | None]:
+    return {"refusal": str(state.refusal) if state.refusal else None}
+
+
+def _master_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
+    for node in snapshot.nodes:
+        if node.has_error:
+            yield node.refusal or _about(node, "down", "is down")
     masters = snapshot.masters
     is_unknown = not masters and any(node.role == "unknown" for node in snapshot.nodes)
     if len(masters) != 1 and not is_unknown:
         names = ", ".join(node.name for node in masters) or "none"
-        yield f"there must be one master, there are {len(masters)} ({names})"
+        problem = f"there must be one master, there are {len(masters)} ({names})"
+        yield Diagnosis(problem, kind="masters")
 
 
-def _replica_problems(snapshot: Snapshot) -> Iterator[str]:
+def _replica_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
     replicas = snapshot.replicas
     for replica in replicas:
         yield from _replica_problem(replica, snapshot)
     # The inventory may exclude every replica from a promotion. That is no problem.
     candidates = ", ".join(replica.name for replica in replicas if replica.priority)
     if candidates and all(replica.running_priority == 0 for replica in replicas):
-        yield f"no replica can be promoted: {candidates} must not run with `replica-priority` 0"
+        problem = f"no replica can be promoted: {candidates} must not run with `replica-priority` 0"
+        yield Diagnosis(problem, kind="no_candidate")
 
 
-def _replica_problem(replica: RedisState, snapshot: Snapshot) -> Iterator[str]:
+def _replica_problem(replica: RedisState, snapshot: Snapshot) -> Iterator[Diagnosis]:
     master = snapshot.masters[0] if len(snapshot.masters) == 1 else None
     if master and replica.follows != master.address:
-        yield f"{replica.name} replicates from {replica.follows}, not {master.name}"
+        problem = f"replicates from {replica.follows}, not {master.name}"
+        yield _about(replica, "other_master", problem)
     if replica.refusal:  # already a problem; it explains the link, for example while data load
         return
     if replica.link != "up":
-        yield f"{replica.name}: the link to its master is {replica.link}"
+        yield Diagnosis(f"the link to its master is {replica.link}", node=replica.name, kind="link")
     elif not replica.is_in_sync:
-        yield f"{replica.name} is not in sync ({replica.lag_bytes} bytes behind)"
+        yield _about(replica, "lag", f"is not in sync ({replica.lag_bytes} bytes behind)")
 
 
-def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> str | None:
+def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
     """Return a Sentinel's first problem, which may be the cause of others."""
     if sentinel.error:
         return sentinel.error
     if sentinel.master is None or (snapshot.master and sentinel.master != snapshot.master):
-        problem = f"names {_master_name(sentinel)} as master"
+        kind, problem = "other_master", f"names {_master_name(sentinel, snapshot)} as master"
     elif sentinel.is_in_tilt:
-        problem = "is in TILT: it watches and does not act"
+        kind, problem = "tilt", "is in TILT: it watches and does not act"
     elif blocker := sentinel_blocker(sentinel, snapshot):
-        problem = blocker.message
+        return blocker
     elif not sentinel.quorum_ok and not peers.outnumber(sentinel):
-        problem = "sees no quorum"
+        kind, problem = "no_quorum", "sees no quorum"
     elif missing := [*_missing_servers(sentinel, snapshot)]:
-        problem = f"does not know {', '.join(missing)}"
+        kind, problem = "unknown_servers", f"does not know {', '.join(missing)}"
     else:
         return None
-    return f"Sentinel {sentinel.name} {problem}"
+    return _about(sentinel, kind, problem)
 
 
-def _master_name(sentinel: SentinelState) -> str | None:
+def _master_name(sentinel: SentinelState, snapshot: Snapshot) -> str | None:
     """Return the node that a Sentinel names as master, or the address of an unknown server."""
     server = sentinel.master_seen
     if sentinel.master or not server:
         return sentinel.master
-    return f"{server.address}:{server.port}, which is not in the inventory,"
+    remark = ", which is not in the inventory," if snapshot.watched else ""
+    return f"{server.address}:{server.port}{remark}"
 
 
 def _missing_servers(sentinel: SentinelState, snapshot: Snapshot) -> Iterator[str]:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from redis_ha.cluster.state import UNREACHABLE, SentinelState, Snapshot, UnexpectedServer
+from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 
@@ -143,22 +144,26 @@ def outnumber(sentinel: SentinelState) -> bool:
     return dead > 0 and usable > (sentinel.known_sentinels - dead) // 2
 
 
-def peer_problems(snapshot: Snapshot) -> list[str]:
-    """Return for each unexpected server its effect and the fix, in words."""
-    return [_peer_problem(server, snapshot) for server in unexpected_servers(snapshot)]
+def peer_problems(snapshot: Snapshot) -> list[Diagnosis]:
+    """Return for each unexpected server its effect and the fix."""
+    return [
+        Diagnosis(
+            f"is not in the inventory{_effect(server, snapshot)}",
+            f"{server.kind} {server.address}",
+            fix=STOP if server.lives else FORGET,
+            kind="unexpected_server",
+        )
+        for server in unexpected_servers(snapshot)
+    ]
 
 
-def _peer_problem(server: UnexpectedServer, snapshot: Snapshot) -> str:
-    text = f"{server.kind} {server.address} is not in the inventory"
+def _effect(server: UnexpectedServer, snapshot: Snapshot) -> str:
     if server.kind == "Sentinel":
-        votes = describe_votes(snapshot)
-        if server.lives:
-            return f"{text} and votes ({votes}); {STOP}"
-        return f"{text}, is gone and counts in the majority ({votes}); {FORGET}"
+        effect = " and votes" if server.lives else ", is gone and counts in the majority"
+        return f"{effect} ({describe_votes(snapshot)})"
     if not server.lives:
-        return f"{text} and is gone; {FORGET}"
-    promoted = " and may be promoted" if server.priority else ""
-    return f"{text}, confirms writes{promoted}; {STOP}"
+        return " and is gone"
+    return ", confirms writes and may be promoted" if server.priority else ", confirms writes"
 
 
 def describe_votes(snapshot: Snapshot) -> str:

@@ -349,8 +349,9 @@ def _save_users(server: ServerConfig) -> Iterator[str]:
         return
     if acl.parse_users(lines).keys() - acl.parse_users(server.users).keys() - server.deleted:
         raise RedisHaError(
-            f"{server.node.name}: {path} and {server.process.name} have different users: `ACL "
-            "LOAD` there takes those of the file, `ACL SAVE` writes down those in memory"
+            f"{path} and {server.process.name} have different users: `ACL "
+            "LOAD` there takes those of the file, `ACL SAVE` writes down those in memory",
+            node=server.node.name,
         )
     send(server.client, "ACL", "SAVE")
     yield from changed
@@ -383,8 +384,9 @@ def _require_users(server: ServerConfig) -> None:
     if lost := acl.parse_users(server.users).keys() - users.keys() - {"default"}:
         path = acl.acl_file(server.file.text)
         raise RedisHaError(
-            f"{server.node.name}: {server.process.name} would lose {', '.join(sorted(lost))}: "
-            f"`aclfile` was changed in {server.path}, and {path or 'it'} does not have them"
+            f"{server.process.name} would lose {', '.join(sorted(lost))}: "
+            f"`aclfile` was changed in {server.path}, and {path or 'it'} does not have them",
+            node=server.node.name,
         )
 
 

@@ -213,7 +213,7 @@ def stop_reasons(environment: Environment, snapshot: Snapshot) -> list[str]:
 
     def stop_reason(silent: _ProcessOnNode) -> str | None:
         is_active = silent.node.units.is_active(silent.process.name)
-        return None if is_active else silent.node.why_down(silent.process.name)
+        return None if is_active else str(silent.node.why_down(silent.process.name))
 
     reasons = run_each(_silent_processes(environment, snapshot), stop_reason)
     stopped = [reason for reason in reasons.values() if isinstance(reason, str)]

@@ -7,16 +7,15 @@ from functools import partial
 from redis_ha import version
 from redis_ha.cluster import acl, peers, redis_replies
 from redis_ha.cluster import client as cluster_client
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.client import redis_client, with_address
 from redis_ha.cluster.redis_replies import RedisReplies
 from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import SHARED_SETTINGS, KnownServer, RedisState, SentinelState, Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import ServerRefused, SeveralFailed, Unreachable, WrongPassword
+from redis_ha.errors import Diagnosis, ServerRefused, SeveralFailed, Unreachable, WrongPassword
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.users import DEFAULT, SENTINEL
-from redis_ha.text import endpoint
 
 
 @dataclass(frozen=True)
@@ -63,11 +62,11 @@ def read_snapshot(
 def _check_password(*groups: Sequence[RedisState | SentinelState], of_all: bool) -> None:
     """Check that all servers accept the password, or at least one of each group."""
     errors = {
-        state.name: WrongPassword(str(state.refusal))
+        state.name: WrongPassword(state.refusal)
         for states in groups
         if of_all or not any(map(_has_answered, states))
         for state in states
-        if state.is_locked
+        if state.is_locked and state.refusal
     }
     if errors:
         raise SeveralFailed(errors) if len(errors) > 1 else next(iter(errors.values()))
@@ -114,7 +113,8 @@ def _down_redis(environment: Environment, node: Node) -> RedisState:
 
 def _down_sentinel(environment: Environment, node: Node, port: int) -> SentinelState:
     del environment
-    error = f"Sentinel {node.name}:{port} does not answer: {node.name} does not run"
+    problem = f"does not answer: {node.name} does not run"
+    error = Diagnosis(problem, f"Sentinel {node.name}:{port}", node.name, kind="down")
     return SentinelState(node.name, port, None, False, error=error)
 
 
@@ -124,15 +124,15 @@ def _redis_state(environment: Environment, node: Node) -> RedisState:
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account)
-        server = f"{node.name} ({endpoint(node.address, down.port)})"
+        server = with_address(node.name, node.address, down.port)
         _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:
         is_busy = error.reply.startswith(redis_replies.BUSY)
         return replace(
             down,
             role="unknown",
-            refusal=str(error),
-            stays_refused=not cluster_client.hint_for(error.reply).is_temporary,
+            refusal=replace(error.diagnosis, node=node.name),
+            stays_refused=not error.diagnosis.is_temporary,
             is_locked=isinstance(error, WrongPassword),
             busy_s=redis_replies.function_s(environment, node) if is_busy else None,
         )
@@ -155,7 +155,7 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         follows=info["master_host"] if is_replica else None,
         is_syncing=bool(is_replica and info["master_sync_in_progress"]),
         running_priority=replies.number("replica-priority"),
-        refusal=f"{down.name} {error.text}" if error else None,
+        refusal=replace(error, server=down.name, node=down.name) if error else None,
         stays_refused=bool(error and not error.is_temporary),
         denials=tuple(
             replace(denial, is_managed=environment.accounts.has_users and denial.user == SENTINEL)
@@ -184,13 +184,15 @@ def _sentinel_state(environment: Environment, node: Node, port: int) -> Sentinel
     try:
         with sentinel_client(environment, node, port) as sentinel:
             info = sentinel.info()
-        server = f"Sentinel {node.name}:{port} ({endpoint(node.address, port)})"
+        server = with_address(f"Sentinel {node.name}:{port}", node.address, port)
         _check_default_user(environment, "sentinel", server, info.users)
     except ServerRefused as error:
-        state = SentinelState(node.name, port, None, False, error=str(error), refusal=str(error))
+        refusal = replace(error.diagnosis, node=node.name)
+        state = SentinelState(node.name, port, None, False, error=refusal, refusal=refusal)
         return replace(state, is_locked=isinstance(error, WrongPassword))
     except Unreachable as error:
-        return SentinelState(node.name, port, None, False, error=str(error))
+        silence = replace(error.diagnosis, node=node.name, kind="down")
+        return SentinelState(node.name, port, None, False, error=silence)
     master = info.master
     master_node = environment.node_at(master["ip"], master["port"])
     return SentinelState(

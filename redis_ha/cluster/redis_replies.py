@@ -9,10 +9,10 @@ from typing import Any
 import redis
 
 from redis_ha.cluster import acl, logs
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.client import HINTS, redis_client, send
 from redis_ha.cluster.sentinel import PING_S
-from redis_ha.cluster.state import MissingPermission, RedisState, SentinelState, ServerError
-from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
+from redis_ha.cluster.state import MissingPermission, RedisState, SentinelState
+from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -84,11 +84,11 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT) -> RedisReplies:
 
 
 MIB = 1 << 20
-WriteRule = Callable[[RedisReplies], ServerError | None]
+WriteRule = Callable[[RedisReplies], Diagnosis | None]
 """Returns why a server refuses writes or connections, None if it does not."""
 
 
-def write_refusal(replies: RedisReplies, replicas: int) -> ServerError | None:
+def write_refusal(replies: RedisReplies, replicas: int) -> Diagnosis | None:
     """Return why clients cannot connect or write.
 
     Of several reasons it is the one that clients get: the rules have the order of the server's own
@@ -123,67 +123,64 @@ def memory_counted(info: Mapping[str, Any]) -> int:
     return int(info.get("used_memory", 0)) - int(info.get("mem_not_counted_for_evict", 0))
 
 
-def _loading_error(replies: RedisReplies) -> ServerError | None:
+def _loading_error(replies: RedisReplies) -> Diagnosis | None:
     if not replies.info.get("loading"):
         return None
     percent = replies.info.get("loading_loaded_perc", 0)
-    return ServerError(f"loads its data, {percent} % so far (LOADING)", is_temporary=True)
-
-
-def _connection_error(replies: RedisReplies) -> ServerError | None:
-    clients, limit = replies.info.get("connected_clients", 0), replies.info.get("maxclients")
-    if not limit or clients < limit:
-        return None
-    return ServerError(
-        f"refuses new connections: {clients} of `maxclients` {limit} are in use; "
-        "end some or raise it"
+    return replace(
+        HINTS["LOADING"], problem=f"loads its data, {percent} % so far (LOADING)", fix=""
     )
 
 
-def _replica_error(replicas: int, replies: RedisReplies) -> ServerError | None:
+def _connection_error(replies: RedisReplies) -> Diagnosis | None:
+    clients, limit = replies.info.get("connected_clients", 0), replies.info.get("maxclients")
+    if not limit or clients < limit:
+        return None
+    problem = f"refuses new connections: {clients} of `maxclients` {limit} are in use"
+    return Diagnosis(problem, fix="end some or raise it", kind="maxclients")
+
+
+def _replica_error(replicas: int, replies: RedisReplies) -> Diagnosis | None:
     needed = replies.number("min-replicas-to-write") or 0
     good = replies.info.get("min_slaves_good_slaves")
     if good is None or good >= needed:
         return None
-    lag_s, is_possible = replies.number("min-replicas-max-lag"), needed <= replicas
-    fix = f"`{CMD} up` starts missing nodes" if is_possible else f"set it to {replicas} at most"
-    return ServerError(
+    lag_s = replies.number("min-replicas-max-lag")
+    problem = (
         f"takes no writes: {good} replicas have answered within {lag_s} s, "
-        f"`min-replicas-to-write` is {needed} (NOREPLICAS); {fix}",
-        is_temporary=is_possible,
+        f"`min-replicas-to-write` is {needed} (NOREPLICAS)"
     )
+    if needed > replicas:
+        return Diagnosis(problem, fix=f"set it to {replicas} at most", kind="min_replicas")
+    return replace(HINTS["NOREPLICAS"], problem=problem, fix=f"`{CMD} up` starts missing nodes")
 
 
-def _aof_error(replies: RedisReplies) -> ServerError | None:
+def _aof_error(replies: RedisReplies) -> Diagnosis | None:
     if replies.info.get("aof_last_write_status", "ok") == "ok":
         return None
     takes = "takes" if replies.info["role"] == "master" else "would take"
-    return ServerError(
-        f"{takes} no writes: it could not write its append-only file (MISCONF); "
-        "its log says why, most often the disk is full"
-    )
+    problem = f"{takes} no writes: it could not write its append-only file (MISCONF)"
+    return replace(HINTS["MISCONF"], problem=problem)
 
 
-def _snapshot_error(replies: RedisReplies) -> ServerError | None:
+def _snapshot_error(replies: RedisReplies) -> Diagnosis | None:
     settings = replies.settings
     stops = settings.get("stop-writes-on-bgsave-error") == "yes" and settings.get("save")
     if not stops or replies.info.get("rdb_last_bgsave_status", "ok") == "ok":
         return None
-    return ServerError(
-        "takes no writes: its last snapshot failed (MISCONF); "
-        "its log says why, most often the disk is full"
-    )
+    return replace(HINTS["MISCONF"], problem="takes no writes: its last snapshot failed (MISCONF)")
 
 
-def _memory_error(replies: RedisReplies) -> ServerError | None:
+def _memory_error(replies: RedisReplies) -> Diagnosis | None:
     info = replies.info
     limit, used = int(info.get("maxmemory", 0)), memory_counted(info)
     if not limit or used <= limit or evictable(info):
         return None
-    return ServerError(
-        f"takes no writes that need memory: {used / MIB:.1f} MiB are in use, `maxmemory` is "
-        f"{limit / MIB:.1f} MiB and nothing may be evicted ({info.get('maxmemory_policy')}) (OOM); "
-        "raise `redis.maxmemory` or delete keys"
+    policy = info.get("maxmemory_policy")
+    return replace(
+        HINTS["OOM"],
+        problem=f"takes no writes that need memory: {used / MIB:.1f} MiB are in use, `maxmemory` "
+        f"is {limit / MIB:.1f} MiB and nothing may be evicted ({policy}) (OOM)",
     )
 
 
@@ -220,9 +217,9 @@ def with_busy_time(
         ages_s = [server.unheard_s for server in servers if server.node == node.name]
         busy_s = max(node.busy_s, min(ages_s, default=0.0) - PING_S)
         duration = f" for at least {int(busy_s)} s" if busy_s >= PING_S else ""
-        text = f"{node.name} is busy with a script or function{duration} (BUSY)"
-        fix = f"`{CMD} heal` ends it where the server allows that"
-        return replace(node, busy_s=round(busy_s, 1), refusal=f"{text}; {fix}")
+        problem = f"{HINTS[BUSY].problem}{duration} (BUSY)"
+        refusal = replace(HINTS[BUSY], problem=problem, server=node.name, node=node.name)
+        return replace(node, busy_s=round(busy_s, 1), refusal=refusal)
 
     return tuple(map(with_time, nodes))
 
@@ -237,7 +234,9 @@ def kill_script(environment: Environment, node: Node) -> bool:
     if reply is None:
         return False
     if MODULE in reply:
-        raise RedisHaError(f"{node.name} is busy with a command of a module: wait until it ends")
+        raise RedisHaError(
+            "is busy with a command of a module: wait until it ends", server=node.name
+        )
     try:
         with redis_client(environment, node, name=None) as client:
             send(client, *(FUNCTION if FUNCTION in reply else "SCRIPT KILL").split())
@@ -246,9 +245,10 @@ def kill_script(environment: Environment, node: Node) -> bool:
             return False
         if error.reply.startswith(UNKILLABLE):
             raise RedisHaError(
-                f"{node.name} is busy with a script that has written, which no server ends: wait "
+                f"is busy with a script that has written, which no server ends: wait "
                 "until it is done, or send SHUTDOWN NOSAVE, which drops the writes of the script "
-                f"and all others that are not on disk yet, then `{CMD} heal` again"
+                f"and all others that are not on disk yet, then `{CMD} heal` again",
+                server=node.name,
             ) from None
         raise
     return True

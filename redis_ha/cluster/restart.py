@@ -7,6 +7,7 @@ they wait for the master.
 
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 
 from redis_ha.cluster import config_file, health, peers, persist, switchover, wait
 from redis_ha.cluster.sentinel import send_to_all, sentinel_client, shorten_info_period
@@ -65,10 +66,10 @@ def report_remaining_nodes(node: Node, remaining: Collection[Node]) -> Iterator[
     try:
         yield
     except RedisHaError as error:
-        reason = str(error).removeprefix(f"{node.name}: ")
+        error.revise(lambda item: replace(item, node="") if item.node == node.name else item)
         names = ", ".join(node.name for node in remaining)
         unchanged = f"; left alone: {names}" if names else ""
-        raise CheckFailed(f"stopped at {node.name}: {reason}{unchanged}") from None
+        raise CheckFailed(f"stopped at {node.name}: {error}{unchanged}") from None
 
 
 def restart_all(environment: Environment, log: Log = no_log) -> None:

@@ -76,7 +76,7 @@ class SentinelClient:
         replies = pipeline.execute(raise_on_error=False)
         master, replicas, peers, quorum, myid, info, log, settings, users = replies
         if isinstance(master, redis.ResponseError) and "No such master" in str(master):
-            raise Unreachable(f"{self._name} watches no `{self._master_name}`: {master}")
+            raise Unreachable(f"watches no `{self._master_name}`: {master}", server=self._name)
         if isinstance(myid, redis.ResponseError) and "unknown" in str(myid).lower():
             myid = ""  # before Redis 6.2
         for reply in (master, replicas, peers, myid, info):
@@ -118,7 +118,7 @@ class SentinelClient:
         for replica in map(pairs, self._send("REPLICAS", self._master_name)):
             if (replica["ip"], replica["port"]) == (address, str(port)):
                 return replica
-        raise Unreachable(f"{self._name} does not know {address}:{port}")
+        raise Unreachable(f"does not know {address}:{port}", server=self._name)
 
     def failover(self) -> None:
         """Start a failover without the agreement of the others (SENTINEL FAILOVER).

@@ -7,7 +7,7 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 from redis_ha.cluster.client import sentinel_connection
-from redis_ha.cluster.existing import ExistingSet, by_hand
+from redis_ha.cluster.existing import ExistingSet
 from redis_ha.cluster.logs import LOOK_S, SentinelEvent, event_text
 from redis_ha.cluster.sentinel import SentinelInfo, sentinel_client
 from redis_ha.concurrency import run_each
@@ -124,5 +124,5 @@ def follow_events(environment: ExistingSet) -> Iterator[SentinelEvent]:
         except Empty:
             continue
         if isinstance(event, RedisHaError):
-            raise RedisHaError(by_hand(str(event)))
+            raise event
         yield event

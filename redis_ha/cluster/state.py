@@ -3,8 +3,11 @@
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Annotated, Any
 
+from pydantic import BeforeValidator, PlainSerializer
+
+from redis_ha.errors import Diagnosis
 from redis_ha.version import Version
 
 IN_SYNC_BYTES = 1 << 20
@@ -13,19 +16,10 @@ IN_SYNC_BYTES = 1 << 20
 SHARED_SETTINGS = ("quorum", "down-after-milliseconds", "failover-timeout")
 """Settings that must be equal on all Sentinels, by their names in SENTINEL MASTER."""
 
-
-@dataclass(frozen=True)
-class ServerError:
-    """A reason why a server refuses commands.
-
-    Args:
-        text: follows the server's name.
-        is_temporary: it may end within seconds.
-    """
-
-    text: str
-    is_temporary: bool = False
-
+SavedDiagnosis = Annotated[
+    Diagnosis, PlainSerializer(str), BeforeValidator(lambda sentence: {"problem": sentence})
+]
+"""Records hold a diagnosis as its sentence."""
 
 NO_FAILOVER = "takes part in no failover"
 
@@ -77,7 +71,7 @@ class RedisState:
         server: the product, Redis or Valkey.
         follows: the address of a replica's master.
         running_priority: the current `replica-priority`, None if unknown.
-        refusal: the commands that it refuses and why, in a sentence with its name.
+        refusal: the commands that it refuses and why.
         stays_refused: the refusal does not end by itself.
         is_locked: it refuses the password of the environment.
         busy_s: the shortest time for which a script or function may have blocked it.
@@ -104,7 +98,7 @@ class RedisState:
     follows: str | None = None
     is_syncing: bool = False
     running_priority: int | None = None
-    refusal: str | None = None
+    refusal: SavedDiagnosis | None = None
     stays_refused: bool = False
     is_locked: bool = False
     busy_s: float | None = None
@@ -174,7 +168,7 @@ class SentinelState:
 
     Args:
         replicas: the known replicas of the inventory, with the priorities that it has read.
-        error: why its state is unknown, in a sentence with its name.
+        error: why its state is unknown.
         refusal: the same, if it answers and refuses.
         myid: its id, by which the other Sentinels count it.
         settings: the current values of `SHARED_SETTINGS`, times in ms.
@@ -196,8 +190,8 @@ class SentinelState:
     replicas: tuple[tuple[str, int], ...] = ()
     known_sentinels: int = 0
     is_in_tilt: bool = False
-    error: str | None = None
-    refusal: str | None = None
+    error: SavedDiagnosis | None = None
+    refusal: SavedDiagnosis | None = None
     myid: str | None = None
     settings: Mapping[str, int] = field(default_factory=dict)
     master_seen: KnownServer | None = None
@@ -236,7 +230,7 @@ class Snapshot:
     """The state of all nodes and Sentinels at the same time.
 
     Args:
-        watched: the inventory's values of `SHARED_SETTINGS`.
+        watched: the inventory's values of `SHARED_SETTINGS`; empty for existing servers.
         stopped: the nodes that do not run, by their provider. They get no query.
     """
 

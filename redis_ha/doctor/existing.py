@@ -43,7 +43,7 @@ def examine(environment: ExistingSet) -> tuple[list[Requirement], list[Finding]]
     detail = "; ".join(obstacles) or f"{successor(snapshot)} would replace {snapshot.master}"
     checks = [
         Requirement("able to fail over", not obstacles, detail, True, ""),
-        *_problems(environment, snapshot, obstacles),
+        *_problems(environment, snapshot),
         *_missing_rights(environment, snapshot),
         *_versions(snapshot),
     ]
@@ -95,21 +95,12 @@ def _can_vote(sentinel: SentinelState, snapshot: Snapshot) -> bool:
     )
 
 
-def _problems(
-    environment: ExistingSet, snapshot: Snapshot, obstacles: list[str]
-) -> Iterator[Requirement]:
-    """Yield the problems that `status` reports, and the servers that Sentinel remembers."""
-    dead = {
-        existing.remembered_text(environment, snapshot, server): server
-        for server in existing.remembered(snapshot)
-    }
-    for problem in existing.problems(environment, snapshot):
-        detail, _, mend = problem.partition("; ")
-        if server := dead.get(problem):
-            name = f"{server.kind} {server.address}"
-            yield Requirement(name, False, detail, server.kind == "Sentinel", mend)
-        elif problem not in obstacles:
-            yield Requirement("healthy", False, detail, True, mend)
+def _problems(environment: ExistingSet, snapshot: Snapshot) -> Iterator[Requirement]:
+    """Yield the problems that `status` reports; a remembered replica does not hinder a failover."""
+    for diagnosis in existing.diagnose(environment, snapshot):
+        name = diagnosis.server if diagnosis.kind in existing.REMEMBERED.values() else "healthy"
+        needed = diagnosis.kind != existing.REMEMBERED["replica"]
+        yield Requirement.failed(name, diagnosis, needed=needed)
 
 
 def _missing_rights(environment: ExistingSet, snapshot: Snapshot) -> Iterator[Requirement]:

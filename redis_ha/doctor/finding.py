@@ -5,6 +5,8 @@ from dataclasses import asdict, dataclass
 from enum import StrEnum
 from typing import Any
 
+from redis_ha.errors import Diagnosis
+
 
 @dataclass
 class Requirement:
@@ -24,6 +26,11 @@ class Requirement:
     def __post_init__(self) -> None:
         if self.ok:
             self.mend = ""
+
+    @classmethod
+    def failed(cls, name: str, diagnosis: Diagnosis, *, needed: bool = True) -> "Requirement":
+        """Return the result of a check that has found a problem."""
+        return cls(name, False, diagnosis.statement, needed, diagnosis.fix)
 
     @property
     def is_blocking(self) -> bool:

@@ -146,7 +146,7 @@ def _silent_servers(snapshot: Snapshot) -> Iterator[Requirement]:
         yield Requirement(f"running node {name}", False, "it does not run", True, f"{CMD} up")
     for server in snapshot.nodes:
         if server.name not in snapshot.stopped and (server.is_down or server.stays_refused):
-            detail = server.refusal or "it does not answer"
+            detail = str(server.refusal or "it does not answer")
             yield Requirement(f"answer of Redis on {server.name}", False, detail, True, SEE_STATUS)
 
 
@@ -168,8 +168,8 @@ def _server_findings(environment: Environment, snapshot: Snapshot) -> Iterator[R
     for name, version in {**installed, **snapshot.versions}.items():
         detail, mend = version.problem or str(version), processes.upgrade_hint(environment)
         yield Requirement(f"supported server on {name}", version.is_supported, detail, True, mend)
-    for trouble in health.blockers(snapshot):
-        yield Requirement("able to fail over", False, trouble.message, True, trouble.fix)
+    for blocker in health.blockers(snapshot):
+        yield Requirement.failed("able to fail over", blocker)
 
 
 def _unfinished_changes(environment: Environment) -> Iterator[Requirement]:

@@ -12,7 +12,7 @@ from typing import Any
 
 from redis_ha import proc, state
 from redis_ha.cluster.existing import ExistingProvider
-from redis_ha.errors import NotApplicable, ProviderError, Unreachable
+from redis_ha.errors import Diagnosis, NotApplicable, ProviderError, Unreachable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.model import tables
 from redis_ha.journal import Journal
@@ -93,8 +93,8 @@ class AddOnNode(LimitedNode):
         """Return no files: a switchover need not protect settings that `ddev restart` discards."""
         return dict.fromkeys(paths)
 
-    def why_down(self, process: str) -> str:
-        return f"{self.name}: {process} does not run; {RESTART}"
+    def why_down(self, process: str) -> Diagnosis:
+        return Diagnosis(f"{process} does not run", node=self.name, fix=RESTART)
 
 
 class AddOn(Environment):

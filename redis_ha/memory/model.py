@@ -9,6 +9,7 @@ from typing import Any
 from redis_ha.cluster import redis_replies
 from redis_ha.cluster.redis_replies import MIB
 from redis_ha.memory.scan import Key, PurposeMemory
+from redis_ha.providers import EXISTING
 
 ROOMY = 0.75
 """Share of `maxmemory` for today's data, which can then grow by a third."""
@@ -189,9 +190,10 @@ def memory_verdict(memory: Memory) -> str:
         return f"{mib(server.counted)} in use without a limit, {fixed}"
     used = f"{mib(server.counted)} of {mib(server.maxmemory)} in use, {fixed}"
     better = recommend(memory)
+    setting = "maxmemory" if memory.provider == EXISTING else "redis.maxmemory"
     if better.maxmemory > server.maxmemory:
-        return f"{used}; `redis.maxmemory` should be {with_unit(better.maxmemory)}"
-    return f"{used}; `redis.maxmemory` is enough"
+        return f"{used}; `{setting}` should be {with_unit(better.maxmemory)}"
+    return f"{used}; `{setting}` is enough"
 
 
 def mib(size: float) -> str:

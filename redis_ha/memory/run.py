@@ -78,7 +78,8 @@ def chosen_server(snapshot: Snapshot) -> str:
         return max(synced, key=lambda replica: (replica.priority == 0, replica.priority)).name
     if snapshot.master and not snapshot.replicas:
         return snapshot.master
-    raise CheckFailed("; ".join(health.problems(snapshot)) or "no replica is in sync")
+    problems = health.diagnose(snapshot)
+    raise CheckFailed(*problems) if problems else CheckFailed("no replica is in sync")
 
 
 def with_growth(

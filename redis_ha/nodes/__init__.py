@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from redis_ha import inventory, roles
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.journal import Journal
 from redis_ha.nodes import start_failure
 from redis_ha.proc import Input, OnLine, Result
@@ -230,8 +230,8 @@ class Node(Protocol):
     def manual_command(self, program: str) -> str:
         """Return the command by which an administrator runs a Redis program on the node."""
 
-    def why_down(self, process: str) -> str:
-        """Return one line that says why a process does not run, with the node's name.
+    def why_down(self, process: str) -> Diagnosis:
+        """Return why a process does not run.
 
         Raises:
             Unreachable: the node does not accept commands.
@@ -368,7 +368,7 @@ class Script:
                 case ["::", "struck", time_s]:
                     return float(time_s)
         reason = output.strip() or "no output"
-        raise RedisHaError(f"{self.name} did not print the time of the fault: {reason}")
+        raise RedisHaError(f"did not print the time of the fault: {reason}", server=self.name)
 
 
 @contextmanager

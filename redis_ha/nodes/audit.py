@@ -86,10 +86,12 @@ def _lock(node: "SshNode", facts: Sequence[str]) -> None:
                 return
             if line.startswith("held "):
                 holder = line.removeprefix("held ").strip()
-                raise RedisHaError(f"{node.name} is locked: {holder}; wait until it has ended")
+                raise RedisHaError(
+                    f"is locked: {holder}", server=node.name, fix="wait until it has ended"
+                )
         reason = last_line(stream.makefile_stderr("rb").read().decode(errors="replace"))
     stream.close()
-    raise Unreachable(f"{node.name}: cannot lock {LOCK}: {reason}")
+    raise Unreachable(f"cannot lock {LOCK}: {reason}", node=node.name)
 
 
 def _release(stream: "Stream", result: str) -> None:

@@ -8,7 +8,7 @@ from redis_ha.nodes import Node, Units
 
 def _refuse(owner: object, *_: object, **__: object) -> NoReturn:
     name = getattr(owner, "name", "this")
-    raise Unreachable(f"{name} is an existing server and takes no commands")
+    raise Unreachable("is an existing server and takes no commands", server=name)
 
 
 _REFUSED: Any = _refuse

@@ -158,7 +158,7 @@ class SshNode(Node):
                 raise self._refusal() from None
         # A command that a signal has ended has no exit status either.
         if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
-            raise Unreachable(f"{self.name}: the connection ended during a command")
+            raise Unreachable("the connection ended during a command", node=self.name)
         errors = _decode(result.stderr).rpartition(PROMPT)[2]
         return Result(command.argv, result.exited, _decode(result.stdout), errors)
 
@@ -176,7 +176,7 @@ class SshNode(Node):
 
     def _refusal(self) -> Unreachable:
         self._is_refused = True
-        return Unreachable(f"{self.name}: sudo refuses the password of {self._ssh.user}")
+        return Unreachable(f"sudo refuses the password of {self._ssh.user}", node=self.name)
 
     def start(self, *argv: str, sudo: bool = False) -> Stream:
         """Start a command that reads its standard input. The caller closes the stream.
@@ -205,7 +205,7 @@ class SshNode(Node):
         output = ""
         while not output.endswith(STARTED):
             if not (byte := stream.recv_stderr(1)):
-                raise Unreachable(f"{self.name}: {last_line(_decode(output).replace(PROMPT, ''))}")
+                raise Unreachable(last_line(_decode(output).replace(PROMPT, "")), node=self.name)
             output += byte.decode(BYTES)
             if output.count(PROMPT) > 1:
                 raise self._refusal()
@@ -277,7 +277,7 @@ class SshNode(Node):
                 outputs = stream.makefile("rb").read(), stream.makefile_stderr("rb").read()
                 status = stream.recv_exit_status()
         if status < 0:  # the connection ended before the command
-            raise Unreachable(f"{self.name}: the connection was lost during an upload")
+            raise Unreachable("the connection was lost during an upload", node=self.name)
         return Result(argv, status, *(output.decode(errors="replace") for output in outputs))
 
     def mark(self, name: str, text: str, *, survives_restart: bool) -> None:
@@ -315,7 +315,7 @@ class SshNode(Node):
                     return
             if message != PORT_IN_USE:
                 break
-        raise Unreachable(f"{self.name}: no tunnel to {endpoint(address, port)}: {message}")
+        raise Unreachable(f"no tunnel to {endpoint(address, port)}: {message}", node=self.name)
 
     @contextmanager
     def _tunnel(self, local: int, target: str) -> Iterator[str]:

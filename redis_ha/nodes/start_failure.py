@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Protocol
 
-from redis_ha.errors import CommandFailed, NotStarted
+from redis_ha.errors import CommandFailed, Diagnosis, NotStarted
 from redis_ha.proc import LATE, Result
 from redis_ha.roles.process import PROGRAMS, Process
 from redis_ha.secrets import without_passwords
@@ -70,18 +70,17 @@ def start_error(node: FailedNode, log: UnitLog, process: Process) -> Iterator[No
         raise NotStarted(start_reason(node, log, process)) from None
 
 
-def start_reason(node: FailedNode, log: UnitLog, process: Process) -> str:
-    """Return one line that says why a process does not run, with the names of node and process."""
+def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
+    """Return why a process does not run."""
     command = log.log_command(process.name, LINES, follow=False)
     # First: it waits for automatic restarts, which add to the log.
     obstacle = log.obstacle(process.name)
     line = obstacle or relevant_line(node.run(*command, check=False).stdout.splitlines())
     ending = f"its log ends: {line}" if line else "its log is empty"
-    reason = f"{node.name}: {process.name} does not run, {ending}"
     programs = {name: node.manual_command(name) for name in PROGRAMS}
     values = {**programs, "node": node.name, "root": node.path("")}
     fixes = filter(None, (trouble.fix_for(line, values) for trouble in process.troubles))
-    return "; ".join([reason, *list(fixes)[:1]])
+    return Diagnosis(f"{process.name} does not run, {ending}", node=node.name, fix=next(fixes, ""))
 
 
 def relevant_line(lines: Sequence[str]) -> str:

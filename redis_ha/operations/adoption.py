@@ -229,12 +229,15 @@ def _service(found: ExistingSet, server: Server) -> Service:
     main = node.run("systemctl", "show", "--property=MainPID", "--value", "--", unit, check=False)
     if main.stdout.strip() != pid or not config:
         raise NotApplicable(
-            f"{where} needs a configuration file and a systemd unit of its own, outside a container"
+            "needs a configuration file and a systemd unit of its own, outside a container",
+            server=where,
         )
     file = persist.read_config_files(node, config)
     if config_file.MANAGED in file.text:
         raise NotApplicable(
-            f"{where} is managed by redis-ha already; `{CMD} secrets.export` hands it over"
+            "is managed by redis-ha already",
+            server=where,
+            fix=f"`{CMD} secrets.export` hands it over",
         )
     # A server that was found on PATH reports a wrong folder.
     program = Path(info["executable"])

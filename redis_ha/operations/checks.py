@@ -77,7 +77,7 @@ def judge_sentinels(snapshot: Snapshot) -> list[SentinelCheck]:
 
 def _checks_of(sentinel: SentinelState, snapshot: Snapshot) -> list[SentinelCheck]:
     if sentinel.error:
-        return [SentinelCheck(sentinel.name, "answers", False, sentinel.error)]
+        return [SentinelCheck(sentinel.name, "answers", False, str(sentinel.error))]
     count, known = len(snapshot.sentinels), sentinel.known_sentinels
     unexpected = peers.unexpected_replicas(sentinel)
     replicas = (*sentinel.replicas, *((server.address, server.priority) for server in unexpected))

@@ -230,7 +230,7 @@ def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
     try:
         yield
     except (SSHException, EOFError, OSError) as error:
-        raise Unreachable(f"{name}: no SSH to {ssh.place}: {_cause(error)}") from error
+        raise Unreachable(f"no SSH to {ssh.place}: {_cause(error)}", node=name) from error
 
 
 def _cause(error: Exception) -> str:

@@ -305,7 +305,7 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
             )
         except CommandFailed as error:
             reason = last_line(error.output).partition(": ")[2]
-            raise RedisHaError(f"{node.name}: {run.environment.secrets.masked(reason)}") from None
+            raise RedisHaError(run.environment.secrets.masked(reason), node=node.name) from None
 
 
 def trial_config(text: str) -> str:

@@ -299,7 +299,7 @@ def _require_same_server(
         problem = f"lacks the master {name} (sentinel.master_name): adopted servers keep its name"
     else:
         return
-    raise NotApplicable(f"{node.name}: {process.config} {problem}")
+    raise NotApplicable(f"{process.config} {problem}", node=node.name)
 
 
 def _processes_to_restart(node: Node, target: TargetFile) -> tuple[str, ...]:

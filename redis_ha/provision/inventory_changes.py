@@ -71,7 +71,7 @@ def _read_applied(node: Node) -> str | None:
     try:
         return node.read(path)[path]
     except OSError as error:
-        raise RedisHaError(f"{node.name}: {path}: {error.strerror}") from None
+        raise RedisHaError(f"{path}: {error.strerror}", node=node.name) from None
 
 
 def confirm_new_environment(environment: Environment, confirm: Confirm) -> None:
@@ -339,5 +339,5 @@ def _send_commands(
             except redis.ResponseError as error:
                 reason = run.environment.secrets.masked(str(error))
                 raise RedisHaError(
-                    f"Sentinel {sentinel.name} refuses SENTINEL {command[0]}: {reason}"
+                    f"refuses SENTINEL {command[0]}: {reason}", server=f"Sentinel {sentinel.name}"
                 ) from None

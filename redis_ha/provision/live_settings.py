@@ -157,8 +157,9 @@ def _wait_written(client: redis.Redis, node: Node, status: str) -> bool:
 
 def _not_written(node: Node) -> CheckFailed:
     return CheckFailed(
-        f"{node.name} cannot write its data, so `{APPEND_ONLY}` stays as it was; "
-        f"`{CMD} logs.redis` has the reason"
+        f"cannot write its data, so `{APPEND_ONLY}` stays as it was",
+        server=node.name,
+        fix=f"`{CMD} logs.redis` has the reason",
     )
 
 
@@ -232,7 +233,7 @@ def _config_set(run: ScriptRun, change: LiveChange) -> None:
             except redis.ResponseError as error:
                 reason = run.environment.secrets.masked(str(error))
                 raise RedisHaError(
-                    f"{change.node.name} refuses {', '.join(change.values)}: {reason}"
+                    f"refuses {', '.join(change.values)}: {reason}", server=change.node.name
                 ) from None
         send(client, "CONFIG", "REWRITE")
     if change.file.is_adopted:  # its owner may have added lines for the next start

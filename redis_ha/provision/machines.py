@@ -101,7 +101,7 @@ def _examine(node: Node) -> RedisHaError | None:
     except CommandFailed as error:
         return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
     except Unwritable as error:  # without its advice: `up` adds one for all machines
-        return CheckFailed(str(error).partition("; ")[0])
+        return CheckFailed(error.diagnosis.problem, node=node.name)
     facts = [line.split(" ", 3) for line in output.splitlines()]
     for fact in facts:
         match fact:

@@ -82,7 +82,7 @@ def run_script(
             node.run("bash", script, *flags, sudo=True, timeout_s=SCRIPT_TIMEOUT_S, on_line=read)
     except CommandFailed as error:
         if names["failed"]:
-            raise NotStarted("; ".join(map(node.why_down, names["failed"]))) from None
+            raise NotStarted(*map(node.why_down, names["failed"])) from None
         name = script.rpartition("/")[2]
         report(name, "failed")
         raise CommandFailed(node.name, (name,), error.status, error.output) from None

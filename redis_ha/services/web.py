@@ -127,7 +127,7 @@ def found_on(node: Node) -> int:
     output = node.run(program, "-i").stdout
     setting = re.search(r"^default_socket_timeout => (\d+)", output, re.MULTILINE)
     if not setting:
-        raise RedisHaError(f"{node.name}: `php-fpm -i` prints no default_socket_timeout")
+        raise RedisHaError("`php-fpm -i` prints no default_socket_timeout", node=node.name)
     return int(setting[1])
 
 

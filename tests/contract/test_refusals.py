@@ -249,9 +249,9 @@ PASSWORDS = ("REDIS_HA_REDIS_PASSWORD", "REDIS_HA_SENTINEL_PASSWORD")
 def test_a_wrong_password_is_an_error_with_the_nodes(task: str, variable: str, inv: Inv) -> None:
     result = inv(task, **{variable: "another-password"})
     assert (result.status, result.out) == (2, "")
-    assert "refuses the password of this environment" in result.error
+    assert "refuses the password" in result.error
     assert [name for name in ("redis1", "redis2", "redis3") if name not in result.error] == []
-    assert result.error.count("was it brought up with") == 1
+    assert result.error.count("was this environment brought up with") == 1
     assert "another-password" not in result.err
 
 

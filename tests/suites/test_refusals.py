@@ -51,15 +51,13 @@ CASES = {
     "BUSY": Case(server_errors.busy, "is busy with a script or function"),
     "BUSY replica": Case(server_errors.busy, "is busy with a script or function", on="replica"),
     "NOPERM": Case(server_errors.denied, "denies this tool's user a right"),
-    "WRONGPASS": Case(
-        server_errors.another_password, "refuses the password of this environment", status=2
-    ),
+    "WRONGPASS": Case(server_errors.another_password, "refuses the password", status=2),
     "max clients": Case(server_errors.too_many_clients, "refuses new connections"),
 }
 
 TLS = {
     "TLS replica": Case(
-        server_errors.require_tls, "speaks TLS, this environment does not", "replica"
+        server_errors.require_tls, "speaks TLS; this environment does not", "replica"
     )
 }
 """Only on machines: local servers do not support TLS."""

@@ -49,7 +49,7 @@ def test_for_each_raises_the_error_at_the_end() -> None:
 
 
 def test_for_each_reports_the_errors_of_all_nodes() -> None:
-    failures = {"a": Unreachable("a is gone"), "b": TimedOut("late")}
+    failures = {"a": Unreachable("is gone", server="a"), "b": TimedOut("late")}
     ended: list[str] = []
 
     def work(item: Item) -> None:

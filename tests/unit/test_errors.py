@@ -1,8 +1,11 @@
+from dataclasses import replace
+
 import pytest
 
 from redis_ha.errors import (
     CheckFailed,
     CommandFailed,
+    Diagnosis,
     InventoryError,
     ProviderError,
     RedisHaError,
@@ -39,34 +42,58 @@ def test_error_of_a_command_without_output() -> None:
     assert str(CommandFailed("here", ("false",), 1, " \n")).endswith("with status 1: no output")
 
 
-HINT = "was it brought up with another one?"
+@pytest.mark.parametrize(
+    ("diagnosis", "sentence"),
+    [
+        (Diagnosis("no master"), "no master"),
+        (Diagnosis("no SSH", node="redis1", fix="start it"), "redis1: no SSH; start it"),
+        (Diagnosis("is down", "Sentinel redis1:26379", "redis1"), "Sentinel redis1:26379 is down"),
+    ],
+)
+def test_sentence_is_made_of_the_fields(diagnosis: Diagnosis, sentence: str) -> None:
+    assert str(diagnosis) == str(RedisHaError(diagnosis)) == sentence
+
+
+def test_every_error_has_the_fields() -> None:
+    assert RedisHaError("a; b").diagnosis == Diagnosis("a; b")
+    error = Unreachable("is down", server="redis1", fix="start it")
+    assert error.diagnosis == Diagnosis("is down", "redis1", fix="start it")
+
+
+def test_revised_error_keeps_nothing_of_its_old_text() -> None:
+    error = SeveralFailed({"redis1": Unreachable("secret"), "redis2": Unreachable("secret")})
+    error.revise(lambda diagnosis: replace(diagnosis, problem="***"))
+    assert str(error) == "redis1: ***; redis2: ***"
+    assert "secret" not in repr(error)
+
+
 SEVERAL: dict[str, tuple[dict[str, RedisHaError], str]] = {
     "each has its own reason": (
         {"redis1": CommandFailed("redis1", ("tar",), 2, "full"), "redis3": Unreachable("no SSH")},
         "redis1: `tar` ended with status 2: full; redis3: no SSH",
     ),
-    "who is named already is not named again": (
+    "a server is named once": (
         {
-            "redis1": Unreachable("redis1 (10.0.0.1:6379) does not answer"),
-            "redis1:26379": Unreachable("Sentinel redis1:26379 (10.0.0.1:26379) does not answer"),
+            "redis1": Unreachable("is late", server="redis1 (10.0.0.1:6379)"),
+            "redis1:26379": Unreachable("is late", server="Sentinel redis1:26379"),
         },
-        "redis1 (10.0.0.1:6379) does not answer; "
-        "Sentinel redis1:26379 (10.0.0.1:26379) does not answer",
+        "redis1 (10.0.0.1:6379) is late; Sentinel redis1:26379 is late",
     ),
-    "another of a longer name is another": (
-        {"redis1": TimedOut("redis10 is late"), "redis2": TimedOut("late: redis2")},
-        "redis1: redis10 is late; redis2: late: redis2",
+    "the work for a node fails on another machine": (
+        {"redis1": TimedOut("late", node="here"), "redis2": TimedOut("late", node="redis2")},
+        "redis1: here: late; redis2: late",
     ),
-    "the same advice is said once": (
-        {
-            "redis1": WrongPassword(f"redis1 refuses; {HINT}"),
-            "redis2": WrongPassword(f"redis2 refuses; {HINT}"),
-        },
-        f"redis1 refuses; redis2 refuses; {HINT}",
+    "the same fix comes once": (
+        {name: WrongPassword(Diagnosis("refuses", name, fix="set it")) for name in ("a", "b")},
+        "a refuses; b refuses; set it",
     ),
-    "advice of its own stays": (
-        {"redis1": CheckFailed("late; wait"), "redis2": CheckFailed("late; go")},
+    "different fixes stay": (
+        {"redis1": CheckFailed("late", fix="wait"), "redis2": CheckFailed("late", fix="go")},
         "redis1: late; wait; redis2: late; go",
+    ),
+    "a fix of one is not a fix of all": (
+        {"redis1": CheckFailed("late", fix="wait"), "redis2": CheckFailed("late; wait")},
+        "redis1: late; wait; redis2: late; wait",
     ),
 }
 

@@ -168,7 +168,7 @@ def reload(environment: Environment, node: Node) -> None:
             send(client, "CONFIG", "SET", "tls-cert-file", pair, "tls-key-file", pair)
             send(client, "CONFIG", "SET", "tls-ca-cert-file", trusted)
         except redis.ResponseError as error:
-            raise RedisHaError(f"{node.name} refuses its new certificate: {error}") from None
+            raise RedisHaError(f"refuses its new certificate: {error}", server=node.name) from None
 
 
 def wait_for_sentinels(environment: Environment, node: Node, *, needs_quorum: bool = True) -> None:

@@ -180,12 +180,16 @@ def _replace(node: Node, script: Script, rules: Rules) -> None:
     except Unreachable:
         poll(lambda: _answers(node), timeout_s=BACK_S + MORE_S, interval_s=1)
         raise RedisHaError(
-            f"{node.name}: the new firewall locked this machine out; the previous state is back"
+            "the new firewall locked this machine out",
+            node=node.name,
+            fix="the previous state is back",
         ) from None
     if lost := before - _open_ports(node, rules):
         raise RedisHaError(
-            f"{node.name}: with the new firewall this machine does not reach the ports "
-            f"{', '.join(map(str, sorted(lost)))}; the previous state is back within {BACK_S} s"
+            f"with the new firewall this machine does not reach the ports "
+            f"{', '.join(map(str, sorted(lost)))}",
+            node=node.name,
+            fix=f"the previous state is back within {BACK_S} s",
         )
     script.run("keep", *files, "--connection", connection)
 

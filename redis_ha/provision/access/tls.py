@@ -204,7 +204,7 @@ def _change_redis(environment: Environment, node: Node, phase: TlsPhase) -> None
             try:
                 send(client, "CONFIG", "SET", *settings)
             except redis.ResponseError as error:
-                raise RedisHaError(f"{node.name} refuses {settings[0]}: {error}") from None
+                raise RedisHaError(f"refuses {settings[0]}: {error}", server=node.name) from None
         persist.rewrite_config(client, {}, node)
 
 

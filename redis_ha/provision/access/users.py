@@ -248,8 +248,9 @@ def _require_free_names(environment: Environment, servers: Iterable[RunningServe
         others = {*server.users} - {*_own_users(environment, server)}
         if taken := sorted(others & ({*users.USERS} | applications)):
             raise NotApplicable(
-                f"{server.name} has another user `{taken[0]}`, whose name access.users needs: give "
-                f"that one another name, then `ACL DELUSER {taken[0]}` there"
+                f"has another user `{taken[0]}`, whose name access.users needs: give "
+                f"that one another name, then `ACL DELUSER {taken[0]}` there",
+                server=server.name,
             )
 
 
@@ -264,8 +265,9 @@ def _require_no_acl_file(files: LiveFiles) -> None:
             current = file.current or "" if file.target.file.is_rewritten else ""
             if path := acl.acl_file(current):
                 raise NotApplicable(
-                    f"{name}: {file.path} names the ACL file {path}, and access.users needs the "
-                    "users in the first one: move their lines there, remove `aclfile`, and restart"
+                    f"{file.path} names the ACL file {path}, and access.users needs the "
+                    "users in the first one: move their lines there, remove `aclfile`, and restart",
+                    node=name,
                 )
 
 
@@ -296,7 +298,7 @@ def _set_users(run: ScriptRun, server: RunningServer, commands: Commands) -> Non
             except redis.ResponseError as error:
                 reason = run.environment.secrets.masked(str(error))
                 name = " ".join(command[:3])
-                raise RedisHaError(f"{server.name} refuses {name}: {reason}") from None
+                raise RedisHaError(f"refuses {name}: {reason}", server=server.name) from None
 
 
 def _read_again(

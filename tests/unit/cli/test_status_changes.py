@@ -4,6 +4,7 @@ import pytest
 
 from redis_ha.cli import status
 from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis
 from tests.unit.builders import after_failover, changed, redis_view, sentinel_view, snapshot
 
 
@@ -28,15 +29,18 @@ CASES = {
         ["redis3: link to its master up -> down"],
     ),
     "a refusal": (
-        with_redis(refusal="redis3 takes no writes"),
+        with_redis(refusal=Diagnosis("takes no writes", "redis3")),
         ["redis3: takes no writes"],
     ),
     "a Sentinel that refuses": (
-        with_sentinel(error="it denies a right (NOPERM)", refusal="it denies a right (NOPERM)"),
-        ["Sentinel redis1:26379: it denies a right (NOPERM)"],
+        with_sentinel(
+            error=Diagnosis("denies a right", "Sentinel redis1:26379"),
+            refusal=Diagnosis("denies a right", "Sentinel redis1:26379"),
+        ),
+        ["Sentinel redis1:26379: denies a right"],
     ),
     "a Sentinel that is gone": (
-        with_sentinel(error="Sentinel redis1:26379 does not answer"),
+        with_sentinel(error=Diagnosis("does not answer", "Sentinel redis1:26379")),
         ["Sentinel redis1:26379: does not answer"],
     ),
     "another master": (

@@ -13,6 +13,7 @@ from rich.console import Console
 from redis_ha.cli import status
 from redis_ha.cluster import health
 from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.status import EnvironmentStatus
 from tests.unit.builders import after_failover, changed, folders, snapshot
@@ -110,7 +111,7 @@ def test_a_returned_master_is_explained() -> None:
 
 def test_a_returned_master_without_writes_loses_none() -> None:
     old, *others = old_master().nodes
-    refusing = changed(old, refusal="redis1 takes no writes")
+    refusing = changed(old, refusal=Diagnosis("takes no writes", "redis1"))
     (text,) = status.explain_two_masters(changed(old_master(), nodes=(refusing, *others)))
     assert text.endswith("until then it takes no writes.")
 

@@ -279,7 +279,7 @@ def test_expired_certificate_is_named_with_its_fix(
 def test_error_names_tls(tmp_path: Path) -> None:
     with (
         tls_server(tmp_path) as port,
-        pytest.raises(ServerRefused, match="speaks TLS, this environment does not"),
+        pytest.raises(ServerRefused, match="speaks TLS; this environment does not"),
         connection("redis1", "127.0.0.1", port, "secret") as connected,
     ):
         send(connected, "PING")

@@ -1,15 +1,12 @@
 """Addresses of existing Sentinels, and messages that fit servers of another tool."""
 
-from pathlib import Path
-
 import pytest
 
-from redis_ha.cluster import client, existing, health, redis_replies
-from redis_ha.cluster.client import server_error
+from redis_ha.cluster import client, existing
+from redis_ha.cluster.client import server_error, with_address
 from redis_ha.cluster.existing import Endpoint, by_hand
 from redis_ha.cluster.sentinel import SentinelInfo
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.memory import model
 from redis_ha.places import CMD
 
 
@@ -34,22 +31,27 @@ def test_wrong_address_is_an_error_without_the_text(text: str) -> None:
     assert "secret" not in str(error.value)
 
 
-def test_every_replaced_phrase_is_in_a_message() -> None:
-    """Whoever changes a message also changes its text for existing servers."""
-    modules = (client, health, redis_replies, model)
-    sources = "".join(Path(module.__file__ or "").read_text("utf-8") for module in modules)
-    joined = sources.replace('"\n        f"', "").replace('"\n        "', "").replace("{CMD}", CMD)
-    hints = "".join(f"{hint.text}; {hint.fix}" for hint in client.HINTS.values())
-    assert [phrase for phrase in existing.BY_HAND if phrase not in joined + hints] == []
-
-
 @pytest.mark.parametrize("reply", client.HINTS)
-def test_message_about_a_refusal_names_no_command_for_own_nodes(reply: str) -> None:
-    message = by_hand(str(server_error("10.0.0.1 (10.0.0.1:6379)", "INFO", f"{reply} text")))
-    assert message.startswith("10.0.0.1:6379 ")
-    assert "environment" not in message
-    assert f"{CMD} heal" not in message
-    assert f"{CMD} provision" not in message
+def test_fix_for_a_refusal_needs_no_inventory(reply: str) -> None:
+    own = server_error("10.0.0.1:6379", "INFO", f"{reply} text").diagnosis
+    diagnosis = by_hand(own)
+    assert diagnosis.statement == own.statement
+    for words in ("environment", "`redis.", f"{CMD} heal", f"{CMD} provision", f"{CMD} cert"):
+        assert words not in str(diagnosis)
+
+
+@pytest.mark.parametrize(
+    ("server", "address", "name"),
+    [
+        ("redis1", "10.0.0.1", "redis1 (10.0.0.1:6379)"),
+        ("10.0.0.1", "10.0.0.1", "10.0.0.1:6379"),
+        ("10.0.0.1:6379", "10.0.0.1", "10.0.0.1:6379"),
+        ("Sentinel 10.0.0.1:6379", "10.0.0.1", "Sentinel 10.0.0.1:6379"),
+        ("[fd00::1]", "fd00::1", "[fd00::1]:6379"),
+    ],
+)
+def test_name_of_a_server_has_its_address_once(server: str, address: str, name: str) -> None:
+    assert with_address(server, address, 6379) == name
 
 
 def answers(*masters: str) -> dict[Endpoint, SentinelInfo]:

@@ -3,6 +3,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.cluster import health
+from redis_ha.cluster.existing import by_hand
 from redis_ha.cluster.state import (
     SHARED_SETTINGS,
     KnownServer,
@@ -11,6 +12,7 @@ from redis_ha.cluster.state import (
     SentinelState,
     Snapshot,
 )
+from redis_ha.errors import Diagnosis
 from tests.unit import builders
 from tests.unit.builders import redis_view, sentinel_view, snapshot
 
@@ -73,7 +75,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
         cluster([MASTER, replace(TWO, denials=(SLAVEOF, KILL)), THREE]),
         [
             "redis2 denies Sentinel's user default SLAVEOF NO ONE, CLIENT KILL TYPE normal, and "
-            "takes part in no failover: `./inv provision` gives it all rights again"
+            "takes part in no failover; `./inv provision` gives it all rights again"
         ],
         True,
     ),
@@ -81,7 +83,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
         cluster([replace(MASTER, denials=denials_of("sentinel")), TWO, THREE]),
         [
             "redis1 denies Sentinel's user sentinel SLAVEOF NO ONE, CLIENT KILL TYPE normal, and "
-            "takes part in no failover: `ACL SETUSER sentinel +slaveof +client|kill` there allows "
+            "takes part in no failover; `ACL SETUSER sentinel +slaveof +client|kill` there allows "
             "it"
         ],
         True,
@@ -89,7 +91,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
     "a command is renamed": (
         cluster([MASTER, TWO, replace(THREE, denials=(replace(SLAVEOF, is_unknown=True),))]),
         [
-            "redis3 has no SLAVEOF NO ONE for Sentinel, and takes part in no failover: take "
+            "redis3 has no SLAVEOF NO ONE for Sentinel, and takes part in no failover; take "
             "`rename-command` out of its redis.conf and restart it"
         ],
         True,
@@ -97,7 +99,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
     "two share a name": (
         cluster(sentinels=[S1, S2, replace(S3, myid=S2.myid)]),
         [
-            "Sentinels redis2:26379 and redis3:26379 have the same myid and count as one: on one "
+            "Sentinels redis2:26379 and redis3:26379 have the same myid and count as one; on one "
             "of them, stop Sentinel, take the lines `sentinel myid` and `sentinel known-sentinel` "
             "out of its sentinel.conf, and start it"
         ],
@@ -112,7 +114,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
             ]
         ),
         [
-            "Sentinels redis2:26379 and redis3:26379 have the same myid and count as one: on one "
+            "Sentinels redis2:26379 and redis3:26379 have the same myid and count as one; on one "
             "of them, stop Sentinel, take the lines `sentinel myid` and `sentinel known-sentinel` "
             "out of its sentinel.conf, and start it"
         ],
@@ -149,7 +151,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
     "another quorum": (
         cluster(sentinels=[S1, replace(S2, settings=SET | {"quorum": 3}), S3]),
         [
-            "Sentinel redis2:26379 runs with quorum 3, the inventory has 2: `./inv provision` "
+            "Sentinel redis2:26379 runs with quorum 3, the inventory has 2; `./inv provision` "
             "sets it"
         ],
         True,
@@ -160,7 +162,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
         ),
         [
             "Sentinel redis2:26379 runs with down-after-milliseconds 30000, the inventory has "
-            "2000: `./inv provision` sets it"
+            "2000; `./inv provision` sets it"
         ],
         True,
     ),
@@ -190,7 +192,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
         ),
         [
             "redis2 denies Sentinel's user x SLAVEOF NO ONE, CLIENT KILL TYPE normal, and takes "
-            "part in no failover: `ACL SETUSER x +slaveof +client|kill` there allows it"
+            "part in no failover; `ACL SETUSER x +slaveof +client|kill` there allows it"
         ],
         True,
     ),
@@ -221,7 +223,7 @@ BLOCKERS: dict[str, tuple[Snapshot, list[str], bool]] = {
         cluster(sentinels=[S1, S2, WITHOUT_PEERS]),
         [
             "Sentinel redis3:26379 cannot reach Sentinels redis1:26379, redis2:26379, which "
-            "answer: the network between them is cut; `./inv heal` repairs it"
+            "answer: the network between them is cut; `./inv heal` repairs the network"
         ],
         False,
     ),
@@ -236,6 +238,18 @@ def test_blocker_of_a_failover_is_a_problem(
     assert health.needs_intervention(state) == needs_action
 
 
+@pytest.mark.parametrize("state", [state for state, *_ in BLOCKERS.values()], ids=BLOCKERS)
+def test_fix_for_existing_servers_names_no_task(state: Snapshot) -> None:
+    for diagnosis in health.diagnose(replace(state, watched={})):
+        assert "./inv" not in str(by_hand(diagnosis))
+
+
+def test_blocker_has_its_kind_and_node() -> None:
+    (blocker,) = health.diagnose(cluster(sentinels=[S1, S2, WITHOUT_PEERS]))
+    assert (blocker.kind, blocker.node) == ("network", "redis3")
+    assert (blocker.server, blocker.is_temporary) == ("Sentinel redis3:26379", True)
+
+
 def test_server_that_is_down_is_one_problem() -> None:
     down = redis_view("redis3", "down", link=None)
     gone = known_server("redis3", *LOST)
@@ -244,7 +258,7 @@ def test_server_that_is_down_is_one_problem() -> None:
         replace(sentinel, replicas_seen=(known_server("redis2", *CONNECTED), gone))
         for sentinel in sentinels
     ]
-    silent = SentinelState("redis3", 26379, None, False, error="it is off")
+    silent = SentinelState("redis3", 26379, None, False, error=Diagnosis("it is off"))
     assert health.problems(cluster([MASTER, TWO, down], [*usable, silent])) == [
         "redis3 is down",
         "it is off",

@@ -1,6 +1,8 @@
+import json
 from dataclasses import replace
 
 import pytest
+from pydantic import TypeAdapter
 
 from redis_ha.cluster import health
 from redis_ha.cluster.state import (
@@ -8,8 +10,10 @@ from redis_ha.cluster.state import (
     KnownServer,
     RedisState,
     SentinelState,
+    Snapshot,
     UnexpectedServer,
 )
+from redis_ha.errors import Diagnosis
 from tests.unit import builders
 from tests.unit.builders import after_failover, redis_view, sentinel_view, snapshot
 
@@ -53,7 +57,7 @@ NODES: dict[str, tuple[list[RedisState], list[str]]] = {
         ["redis2: the link to its master is down"],
     ),
     "a replica that loads its data": (
-        [MASTER, replace(TWO, link="down", refusal="redis2 loads its data"), THREE],
+        [MASTER, replace(TWO, link="down", refusal=Diagnosis("loads its data", "redis2")), THREE],
         ["redis2 loads its data"],
     ),
     "a copy under way": (
@@ -65,11 +69,11 @@ NODES: dict[str, tuple[list[RedisState], list[str]]] = {
         [f"redis2 is not in sync ({IN_SYNC_BYTES + 1} bytes behind)"],
     ),
     "a master that takes no writes": (
-        [replace(MASTER, refusal="redis1 takes no writes"), TWO, THREE],
+        [replace(MASTER, refusal=Diagnosis("takes no writes", "redis1")), TWO, THREE],
         ["redis1 takes no writes"],
     ),
     "a node that refuses to say what it is": (
-        [redis_view("redis1", "unknown", refusal="redis1 is busy"), TWO, THREE],
+        [redis_view("redis1", "unknown", refusal=Diagnosis("is busy", "redis1")), TWO, THREE],
         ["redis1 is busy"],
     ),
     "no replica can be promoted": (
@@ -95,7 +99,7 @@ def test_problem_of_a_node_is_found(nodes: list[RedisState], problems: list[str]
 
 SENTINELS: dict[str, tuple[list[SentinelState], list[str]]] = {
     "one does not answer": (
-        [S1, S2, SentinelState("redis3", 26379, None, False, error="it is off")],
+        [S1, S2, SentinelState("redis3", 26379, None, False, error=Diagnosis("it is off"))],
         ["it is off"],
     ),
     "one names another master": (
@@ -146,7 +150,28 @@ SENTINELS: dict[str, tuple[list[SentinelState], list[str]]] = {
 def test_problem_of_a_sentinel_is_found(
     sentinels: list[SentinelState], problems: list[str]
 ) -> None:
-    assert health.problems(snapshot(sentinels=sentinels)) == problems
+    state = replace(snapshot(sentinels=sentinels), watched={"quorum": 2})
+    assert health.problems(state) == problems
+
+
+def test_problems_have_their_kinds_and_nodes() -> None:
+    nodes = [MASTER, replace(TWO, link="down"), redis_view("redis3", "down")]
+    diagnoses = health.diagnose(snapshot(nodes, [replace(S1, is_in_tilt=True), S2, S3]))
+    assert [(item.kind, item.node) for item in diagnoses] == [
+        ("down", "redis3"),
+        ("link", "redis2"),
+        ("tilt", "redis1"),
+    ]
+
+
+def test_records_hold_a_refusal_as_its_sentence() -> None:
+    refusal = Diagnosis("is full", "redis1", "redis1", fix="delete keys", kind="memory")
+    state = snapshot([replace(MASTER, refusal=refusal), TWO, THREE])
+    sentence, adapter = "redis1 is full; delete keys", TypeAdapter(Snapshot)
+    saved = adapter.dump_json(state)
+    assert json.loads(saved)["nodes"][0]["refusal"] == sentence
+    assert health.as_json(state)["nodes"][0]["refusal"] == sentence
+    assert health.problems(adapter.validate_json(saved)) == [sentence]
 
 
 def test_record_has_no_password_or_hash() -> None:
@@ -191,7 +216,9 @@ def test_record_has_the_documented_keys() -> None:
 
 def test_cluster_without_an_answer_has_one_problem() -> None:
     nodes = [redis_view(name, "down", link=None) for name in builders.NAMES]
-    silent = [SentinelState(name, 26379, None, False, error="gone") for name in builders.NAMES]
+    silent = [
+        SentinelState(name, 26379, None, False, error=Diagnosis("gone")) for name in builders.NAMES
+    ]
     assert health.problems(snapshot(nodes, silent)) == ["no Redis and no Sentinel answers"]
     assert len(health.problems(snapshot(nodes))) == len(["down"] * 3) + len(["masters"])
 
@@ -232,11 +259,11 @@ def test_cluster_with_an_unexpected_server_works_but_is_not_healthy() -> None:
 AGREED: dict[str, tuple[list[SentinelState], bool]] = {
     "all name the master": ([S1, S2, S3], True),
     "a Sentinel without an answer does not count": (
-        [S1, S2, replace(S3, master=None, error="gone")],
+        [S1, S2, replace(S3, master=None, error=Diagnosis("gone"))],
         True,
     ),
     "one names another": ([S1, S2, replace(S3, master="redis2")], False),
-    "none answers": ([replace(S1, master=None, error="gone")], False),
+    "none answers": ([replace(S1, master=None, error=Diagnosis("gone"))], False),
 }
 
 

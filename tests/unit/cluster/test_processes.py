@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha.cluster import processes
 from redis_ha.cluster.processes import ProcessState
-from redis_ha.errors import Unreachable, UnsupportedVersion
+from redis_ha.errors import Diagnosis, Unreachable, UnsupportedVersion
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode, SupervisorUnits
 from redis_ha.proc import Result
@@ -88,7 +88,7 @@ def machines(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> list[
 def test_installed_version_is_read_if_a_server_does_not_answer(
     environment: Environment, machines: list[str]
 ) -> None:
-    silent = sentinel_view("redis2", error="gone")
+    silent = sentinel_view("redis2", error=Diagnosis("gone"))
     cluster = snapshot([DOWN, redis_view("redis2"), redis_view("redis3")], [silent])
     assert processes.installed_versions(environment, cluster) == {"redis1": OLD, "redis2": OLD}
     assert sorted(machines) == ["redis1", "redis2"]
@@ -162,7 +162,12 @@ def test_stopped_server_has_a_reason(queried: list[str], tmp_path: Path) -> None
     sentinels = [sentinel_view(name) for name in NAMES[1:]]
     cluster = snapshot(
         [down(name) for name in NAMES],
-        [sentinel_view("redis1", master=None, error="Sentinel redis1:26379 is silent"), *sentinels],
+        [
+            sentinel_view(
+                "redis1", master=None, error=Diagnosis("is silent", "Sentinel redis1:26379")
+            ),
+            *sentinels,
+        ],
     )
     assert processes.stop_reasons(folders(tmp_path), cluster) == [
         "redis1: redis is broken",

@@ -10,8 +10,8 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster import health, query, redis_replies
 from redis_ha.cluster.redis_replies import RedisReplies
-from redis_ha.cluster.state import KnownServer, ServerError
-from redis_ha.errors import RedisHaError
+from redis_ha.cluster.state import KnownServer
+from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.nodes.environment import Environment
 from tests.unit import builders, resp
 
@@ -40,7 +40,7 @@ SETTINGS = {
 REPLICAS = 2
 
 
-def refused(info: dict[str, Any], settings: Mapping[str, str] = SETTINGS) -> ServerError | None:
+def refused(info: dict[str, Any], settings: Mapping[str, str] = SETTINGS) -> Diagnosis | None:
     return redis_replies.write_refusal(RedisReplies(MASTER | info, settings), REPLICAS)
 
 
@@ -216,7 +216,7 @@ def test_busy_time_of_a_function_is_its_run_time(busy: Busy) -> None:
     busy.reply, busy.replies = FUNCTION, {"FUNCTION STATS": RUNNING}
     (view,) = query.read_snapshot(busy.environment).nodes
     assert (view.role, view.busy_s, view.stays_refused) == ("unknown", 61.5, True)
-    assert view.refusal == (
+    assert str(view.refusal) == (
         "redis1 is busy with a script or function for at least 61 s (BUSY); "
         "`./inv heal` ends it where the server allows that"
     )
@@ -228,7 +228,9 @@ def test_busy_time_of_a_script_is_the_age_of_the_last_reply_to_a_sentinel() -> N
 
     views = [
         builders.redis_view("redis1", "master"),
-        builders.redis_view("redis2", "unknown", busy_s=0.0, refusal="redis2 is busy"),
+        builders.redis_view(
+            "redis2", "unknown", busy_s=0.0, refusal=Diagnosis("is busy", "redis2")
+        ),
     ]
     sentinels = [
         builders.sentinel_view(name, replicas_seen=entries(seconds))
@@ -243,6 +245,8 @@ def test_busy_time_of_a_script_is_the_age_of_the_last_reply_to_a_sentinel() -> N
 
 
 def test_busy_server_without_a_known_time_is_a_problem() -> None:
-    busy = builders.redis_view("redis1", "unknown", busy_s=0.0, refusal="redis1 is busy")
+    busy = builders.redis_view(
+        "redis1", "unknown", busy_s=0.0, refusal=Diagnosis("is busy", "redis1")
+    )
     (view,) = redis_replies.with_busy_time([busy], [])
     assert str(view.refusal).startswith("redis1 is busy with a script or function (BUSY);")

@@ -11,7 +11,7 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster import client, failover_time, persist, query, switchover, wait
 from redis_ha.cluster.state import IN_SYNC_BYTES, RedisState, SentinelState, UnexpectedServer
-from redis_ha.errors import CheckFailed, TimedOut, Unreachable
+from redis_ha.errors import CheckFailed, Diagnosis, TimedOut, Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from tests.unit import builders
@@ -219,7 +219,7 @@ BEHIND = replace(S1, epoch=0)
         ([BEHIND, S2, S3], ["redis2:26379"]),
         ([replace(S1, is_in_tilt=True), S2, S3], ["redis2:26379"]),
         ([replace(S1, quorum_ok=False), S2, S3], ["redis2:26379"]),
-        ([replace(S1, master=None, error="off"), S2, S3], ["redis2:26379"]),
+        ([replace(S1, master=None, error=Diagnosis("off")), S2, S3], ["redis2:26379"]),
         ([sentinel_view("silent1"), S2, S3], ["silent1:26379", "redis2:26379"]),
     ],
     ids=["the first", "another master", "an old epoch", "tilt", "no quorum", "off", "gone since"],

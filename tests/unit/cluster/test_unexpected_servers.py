@@ -62,7 +62,7 @@ MESSAGES = {
 
 @pytest.mark.parametrize(("cluster", "message"), MESSAGES.values(), ids=MESSAGES)
 def test_problem_has_the_effect_and_the_fix(cluster: Snapshot, message: str) -> None:
-    assert cluster_peers.peer_problems(cluster) == [message]
+    assert [*map(str, cluster_peers.peer_problems(cluster))] == [message]
 
 
 def test_sentinels_that_know_a_dead_server_are_found() -> None:

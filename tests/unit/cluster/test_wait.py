@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha.cluster import health, processes, query, wait
 from redis_ha.cluster.wait import wait_for, wait_healthy, wait_settled
-from redis_ha.errors import CheckFailed, TimedOut
+from redis_ha.errors import CheckFailed, Diagnosis, TimedOut
 from redis_ha.wait import now_s
 from tests.unit import builders
 from tests.unit.builders import folders, redis_view, sentinel_view, snapshot
@@ -44,7 +44,7 @@ def test_timeout_has_the_reasons_why_servers_do_not_run(
 def test_lasting_problem_ends_the_wait_early(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    refusing = replace(MASTER, refusal="redis1 takes no writes", stays_refused=True)
+    refusing = replace(MASTER, refusal=Diagnosis("takes no writes", "redis1"), stays_refused=True)
     monkeypatch.setattr(
         query, "read_snapshot", lambda environment: snapshot([refusing, TWO, THREE])
     )

@@ -11,6 +11,7 @@ import pytest
 
 from redis_ha.cluster.certificates import ServedCertificate
 from redis_ha.doctor import access
+from redis_ha.errors import Diagnosis
 from redis_ha.nodes.accounts import Phase, save_phase
 from redis_ha.nodes.tls import TlsPhase
 from tests.unit import builders
@@ -55,7 +56,9 @@ def test_certificate_that_ends_soon_is_named(
     days: int, problem: str, blocking: list[bool], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     until = datetime.now(UTC) + timedelta(days=days, minutes=1)
-    served = [ServedCertificate("redis1", until=until, problem=problem)]
+    served = [
+        ServedCertificate("redis1", until=until, diagnosis=Diagnosis(problem) if problem else None)
+    ]
     monkeypatch.setattr(access, "served_certificates", lambda _: served)
     built = builders.folders(tmp_path)
     assert list(access.certificate_checks(built)) == []

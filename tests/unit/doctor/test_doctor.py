@@ -9,7 +9,7 @@ from redis_ha.cluster import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor import run as doctor
 from redis_ha.doctor.finding import Requirement
-from redis_ha.errors import ProviderError, WrongPassword
+from redis_ha.errors import Diagnosis, ProviderError, WrongPassword
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Choice, local
 from redis_ha.version import Version
@@ -138,8 +138,10 @@ def test_failover_blocker_is_reported(tmp_path: Path) -> None:
 
 
 def test_stopped_nodes_and_failing_servers_block(tmp_path: Path) -> None:
-    full = redis_view("redis2", "unknown", refusal="redis2 is full", stays_refused=True)
-    loading = redis_view("redis3", "unknown", refusal="redis3 loads its data")
+    full = redis_view(
+        "redis2", "unknown", refusal=Diagnosis("is full", "redis2"), stays_refused=True
+    )
+    loading = redis_view("redis3", "unknown", refusal=Diagnosis("loads its data", "redis3"))
     state = snapshot([redis_view("redis1", "down"), full, loading])
     report = checks(environment(tmp_path), replace(state, stopped=frozenset({"redis1"})))
     blocking = {name: check.detail for name, check in report.items() if check.is_blocking}

@@ -139,7 +139,7 @@ FIXES = {
 @pytest.mark.parametrize(("log_line", "fix"), FIXES.items(), ids=[text[:30] for text in FIXES])
 def test_damaged_data_have_two_fixes(log_line: str, fix: str) -> None:
     node = Node(f"1:M {AT} # {log_line}")
-    words = start_failure.start_reason(node, node, REDIS)
+    words = str(start_failure.start_reason(node, node, REDIS))
     assert words.startswith(f"redis2: redis does not run, its log ends: {log_line}; {fix}")
     assert words.count(ANEW) == 1
     assert "\n" not in words
@@ -151,7 +151,7 @@ def test_data_of_a_newer_server_are_not_damaged() -> None:
         f"1:M {AT} # Error reading the RDB preamble of the append only file x.base.rdb",
         f"1:M {AT} # Fatal error loading the DB, check server logs. Exiting.",
     )
-    words = start_failure.start_reason(node, node, REDIS)
+    words = str(start_failure.start_reason(node, node, REDIS))
     assert "its log ends: Can't handle RDB format version 12; the data are not damaged" in words
     assert "Install that version on redis2" in words
     assert "`" not in words
@@ -159,17 +159,17 @@ def test_data_of_a_newer_server_are_not_damaged() -> None:
 
 def test_reason_without_a_known_fix_is_reported() -> None:
     node = Node("bind: Address already in use")
-    assert start_failure.start_reason(node, node, REDIS) == (
+    assert str(start_failure.start_reason(node, node, REDIS)) == (
         "redis2: redis does not run, its log ends: bind: Address already in use"
     )
     silent = Node()
-    words = start_failure.start_reason(silent, silent, REDIS)
+    words = str(start_failure.start_reason(silent, silent, REDIS))
     assert words == "redis2: redis does not run, its log is empty"
 
 
 def test_reason_of_the_service_manager_comes_first() -> None:
     node = Node("of an earlier run", obstacle="can't find command 'redis-server'")
-    assert start_failure.start_reason(node, node, REDIS).endswith(
+    assert str(start_failure.start_reason(node, node, REDIS)).endswith(
         " can't find command 'redis-server'"
     )
 

@@ -9,7 +9,7 @@ import pytest
 
 from redis_ha.cluster import query
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.errors import CheckFailed, TimedOut
+from redis_ha.errors import CheckFailed, Diagnosis, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import checks
@@ -42,7 +42,7 @@ def test_sentinels_that_agree_pass_every_check() -> None:
 
 THIRD = sentinel_view("redis3")
 NO = {
-    "does not answer": (replace(THIRD, error="refused"), ["answers"]),
+    "does not answer": (replace(THIRD, error=Diagnosis("refused")), ["answers"]),
     "another master": (replace(THIRD, master="redis2"), ["master", "replicas"]),
     "no quorum": (replace(THIRD, quorum_ok=False), ["quorum"]),
     "a ghost": (replace(THIRD, known_sentinels=4), ["sentinels"]),

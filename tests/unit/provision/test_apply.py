@@ -9,7 +9,7 @@ from redis_ha import roles
 from redis_ha.cluster import persist, query, switchover
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.cluster.switchover import Switchover, Timing
-from redis_ha.errors import CheckFailed, CommandFailed, TimedOut
+from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
@@ -94,7 +94,7 @@ def scripts(monkeypatch: pytest.MonkeyPatch) -> Scripts:
 
 DOWN = snapshot(
     [redis_view(name, "down", link=None, follows=None) for name in NAMES],
-    [sentinel_view(name, master=None, error="down") for name in NAMES],
+    [sentinel_view(name, master=None, error=Diagnosis("down")) for name in NAMES],
 )
 
 

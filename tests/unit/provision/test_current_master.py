@@ -4,6 +4,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.observed import current_master
 from tests.unit.builders import (
@@ -15,7 +16,7 @@ from tests.unit.builders import (
     snapshot,
 )
 
-SILENT = [sentinel_view(name, master=None, error="down") for name in NAMES]
+SILENT = [sentinel_view(name, master=None, error=Diagnosis("down")) for name in NAMES]
 DOWN = [redis_view(name, "down", link=None, follows=None) for name in NAMES]
 
 

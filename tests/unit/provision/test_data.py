@@ -5,7 +5,7 @@ from time import time
 
 import pytest
 
-from redis_ha.errors import DataUnclear, RedisHaError
+from redis_ha.errors import DataUnclear, Diagnosis, RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import data, plan
 from redis_ha.provision.data import DataChoice
@@ -13,7 +13,7 @@ from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NOTES
 from tests.unit.builders import NAMES, folders, make_folders, redis_view, sentinel_view, snapshot
 
-SILENT = [sentinel_view(name, master=None, error="down") for name in NAMES]
+SILENT = [sentinel_view(name, master=None, error=Diagnosis("down")) for name in NAMES]
 STOPPED = snapshot([redis_view(name, "down", link=None, follows=None) for name in NAMES], SILENT)
 A, B = "a" * 40, "b" * 40
 

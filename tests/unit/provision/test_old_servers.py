@@ -7,7 +7,7 @@ import pytest
 
 from redis_ha.cluster import processes, query
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import UnsupportedVersion
+from redis_ha.errors import Diagnosis, UnsupportedVersion
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply, plan
@@ -18,7 +18,7 @@ from tests.unit.builders import NAMES, folders, redis_view, sentinel_view, snaps
 OLD = Version("Redis", "6.0.16")
 DOWN = snapshot(
     [redis_view(name, "down", link=None, follows=None) for name in NAMES],
-    [sentinel_view(name, master=None, error="down") for name in NAMES],
+    [sentinel_view(name, master=None, error=Diagnosis("down")) for name in NAMES],
 )
 
 

@@ -10,7 +10,7 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster import persist, query, restart
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CheckFailed, CommandFailed, RedisHaError
+from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.ssh import SshNode
@@ -123,7 +123,9 @@ CASES = {
     "all are well": (HEALTHY, ["redis1", "redis3"]),
     "its Redis is down": (snapshot([*HEALTHY.nodes[:2], DOWN]), ["redis3", "redis1"]),
     "its Sentinel is down": (
-        snapshot(sentinels=[*HEALTHY.sentinels[:2], sentinel_view("redis3", error="refused")]),
+        snapshot(
+            sentinels=[*HEALTHY.sentinels[:2], sentinel_view("redis3", error=Diagnosis("refused"))]
+        ),
         ["redis3", "redis1"],
     ),
 }

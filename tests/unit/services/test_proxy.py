@@ -10,7 +10,7 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster import processes
 from redis_ha.cluster.processes import ProcessHealth
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.services import proxy
 from redis_ha.services.proxy import ProxyStatus
 from redis_ha.templates import FILES
@@ -143,7 +143,9 @@ def test_sentinels_that_only_the_proxy_cannot_reach_are_reported() -> None:
     isolated = replace(NO_MASTER, votes={}, unreachable_sentinels=3)
     expected = "it cannot connect to 3 of 3 Sentinels, which are running: open their ports"
     assert expected in str(proxy.problem(isolated, snapshot(), DEFAULT))
-    down = snapshot(sentinels=[sentinel_view(name, error=f"{name} is down") for name in NAMES])
+    down = snapshot(
+        sentinels=[sentinel_view(name, error=Diagnosis(f"{name} is down")) for name in NAMES]
+    )
     assert "0 of 3 Sentinels name a master" in str(proxy.problem(isolated, down, DEFAULT))
 
 
