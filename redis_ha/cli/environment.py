@@ -59,6 +59,7 @@ def init() -> None:
         "json": STATUS_JSON,
         "yes": output.YES_HELP,
         "confirm": CONFIRM_TLS,
+        "in_place": output.IN_PLACE_HELP,
         "data_from": Option(
             "the node whose data all others copy, if the newest data cannot be determined",
             options.REDIS_NODES,
@@ -69,10 +70,12 @@ def init() -> None:
 )
 def up(
     environment: Environment,
+    *,
     json: bool = False,
     yes: bool = False,
     data_from: str = "",
     confirm: str = "",
+    in_place: bool = False,
 ) -> None:
     """Start the nodes, and apply the inventory.
 
@@ -87,6 +90,7 @@ def up(
         steps.add,
         progress,
         data_from=environment.node(data_from).name if data_from else None,
+        in_place=in_place,
         confirm=output.confirm(yes=yes),
         confirm_tls=lambda _: confirm == environment.topology.name,
         display=steps,

@@ -27,7 +27,7 @@ OPTIONS: Options = {
     "check": "only show what would change, in order",
     "save": Option("with --check: write the plan to this file", None, "none", "PLAN"),
     "plan": Option("apply a saved plan; stop if anything has changed since", None, "none", "PLAN"),
-    "in_place": "restart the master where it is, without a switchover",
+    "in_place": output.IN_PLACE_HELP,
     "json": Option(
         "write the record of the steps to this file (- for stdout)", None, "none", "FILE"
     ),

@@ -5,8 +5,8 @@ and still loads its data. A restart of all nodes sets the period to 0 on every S
 they wait for the master.
 """
 
-from collections.abc import Callable, Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 
 from redis_ha.cluster import config_file, health, peers, persist, switchover, wait
@@ -20,40 +20,84 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
 from redis_ha.roles.process import killed_message
 
-NodeWork = Callable[[Node], None]
-"""Changes a node, whose Redis may be down meanwhile."""
+NodeWork = Callable[[Node, str], Snapshot]
+"""Changes a node, given the name of the master. Returns the state once the node is back."""
 
 
 def node_by_node(
     environment: Environment,
-    nodes: Collection[Node],
+    nodes: Iterable[Node],
     work: NodeWork,
     log: Log,
     *,
-    snapshot: Snapshot | None = None,
+    master: str,
+    keeps_redis: Collection[str] = (),
+    in_place: bool = False,
+    way_out: str = "",
 ) -> None:
-    """Change nodes in sequence; wait for each before the next.
+    """Change nodes in sequence, the master last. A switchover makes it a replica first.
 
-    If the master is among them, a switchover makes it a replica first.
+    If a failover happens meanwhile, the new master comes last.
 
     Args:
-        snapshot: the state after the last change.
+        master: the master at the start.
+        keeps_redis: the nodes whose Redis keeps running; they need no switchover.
+        in_place: the master stays master, and the Sentinels wait for it.
+        way_out: what to do after a failed switchover, for the message.
 
     Raises:
-        CheckFailed: the cluster is not healthy at the start, a node did not come back, or the
-            switchover was refused; the remaining nodes are unchanged.
+        CheckFailed: the switchover failed; only the old master is unchanged.
     """
-    snapshot = wait.wait_settled(environment, snapshot=snapshot)
-    master = snapshot.master
-    ordered = sorted(nodes, key=lambda node: node.name == master)
-    for number, node in enumerate(ordered, 1):
-        if node.name == master:
-            persist.persist(environment, node, log)  # a switchover saves, but logs nothing
-            log(str(switchover.switch_over(environment, snapshot=snapshot)))
-        with report_remaining_nodes(node, ordered[number:]):
-            work(node)
+    remaining, snapshot = list(nodes), None
+    while remaining:
+        node = next((node for node in remaining if node.name != master), remaining[0])
+        remaining.remove(node)
+        stops_master = node.name == master and node.name not in keeps_redis
+        if stops_master and not in_place:
+            master = _switch_over(environment, node, snapshot, log, way_out)
+        is_master_down = stops_master and in_place
+        with reboot_period(environment, in_place=True) if is_master_down else nullcontext():
+            snapshot = work(node, master)
+        master = snapshot.master or master
+
+
+def _switch_over(
+    environment: Environment, master: Node, snapshot: Snapshot | None, log: Log, way_out: str
+) -> str:
+    """Make another node master, and return its name."""
+    persist.persist(environment, master, log)  # a switchover saves, but logs nothing
+    try:
+        result = switchover.switch_over(environment, snapshot=snapshot)
+    except RedisHaError as error:
+        problem = f"stopped before {master.name}: the switchover failed: {error}"
+        kind = CheckFailed if isinstance(error, CheckFailed) else RedisHaError  # its exit status
+        raise kind(problem, fix=way_out) from None
+    log(str(result))
+    return result.new_master
+
+
+def change_rolling(
+    environment: Environment, nodes: Collection[Node], change: Callable[[Node], None], log: Log
+) -> None:
+    """Change nodes of a healthy cluster with `node_by_node`; it is healthy again after each.
+
+    Raises:
+        CheckFailed: the cluster is not healthy at the start, or a node did not come back; the
+            remaining nodes are unchanged.
+    """
+    remaining = list(nodes)
+
+    def work(node: Node, master: str) -> Snapshot:
+        remaining.remove(node)
+        remaining.sort(key=lambda other: other.name == master)
+        with report_remaining_nodes(node, remaining):
+            change(node)
             snapshot = wait.wait_settled(environment)
         log(f"{node.name} is back")
+        return snapshot
+
+    master = health.require_master(wait.wait_settled(environment))
+    node_by_node(environment, nodes, work, log, master=master)
 
 
 @contextmanager
@@ -89,10 +133,10 @@ def restart_rolling(environment: Environment, log: Log) -> None:
     """Restart the replicas one by one, then do a switchover and restart the old master.
 
     Raises:
-        CheckFailed: as for `node_by_node`.
+        CheckFailed: as for `change_rolling`.
     """
     nodes = environment.server_nodes
-    node_by_node(environment, nodes, lambda node: _restart(environment, node, log), log)
+    change_rolling(environment, nodes, lambda node: _restart(environment, node, log), log)
     shorten_info_period(environment)
 
 

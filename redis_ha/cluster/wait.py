@@ -67,6 +67,8 @@ STUCK_S = 5.0
 """The time for an operator to fix a problem that does not end by itself."""
 LEARNS_S = 15.0
 """The time until all Sentinels have read a replica's priority: they do it every 10 s."""
+FAILOVER_END_S = 15
+"""The longest wait for a failover to end: a Sentinel demotes an old master within 10 s."""
 
 
 @dataclass(frozen=True)
@@ -126,6 +128,27 @@ def wait_for(
         lambda: first.pop() if first else query.read_snapshot(environment),
         accept=accept,
         timeout_s=timeout_s,
+    )
+
+
+def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
+    """Return the state once no failover runs. During one, servers rewrite their files."""
+    return wait_for(environment, _no_failover, FAILOVER_END_S, snapshot=snapshot)
+
+
+def _no_failover(snapshot: Snapshot) -> bool:
+    if health.all_servers_up(snapshot) or snapshot.named_master() is None:  # or no Sentinel can act
+        return True
+    is_stuck = health.needs_intervention(snapshot)
+    if health.sentinels_agree(snapshot) and (
+        is_stuck or any(server.is_down for server in snapshot.nodes)
+    ):
+        return True
+    sentinels = [sentinel for sentinel in snapshot.sentinels if not sentinel.error]
+    return (
+        is_stuck
+        and len({sentinel.master for sentinel in sentinels}) == 1
+        and all(sentinel.master_seen and sentinel.master_seen.is_usable for sentinel in sentinels)
     )
 
 

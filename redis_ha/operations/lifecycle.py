@@ -62,6 +62,7 @@ def up(
     log: Log = no_log,
     *,
     data_from: str | None = None,
+    in_place: bool = False,
     confirm: Confirm = never_confirm,
     confirm_tls: Confirm = never_confirm,
     only_required: bool = False,
@@ -70,7 +71,7 @@ def up(
     """Start the nodes, revert what killed commands have left, and apply the inventory.
 
     Args:
-        data_from, confirm, confirm_tls: as in `apply.provision`.
+        data_from, in_place, confirm, confirm_tls: as in `apply.provision`.
         only_required: leave out the optional roles. A change of users or TLS needs them to end.
 
     Raises:
@@ -83,7 +84,10 @@ def up(
         _require_sources(environment)
     with environment.changing(), display:
         unusable = _check_machines(environment, on_step, log)
-        snapshot = _start_cluster(environment, on_step, log, data_from)
+        _start_nodes(environment, log)
+        snapshot = apply.provision_required(environment, on_step, log, data_from, in_place=in_place)
+        environment.journal.forget()
+        inventory_changes.save_applied(environment)
         if only_required:
             return UpResult(snapshot, {}, [], unusable)
         missing = apply.provision_optional(
@@ -112,18 +116,12 @@ def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list
     return list(problems.values())
 
 
-def _start_cluster(
-    environment: Environment, on_step: OnStep, log: Log, data_from: str | None
-) -> Snapshot:
-    """Start the nodes and the required roles; return the state of the healthy cluster."""
+def _start_nodes(environment: Environment, log: Log) -> None:
+    """Start the nodes, and revert what killed commands have left on them."""
     inventory_changes.hand_over_master(environment, log)  # the provider deletes removed nodes
     environment.provider.up(log)
     state.remember(environment.topology.name, environment.choice.name)
     recover.undo(environment, log)
-    snapshot = apply.provision_required(environment, on_step, log, data_from)
-    environment.journal.forget()
-    inventory_changes.save_applied(environment)
-    return snapshot
 
 
 def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:

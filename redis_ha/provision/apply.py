@@ -1,65 +1,36 @@
-"""Apply the inventory to the nodes: packages, files and processes. Only differences are changed.
+"""Apply the inventory to the nodes: packages, files and processes. Only differences are changed."""
 
-Nodes are provisioned in parallel on the first run, and as long as nothing changes. A change to a
-running cluster goes node by node, the replicas before the master. Each node has to be in sync
-again before the next one is changed.
-"""
-
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
-from dataclasses import replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from redis_ha.cluster import (
-    acl,
-    config_file,
     persist,
     processes,
     query,
     restart,
     sentinel,
-    switchover,
     wait,
 )
-from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.health import (
-    all_servers_up,
-    needs_intervention,
-    problems,
-    sentinels_agree,
-)
 from redis_ha.cluster.state import Snapshot
-from redis_ha.cluster.wait import SETTLE_S, wait_healthy
+from redis_ha.cluster.wait import wait_healthy
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CommandFailed, ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, no_log
-from redis_ha.provision import data, inventory_changes, live_settings, observed, plan
+from redis_ha.provision import data, inventory_changes, live_settings, machines, plan, stages, trial
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.access import certificates, firewall, tls, users
 from redis_ha.provision.files import NodeFile
-from redis_ha.provision.plan import Confirm, Stage, Task, never_confirm, plan_stages
+from redis_ha.provision.live_settings import LiveFiles
+from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun, Step
-from redis_ha.roles.role import CONFIGURE, Role
-from redis_ha.roles.users import DEFAULT
-from redis_ha.templates import scripts
-from redis_ha.text import last_line
-from redis_ha.wait import now_s, wait_until
+from redis_ha.roles.role import Role
+from redis_ha.wait import now_s
 
-RIGHTS_STEP = "rights"
 PERSIST_STEP = "memory"
 """The step in which servers save settings that they have only in memory."""
-FAILOVER_END_S = 15
-"""The longest wait for a failover to end: a Sentinel demotes an old master within 10 s."""
-TRIAL_SCRIPT = "provision/redis/try.sh"
-NO_MASTER_ADDRESS = "127.0.0.1 1"
-"""Address and port of the master in a trial: the Sentinel must not contact the others."""
-SCRIPT_SETTINGS = (("sentinel", "notification-script"), ("sentinel", "client-reconfig-script"))
-"""Left out of a trial: the scripts may not be installed yet."""
-REPLICA_OF = ("replicaof",)
-"""Left out of a trial: a server that reads it and then `replicaof no one` copies all data of the
-Redis on its own machine."""
 
 
 def provision(
@@ -101,23 +72,12 @@ def provision(
         WrongPassword: a server refuses this environment's password; no server was changed.
         UnsupportedVersion: a node's server is too old; no running server was changed.
         CommandFailed: a script failed; the next run continues from there.
+        CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node was not in sync again after its change.
     """
-    for role in roles:
-        if role.optional and (reason := plan.role_obstacle(environment, role)):
-            raise NotApplicable(reason)
-        if not is_check:
-            plan.confirm_impact(environment, role, confirm)
-    tls.require_support(environment)
-    environment = environment.accepting_expired()  # they are replaced below
-    # Before the state is read: the firewall may not know the present address of this machine.
-    if firewall.concerns(roles, environment):
-        firewall.apply(environment, on_step, log, is_check=is_check)
-    # This finds a wrong password before anything else is changed.
-    snapshot = snapshot or query.read_snapshot(environment)
-    processes.require_supported_versions(environment, snapshot.versions)
+    _check_request(environment, roles, confirm, is_check=is_check)
     run = ScriptRun(
-        environment=environment,
+        environment=environment.accepting_expired(),  # this run replaces them
         roles=roles,
         on_step=on_step,
         log=log,
@@ -126,20 +86,106 @@ def provision(
         data_from=data_from,
     )
     is_complete = {*plan.available_roles(environment)} <= {*roles}
+    snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
-        tls.confirm_clients(environment, snapshot, _logged(log) if is_check else confirm_tls)
-    run.prepare()
-    processes.require_supported_versions(
-        environment, processes.installed_versions(environment, snapshot)
-    )
-    # A failover may have started while packages were installed.
-    snapshot = wait_for_failover_end(environment, None if run.has_changed else snapshot)
-    snapshot = _prepare_tls(run, snapshot)
-    restore_default_user(run, snapshot)
-    _apply_stages(run, snapshot)
+        tls.confirm_clients(run.environment, snapshot, _logged(log) if is_check else confirm_tls)
+    snapshot = _prepare(run, snapshot)
+    change = _check_change(run, snapshot)
+
+    # Above are the steps that may refuse, below are those that change data and servers.
+
+    _make_change(run, change)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
     return None if run.has_changed else snapshot
+
+
+def _check_request(
+    environment: Environment, roles: Sequence[Role], confirm: Confirm, *, is_check: bool
+) -> None:
+    """Make the checks that need no server."""
+    for role in roles:
+        if role.optional and (reason := plan.role_obstacle(environment, role)):
+            raise NotApplicable(reason)
+        if not is_check:
+            plan.confirm_impact(environment, role, confirm)
+    tls.require_support(environment)
+    machines.require_checked(environment)
+
+
+def _read_cluster(run: ScriptRun, snapshot: Snapshot | None) -> Snapshot:
+    """Return the state of the cluster; refuse a wrong password and an old server.
+
+    The firewall changes first, because its old rules may lock this machine out.
+    """
+    if firewall.concerns(run.roles, run.environment):
+        firewall.apply(run.environment, run.on_step, run.log, is_check=run.is_check)
+    snapshot = snapshot or query.read_snapshot(run.environment)
+    processes.require_supported_versions(run.environment, snapshot.versions)
+    return snapshot
+
+
+def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
+    """Make the changes that later checks need; return the state afterwards.
+
+    The server that tests a file needs its package and its certificates, and the file depends on
+    the phases of users and TLS, so an interrupted change of TLS ends here.
+    """
+    environment = run.environment
+    run.prepare()
+    versions = processes.installed_versions(environment, snapshot)
+    processes.require_supported_versions(environment, versions)
+    certificates.check(environment)
+    # A failover may have started while packages were installed.
+    snapshot = wait.snapshot_after_failover(environment, None if run.has_changed else snapshot)
+    snapshot = _prepare_tls(run, snapshot)
+    if run.has_servers:
+        users.begin_stopped(run, snapshot)
+    return snapshot
+
+
+@dataclass(frozen=True)
+class CheckedChange:
+    """A change that has passed all checks.
+
+    Args:
+        files: those of each node, for the master that has the chosen data.
+    """
+
+    snapshot: Snapshot
+    choice: data.DataChoice
+    files: LiveFiles
+
+
+def _check_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
+    """Choose the data to keep, render all files, and refuse a change that would do harm.
+
+    Only `require_databases` may change something: it starts a stopped Redis to find its keys.
+    """
+    choice = data.choose_data(run, snapshot)
+    files = for_each(run.nodes, lambda node: _read_files(run, node, choice.master))
+    trial.test_configs(run, files)
+    data.check_renames(files)
+    if run.has_servers:
+        users.check(run.environment, snapshot, files)
+    live_settings.check_persistence(snapshot, files, stops_all=choice.stops_all(snapshot))
+    snapshot = inventory_changes.require_databases(run, snapshot, files, choice.master)
+    return CheckedChange(snapshot, choice, files)
+
+
+def _make_change(run: ScriptRun, change: CheckedChange) -> None:
+    """Prepare the data, change running servers, and then install files and restart."""
+    master = change.choice.master
+    files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
+    data.follow_renames(run, files)
+    snapshot = data.move_replaced_data(run, change.snapshot, change.choice)
+    snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
+    files = _persist_settings(run, snapshot, files, master)
+    if run.has_servers:
+        snapshot, files = users.change(run, snapshot, files, master)
+    files = live_settings.apply_live_changes(run, snapshot, files, master)
+    files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
+    stages.install(run, snapshot, files, master)
 
 
 def _logged(log: Log) -> Confirm:
@@ -153,7 +199,10 @@ def _logged(log: Log) -> Confirm:
 
 
 def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
-    """End a change of users, and change the servers to TLS or back."""
+    """End a change of users, and change the servers to TLS or back.
+
+    That needs every server, so it can refuse only now: the run may just have started one.
+    """
     if users.is_changing(run.environment):
         users.finish(run)
     if changes_tls:
@@ -166,7 +215,6 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     The Sentinels do not reach each other in the middle of a change, and nodes would wait for them.
     """
     environment = run.environment
-    certificates.check(environment)
     if not run.is_check:
         tls.save_changed(environment, snapshot)
     tls.begin_stopped(run, snapshot)
@@ -174,7 +222,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     if run.is_check or not tls.is_interrupted(run, snapshot):
         return snapshot
     roles = plan.available_roles(environment)
-    _change_tls(ScriptRun(environment, roles, run.on_step, run.log))
+    _change_tls(replace(run, roles=roles))
     run.has_changed = True
     return query.read_snapshot(environment)
 
@@ -184,27 +232,32 @@ def _change_tls(run: ScriptRun) -> None:
 
     def apply(selected: Sequence[Role]) -> None:
         snapshot = query.read_snapshot(run.environment)
-        part = ScriptRun(run.environment, selected, run.on_step, run.log)
+        part = replace(run, roles=selected)
         files = for_each(part.nodes, lambda node: _read_files(part, node, str(snapshot.master)))
         changed = {
             file.target.role.name for texts in files.values() for file in texts if file.differs
         }
         part.roles = [role for role in selected if role.name in changed]
-        _apply_stages(part, snapshot)
+        _make_change(part, _check_change(part, snapshot))
         run.has_changed = True
 
     tls.change(run, apply)
 
 
 def provision_required(
-    environment: Environment, on_step: OnStep, log: Log = no_log, data_from: str | None = None
+    environment: Environment,
+    on_step: OnStep,
+    log: Log = no_log,
+    data_from: str | None = None,
+    *,
+    in_place: bool = False,
 ) -> Snapshot:
     """Provision the required roles, and return the state of the cluster when it is healthy.
 
     The Sentinels then forget unexpected servers that no longer run. One that runs is left alone.
 
     Args:
-        data_from: as in `provision`.
+        data_from, in_place: as in `provision`.
 
     Raises:
         RedisHaError: a script failed, or a password is refused.
@@ -215,6 +268,7 @@ def provision_required(
         plan.required_roles(),
         on_step,
         log,
+        in_place=in_place,
         data_from=data_from,
         changes_tls=False,  # `provision_optional` does that
     )
@@ -251,231 +305,28 @@ def provision_optional(
     return failures
 
 
-def restore_default_user(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Give `default` all rights where Sentinels lack one, if they log in as `default`."""
-    if run.environment.accounts.has_users:
-        return
-    names = {
-        server.name
-        for server in snapshot.nodes
-        if any(denial.user == DEFAULT and not denial.is_unknown for denial in server.denials)
-    }
-
-    def restore(node: Node) -> None:
-        with redis_client(run.environment, node) as client:
-            send(client, "ACL", "SETUSER", DEFAULT, *config_file.ALL_RIGHTS)
-            send(client, "CONFIG", "REWRITE")
-
-    nodes = [node for node in run.nodes if node.name in names]
-    for_each(nodes, lambda node: run.step(node, RIGHTS_STEP, lambda: restore(node)))
-
-
-def test_configs(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
-    """Start a server with each changed configuration file, on all nodes in parallel.
-
-    Nothing is installed.
-
-    Raises:
-        RedisHaError: a server refuses its file.
-    """
-    for_each(run.nodes, lambda node: _test_config(run, node, files[node.name]))
-
-
-def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
-    changed = [
-        file
-        for file in files
-        if file.target.file.is_rewritten and file.affected_processes and file.differs
-    ]
-    if not changed:
-        return
-    texts = {
-        f"try/{number}.conf": trial_config(file.new_text).encode()
-        for number, file in enumerate(changed)
-    }
-    with node.upload({**scripts(TRIAL_SCRIPT), **texts}) as folder:
-        options = [
-            word
-            for name, file in zip(texts, changed, strict=True)
-            for word in (f"--{file.target.role.name}", f"{folder}/{name}")
-        ]
-        try:
-            node.run(
-                "bash", f"{folder}/{TRIAL_SCRIPT}", *options, *data.place_flags(node), sudo=True
-            )
-        except CommandFailed as error:
-            reason = last_line(error.output).partition(": ")[2]
-            raise RedisHaError(run.environment.secrets.masked(reason), node=node.name) from None
-
-
-def trial_config(text: str) -> str:
-    """Return a configuration with which a server contacts no other server.
-
-    It has no master, and nothing that a Sentinel has learned. `aclfile` gets an absolute path,
-    because the trial runs in another folder than the server.
-    """
-    lines = []
-    for line in text.splitlines():
-        key = config_file.read_line(line) or ()
-        if key[:2] in config_file.LEARNED or key[:2] in SCRIPT_SETTINGS or key == REPLICA_OF:
-            continue
-        if key[:2] == config_file.MONITOR:
-            words = line.split()
-            lines.append(" ".join([*words[:3], NO_MASTER_ADDRESS, *words[5:]]))
-        elif key == ("aclfile",):
-            lines.append(f'aclfile "{acl.acl_file(text)}"')
-        else:
-            lines.append(line)
-    return "".join(f"{line}\n" for line in lines)
-
-
-def wait_for_failover_end(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
-    """Wait for a running failover: the Sentinels still rewrite configuration files."""
-    return wait.wait_for(environment, _no_failover, FAILOVER_END_S, snapshot=snapshot)
-
-
-def _no_failover(snapshot: Snapshot) -> bool:
-    if all_servers_up(snapshot) or snapshot.named_master() is None:  # or no Sentinel can act
-        return True
-    is_stuck = needs_intervention(snapshot)
-    if sentinels_agree(snapshot) and (is_stuck or any(server.is_down for server in snapshot.nodes)):
-        return True
-    sentinels = [sentinel for sentinel in snapshot.sentinels if not sentinel.error]
-    return (
-        is_stuck
-        and len({sentinel.master for sentinel in sentinels}) == 1
-        and all(sentinel.master_seen and sentinel.master_seen.is_usable for sentinel in sentinels)
-    )
-
-
-def _apply_stages(run: ScriptRun, snapshot: Snapshot) -> None:
-    has_servers = any(role.is_clustered for role in run.roles)
-    if has_servers:
-        users.begin_stopped(run, snapshot)
-    choice = data.choose_data(run, snapshot)
-    master = choice.master
-    files = for_each(run.nodes, lambda node: _read_files(run, node, master))
-    snapshot = inventory_changes.require_databases(run, snapshot, files, master)
-    test_configs(run, files)
-    data.follow_renames(run, files)
-    snapshot = data.move_replaced_data(run, snapshot, choice)
-    snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
-    deleting = persist.unsaved_deletions(run.environment, snapshot)
-    files = for_each(
-        run.nodes,
-        lambda node: _persist_settings(
-            run, node, master, files[node.name], has_deleted=node.name in deleting
-        ),
-    )
-    if has_servers:
-        snapshot, files = users.change(run, snapshot, files, master)
-    files = live_settings.apply_live_changes(run, snapshot, files, master)
-    files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
-    stages = plan_stages(
-        _tasks(run, files, master),
-        master,
-        running=bool(snapshot.masters),
-        down={server.name for server in snapshot.nodes if server.is_down},
-    )
-    for number, planned in enumerate(stages, 1):
-        for line in planned.lines() if run.is_check else ():
-            run.log(f"{number}. {line}")
-        stage = _switch_over(run, planned)
-        with _longer_periods(run, stage):
-            run.configure(stage)
-            if stage.waits and not run.is_check:
-                _wait_ready(run.environment, stage.nodes)
-
-
 def _read_files(run: ScriptRun, node: Node, master: str) -> list[NodeFile]:
     return provision_files.read_files(run.environment, node, master, run.roles)
 
 
 def _persist_settings(
-    run: ScriptRun, node: Node, master: str, files: list[NodeFile], *, has_deleted: bool
-) -> list[NodeFile]:
-    """Save the settings that servers have only in memory; return the files as they are then.
-
-    Args:
-        has_deleted: a deleted user is still in a file.
-    """
-    if run.is_check or not (has_deleted or any(file.needs_persist for file in files)):
+    run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
+) -> LiveFiles:
+    """Save the settings that servers have only in memory; return the files as they are then."""
+    if run.is_check:
         return files
-    start_s = now_s()
-    if persist.persist(run.environment, node, run.log):
-        run.on_step(Step(node.name, PERSIST_STEP, "changed", now_s() - start_s))
-        run.has_changed = True
-    return _read_files(run, node, master)
+    deleting = persist.unsaved_deletions(run.environment, snapshot)
 
+    def save(node: Node) -> list[NodeFile]:
+        start_s = now_s()
+        if persist.persist(run.environment, node, run.log):
+            run.on_step(Step(node.name, PERSIST_STEP, "changed", now_s() - start_s))
+            run.has_changed = True
+        return _read_files(run, node, master)
 
-def _switch_over(run: ScriptRun, stage: Stage) -> Stage:
-    """Make another node master before the master restarts; return the stage for a replica."""
-    if not stage.needs_switchover or run.in_place or run.is_check:
-        return stage
-    try:
-        result = switchover.switch_over(run.environment)
-    except RedisHaError as error:
-        run.log(f"{stage.nodes[0]} is restarted as master: {error}")
-        return stage
-    run.log(f"{result}; {result.old_master} is restarted as a replica")
-    tasks = []
-    for task in stage.tasks:
-        files = provision_files.read_files(
-            run.environment, run.environment.nodes[task.node], result.new_master, task.roles
-        )
-        files = observed.keep_unmanaged(task.files, files)
-        tasks.append(replace(task, files=tuple(files), is_master=False))
-    return replace(stage, tasks=tuple(tasks))
-
-
-def _longer_periods(run: ScriptRun, stage: Stage) -> AbstractContextManager[None]:
-    """Let the Sentinels wait for a master that restarts in place, until it has loaded its data."""
-    is_in_place = stage.needs_switchover and not run.is_check
-    if not is_in_place:
-        return nullcontext()
-    return restart.reboot_period(run.environment, in_place=True)
-
-
-def _tasks(run: ScriptRun, files: Mapping[str, list[NodeFile]], master: str) -> Iterator[Task]:
-    """Yield the tasks of each node: one for all roles that share a script."""
-    for group in _roles_by_script(run.roles):
-        for node in run.nodes:
-            if roles := tuple(role for role in group if role.is_on(node.spec)):
-                yield Task(
-                    node.name,
-                    roles,
-                    node.processes.of(*(role.name for role in roles)).names,
-                    tuple(file for file in files[node.name] if file.target.role in roles),
-                    is_master=node.name == master,
-                )
-
-
-def _roles_by_script(roles: Sequence[Role]) -> list[tuple[Role, ...]]:
-    """Group the roles that have files or processes by their script."""
-    active = [role for role in roles if role.files or role.has_processes]
-    scripts = dict.fromkeys(role.configure for role in active if role.configure != CONFIGURE)
-    return [
-        *(tuple(role for role in active if role.configure == script) for script in scripts),
-        *((role,) for role in active if role.configure == CONFIGURE),
+    unsaved = [
+        node
+        for node in run.nodes
+        if node.name in deleting or any(file.needs_persist for file in files[node.name])
     ]
-
-
-def _wait_ready(environment: Environment, names: list[str]) -> None:
-    """Wait until the nodes are in sync, and their Sentinels have a quorum."""
-
-    def is_ready(snapshot: Snapshot) -> bool:
-        return all(
-            server.role == "master" or server.is_in_sync
-            for server in snapshot.nodes
-            if server.name in names
-        ) and all(server.quorum_ok for server in snapshot.sentinels if server.node in names)
-
-    wait_until(
-        lambda: query.read_snapshot(environment),
-        accept=is_ready,
-        show=lambda snapshot: "; ".join(
-            [*problems(snapshot), *processes.stop_reasons(environment, snapshot)] or ["healthy"]
-        ),
-        what=f"{', '.join(names)} in sync again",
-        timeout_s=SETTLE_S,
-    )
+    return files | for_each(unsaved, save)

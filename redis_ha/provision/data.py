@@ -30,21 +30,25 @@ LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
 
 
-def follow_renames(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
-    """Link the data folder to its new name if `appenddirname` changes.
+def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Check that every Redis finds its data with its new file.
 
     Raises:
-        RedisHaError: `appendfilename` changes; nothing was changed.
+        RedisHaError: `appendfilename` changes.
     """
-    renames = {node.name: _renames(files[node.name]) for node in run.nodes}
-    for name, changes in renames.items():
-        if FILE in changes:
+    for name, node_files in files.items():
+        if FILE in (changes := _renames(node_files)):
             old, new = changes[FILE]
             raise RedisHaError(
                 f"{name}: its data are in {old}, and Redis would not find them with `{FILE}` set "
                 f"to {new}: keep the old value"
             )
+
+
+def follow_renames(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Link the data folder to its new name if `appenddirname` changes."""
     if not run.is_check:
+        renames = {node.name: _renames(files[node.name]) for node in run.nodes}
         nodes = [node for node in run.nodes if renames[node.name]]
         for_each(nodes, lambda node: _link_folder(run, node, *renames[node.name][FOLDER]))
 
@@ -89,6 +93,10 @@ class DataChoice:
     snapshot: str | None = None
     replaced: tuple[str, ...] = ()
 
+    def stops_all(self, snapshot: Snapshot) -> bool:
+        """Say whether all servers have to stop, because a node with other data is master."""
+        return _running_master(snapshot, self.master) not in (None, self.master)
+
 
 def choose_data(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
     """Return the data to keep; nothing is changed.
@@ -96,7 +104,7 @@ def choose_data(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
     Raises:
         DataUnclear: the newest data cannot be determined, and `run.data_from` names no node.
     """
-    if not any(role.is_clustered for role in run.roles):  # no Redis is started
+    if not run.has_servers:  # no Redis is started
         return DataChoice(observed.current_master(run.environment, snapshot))
     named = observed.named_master(run.environment, snapshot)
     default = named or run.environment.topology.first_master.name
@@ -126,7 +134,7 @@ def move_replaced_data(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -
     """
     if run.is_check:
         return snapshot
-    if snapshot.masters and _running_master(snapshot, choice.master) != choice.master:
+    if choice.stops_all(snapshot):
         run.log(f"all servers stop, and start with the data of {choice.master}")
         for_each(run.environment.server_nodes, lambda node: stop_servers(run, node))
         snapshot = query.read_snapshot(run.environment)

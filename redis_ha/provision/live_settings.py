@@ -27,9 +27,11 @@ from redis_ha.provision.files import NodeFile
 from redis_ha.provision.observed import QUORUM
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.users import DEFAULT
 from redis_ha.wait import wait_until
 
 STEP = "settings"
+RIGHTS_STEP = "rights"
 ADDRESS_SETTINGS = frozenset({"bind", "port"})
 """Other servers use these to connect, so they change with a restart."""
 SCRIPTS = frozenset({"notification-script", "client-reconfig-script"})
@@ -60,6 +62,36 @@ class LiveChange:
         return f"{self.node.name}: {change}; nothing restarts"
 
 
+def restore_default_user(
+    run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
+) -> LiveFiles:
+    """Give `default` all rights where Sentinels lack one, if they log in as `default`.
+
+    Returns:
+        The files after the change.
+    """
+    if run.environment.accounts.has_users:
+        return files
+    names = {
+        server.name
+        for server in snapshot.nodes
+        if any(denial.user == DEFAULT and not denial.is_unknown for denial in server.denials)
+    }
+
+    def restore(node: Node) -> None:
+        with redis_client(run.environment, node) as client:
+            send(client, "ACL", "SETUSER", DEFAULT, *config_file.ALL_RIGHTS)
+            send(client, "CONFIG", "REWRITE")
+
+    nodes = [node for node in run.nodes if node.name in names]
+    for_each(nodes, lambda node: run.step(node, RIGHTS_STEP, lambda: restore(node)))
+    if run.is_check:
+        return files
+    return files | for_each(
+        nodes, lambda node: provision_files.read_files(run.environment, node, master, run.roles)
+    )
+
+
 def apply_live_changes(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> LiveFiles:
@@ -70,7 +102,7 @@ def apply_live_changes(
     Raises:
         RedisHaError: a server refuses a value; its settings and its file are unchanged.
     """
-    settings = {server.name: server.settings for server in snapshot.nodes if not server.has_error}
+    settings = _settings(snapshot)
     _switch_persistence(run, settings, files, master)
     results = for_each(
         [node for node in run.nodes if settings.get(node.name)],
@@ -85,6 +117,38 @@ def apply_live_changes(
     return preview(run, files, rewritten, master, deleting)
 
 
+def _settings(snapshot: Snapshot) -> dict[str, Mapping[str, str]]:
+    """Return the settings of each Redis that answers."""
+    return {server.name: server.settings for server in snapshot.nodes if not server.has_error}
+
+
+def check_persistence(snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
+    """Check that adopted servers run for a change of `appendonly`.
+
+    Args:
+        stops_all: all servers stop before the change.
+
+    Raises:
+        NotApplicable: one does not.
+    """
+    settings = {} if stops_all else _settings(snapshot)
+    if silent := [name for name in _new_persistence(settings, files) if not settings.get(name)]:
+        raise NotApplicable(
+            f"{', '.join(silent)}: Redis does not answer, and would start without its data after a "
+            f"change of `{APPEND_ONLY}`: first `{CMD} up` with the old value"
+        )
+
+
+def _new_persistence(settings: Mapping[str, Mapping[str, str]], files: LiveFiles) -> list[str]:
+    """Return the adopted nodes whose `appendonly` changes."""
+    return [
+        name
+        for name in files
+        for file in files[name]
+        if file.is_adopted and _changes_persistence(file, settings.get(name, {}))
+    ]
+
+
 def _switch_persistence(
     run: ScriptRun, settings: Mapping[str, Mapping[str, str]], files: LiveFiles, master: str
 ) -> None:
@@ -93,21 +157,10 @@ def _switch_persistence(
     With the new value only in its configuration, a Redis would start without its data.
 
     Raises:
-        NotApplicable: such a Redis does not answer; none was changed.
         CheckFailed: a Redis cannot write the file.
     """
     wanted = "yes" if run.environment.topology.redis.is_append_only else "no"
-    names = [
-        name
-        for name in sorted(files, key=lambda name: name == master)
-        for file in files[name]
-        if file.is_adopted and _changes_persistence(file, settings.get(name, {}))
-    ]
-    if silent := [name for name in names if not settings.get(name)]:
-        raise NotApplicable(
-            f"{', '.join(silent)}: Redis does not answer, and would start without its data after a "
-            f"change of `{APPEND_ONLY}`: first `{CMD} up` with the old value"
-        )
+    names = sorted(_new_persistence(settings, files), key=lambda name: name == master)
     for node in map(run.environment.node, names):
         run.log(f"{node.name}: Redis writes all data to its disk for `{APPEND_ONLY} {wanted}`")
         write = _begin_append_only if wanted == "yes" else _write_snapshot

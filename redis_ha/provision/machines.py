@@ -6,13 +6,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Literal
 
+from redis_ha import state
 from redis_ha.cluster import query
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaError, Unwritable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
-from redis_ha.providers import Log, make_provider
+from redis_ha.providers import ExistingMachines, Log, make_provider
 from redis_ha.provision import inventory_changes, plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -62,6 +63,17 @@ def check_machines(
         names = ", ".join(sorted(usable))
         log(f"{names}: only packages are installed, until all machines can be used")
     raise CheckFailed(f"{'; '.join(problems.values())}; then repeat `{CMD} up`")
+
+
+def require_checked(environment: Environment) -> None:
+    """Check that `up` has examined existing machines once.
+
+    Raises:
+        NotApplicable: it has not.
+    """
+    is_checked = state.last_used(environment.topology.name) == environment.choice.name
+    if isinstance(environment.provider, ExistingMachines) and not is_checked:
+        raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
 
 
 def require_master(environment: Environment) -> None:

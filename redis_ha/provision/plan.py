@@ -1,7 +1,7 @@
 """Choose the roles to provision, and the order in which nodes are changed."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
 
 from redis_ha import roles as roles_module
@@ -9,7 +9,7 @@ from redis_ha.cluster import config_file
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import NodeFile
-from redis_ha.roles import redis
+from redis_ha.roles import redis, sentinel
 from redis_ha.roles.file import Then
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -48,9 +48,16 @@ class Task:
         return any(role.is_clustered for role in self.roles)
 
     @property
-    def needs_switchover(self) -> bool:
-        """Say whether it restarts the master: another node should be master first."""
-        return self.is_master and redis.NAME in self.processes_to_restart(Then.RESTART)
+    def restarts_redis(self) -> bool:
+        return redis.NAME in self.processes_to_restart(Then.RESTART)
+
+    @property
+    def for_sentinels(self) -> "Task":
+        """Return the part of this task that concerns the Sentinels."""
+        files = tuple(file for file in self.files if file.target.role is sentinel.ROLE)
+        names = {file.target.process.name for file in files if file.target.process}
+        processes = tuple(name for name in self.processes if name in names)
+        return replace(self, roles=(sentinel.ROLE,), processes=processes, files=files)
 
     @property
     def changed_files(self) -> tuple[NodeFile, ...]:
@@ -64,9 +71,7 @@ class Task:
     @property
     def moves_sentinels(self) -> bool:
         """Say whether a Sentinel gets another port while Redis keeps running."""
-        return redis.NAME not in self.processes_to_restart(Then.RESTART) and any(
-            map(_has_new_port, self.changed_files)
-        )
+        return not self.restarts_redis and any(map(_has_new_port, self.changed_files))
 
     def describe(self, changed: Iterable[str]) -> str:
         """Return what the script has changed: `66 files installed; php, nginx started`.
@@ -114,23 +119,21 @@ class Stage:
 
     Args:
         waits: whether these nodes have to be in sync again before the next stage.
+        is_rolling: it has one node, which `restart.node_by_node` changes.
     """
 
     tasks: tuple[Task, ...]
     waits: bool = False
+    is_rolling: bool = False
 
     @property
     def nodes(self) -> list[str]:
         return [task.node for task in self.tasks]
 
-    @property
-    def needs_switchover(self) -> bool:
-        """Say whether it restarts the master of a running cluster."""
-        return self.waits and any(task.needs_switchover for task in self.tasks)
-
-    def lines(self) -> Iterator[str]:
+    def lines(self, *, in_place: bool = False) -> Iterator[str]:
         """Yield a line for each node that changes, and one for all others."""
-        if self.needs_switchover:
+        restarts_master = any(task.is_master and task.restarts_redis for task in self.tasks)
+        if self.is_rolling and restarts_master and not in_place:
             yield f"a switchover: {self.nodes[0]} is restarted as a replica"
         yield from (str(task) for task in self.tasks if task.changed_files)
         if unchanged := [task.node for task in self.tasks if not task.changed_files]:
@@ -145,25 +148,33 @@ def _has_new_port(file: NodeFile) -> bool:
 
 
 def plan_stages(
-    tasks: Iterable[Task], master: str, *, running: bool, down: Collection[str] = ()
+    tasks: Iterable[Task],
+    master: str,
+    *,
+    running: bool,
+    down: Collection[str] = (),
+    needs_sentinel: bool = False,
 ) -> list[Stage]:
     """Return the tasks in order: Redis and the Sentinels first, then role by role.
 
     Args:
         running: whether a master is running.
         down: the nodes whose Redis is not running; they come first.
+        needs_sentinel: a Sentinel on the master's node has to start before a switchover.
     """
     tasks = list(tasks)
     clustered = [task for task in tasks if task.is_clustered]
     others = [task for task in tasks if not task.is_clustered]
     return [
-        *_cluster_stages(clustered, master, running=running, down=down),
+        *_cluster_stages(
+            clustered, master, running=running, down=down, needs_sentinel=needs_sentinel
+        ),
         *(Stage(tuple(group)) for _, group in groupby(others, key=lambda task: task.roles)),
     ]
 
 
 def _cluster_stages(
-    tasks: list[Task], master: str, *, running: bool, down: Collection[str]
+    tasks: list[Task], master: str, *, running: bool, down: Collection[str], needs_sentinel: bool
 ) -> Iterator[Stage]:
     """Yield the stages of Redis and the Sentinels. A running cluster is changed node by node."""
     if not running or not any(task.changed_files for task in tasks):
@@ -177,9 +188,12 @@ def _cluster_stages(
     # own file, and would undo a change that is not active yet.
     if moving := [task for task in others if task.moves_sentinels]:
         yield Stage(tuple(moving), waits=waits)
+    for task in others:
+        if needs_sentinel and task.node == master and task.restarts_redis:
+            yield Stage((task.for_sentinels,), waits=waits)
     for task in sorted(others, key=lambda task: task.node == master):
         if task not in moving:
-            yield Stage((task,), waits=waits)
+            yield Stage((task,), waits=waits, is_rolling=waits)
 
 
 def required_roles() -> list[Role]:

@@ -5,13 +5,12 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from redis_ha import interrupt, roles, state
+from redis_ha import interrupt, roles
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CommandFailed, NotApplicable, NotStarted
+from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, no_log
+from redis_ha.providers import Log, no_log
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.roles.process import Program
@@ -136,17 +135,13 @@ class ScriptRun:
             and (self.only_on is None or node.name in self.only_on)
         ]
 
-    def prepare(self) -> None:
-        """Install packages, and create accounts and folders.
+    @property
+    def has_servers(self) -> bool:
+        """Say whether the roles include Redis or the Sentinels."""
+        return any(role.is_clustered for role in self.roles)
 
-        Raises:
-            NotApplicable: `up` has not checked these existing machines yet.
-        """
-        environment = self.environment
-        last_used = state.last_used(environment.topology.name)
-        is_checked = self.only_on or last_used == environment.choice.name
-        if isinstance(environment.provider, ExistingMachines) and not is_checked:
-            raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
+    def prepare(self) -> None:
+        """Install packages, and create accounts and folders."""
         for_each(self.nodes, self._prepare)
 
     def configure(self, stage: Stage) -> None:

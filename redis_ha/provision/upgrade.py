@@ -106,7 +106,7 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
         with restart.report_remaining_nodes(node, [*broken[number:], *healthy]):
             upgrade(node)
         log(f"{node.name} was down and is upgraded")
-    restart.node_by_node(environment, healthy, upgrade, log)
+    restart.change_rolling(environment, healthy, upgrade, log)
 
 
 def _check(node: Node) -> Pending:

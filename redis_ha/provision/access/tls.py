@@ -84,8 +84,7 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
 
 def is_interrupted(run: ScriptRun, snapshot: Snapshot) -> bool:
     """Say whether a change has to continue, and can: a server that is down has to start first."""
-    has_servers = any(role.is_clustered for role in run.roles)
-    return run.environment.tls.is_changing and has_servers and not silent_servers(snapshot)
+    return run.environment.tls.is_changing and run.has_servers and not silent_servers(snapshot)
 
 
 def save_changed(environment: Environment, snapshot: Snapshot) -> None:

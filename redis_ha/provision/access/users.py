@@ -118,6 +118,19 @@ def _enter(run: ScriptRun, phase: Phase) -> None:
         save_phase(run.environment.folder, phase)
 
 
+def check(environment: Environment, snapshot: Snapshot, files: LiveFiles) -> None:
+    """Check that the servers can get the users of the inventory; nothing is changed.
+
+    Raises:
+        NotApplicable: a server has an ACL file, or another user with one of the names.
+    """
+    phase = next_phase(environment)
+    if phase in (Phase.ADDING, Phase.USERS):
+        _require_no_acl_file(files)
+    if environment.phase is Phase.ONE_PASSWORD and phase is not Phase.ONE_PASSWORD:
+        _require_free_names(environment, _servers(environment, snapshot))
+
+
 def change(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> tuple[Snapshot, LiveFiles]:
@@ -126,18 +139,11 @@ def change(
     Returns:
         The state of the cluster, and the files after the change; with `--check` the files as they
         would be.
-
-    Raises:
-        NotApplicable: a server has a user with one of the names; nothing was changed.
     """
-    environment, before = run.environment, run.environment.phase
+    environment = run.environment
     phase, servers = next_phase(environment), _servers(environment, snapshot)
-    if phase in (Phase.ADDING, Phase.USERS):
-        _require_no_acl_file(files)
     if phase is Phase.ONE_PASSWORD or not servers:
         return snapshot, files
-    if before is Phase.ONE_PASSWORD:
-        _require_free_names(environment, servers)
     planned = environment.planned(phase)
     commands = {
         server.name: tuple(_commands(environment, server, _wanted(planned, server, master)))

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.cluster import persist, query, restart, switchover, wait
-from redis_ha.cluster.restart import node_by_node
+from redis_ha.cluster.restart import change_rolling
 from redis_ha.cluster.state import KnownServer, Snapshot, UnexpectedServer
 from redis_ha.errors import CheckFailed, CommandFailed, TimedOut, Unreachable
 from redis_ha.nodes import Node
@@ -67,7 +67,7 @@ def nodes(environment: Environment, *names: str) -> list[Node]:
 def test_master_is_replaced_and_comes_last(environment: Environment, steps: list[str]) -> None:
     log: list[str] = []
     selected = nodes(environment, "redis1", "redis2", "redis3")
-    node_by_node(environment, selected, lambda node: steps.append(node.name), log.append)
+    change_rolling(environment, selected, lambda node: steps.append(node.name), log.append)
     assert steps == ["redis1", "redis3", "redis2 saves", "switchover", "redis2"]
     assert log == [
         "redis1 is back",
@@ -82,7 +82,7 @@ def test_replicas_need_no_switchover(
     names: tuple[str, ...], environment: Environment, steps: list[str]
 ) -> None:
     selected = nodes(environment, *names)
-    node_by_node(environment, selected, lambda node: steps.append(node.name), print)
+    change_rolling(environment, selected, lambda node: steps.append(node.name), print)
     assert steps == [*names]
 
 
@@ -96,7 +96,7 @@ def test_failure_stops_at_its_node(environment: Environment, steps: list[str]) -
         r"^stopped at redis1: `upgrade.sh` ended .* no space left; left alone: redis3, redis2$"
     )
     with pytest.raises(CheckFailed, match=message):
-        node_by_node(environment, selected, work, print)
+        change_rolling(environment, selected, work, print)
     assert steps == ["redis1"]
 
 
@@ -111,7 +111,7 @@ def test_node_that_does_not_come_back_stops_the_rest(
     monkeypatch.setattr(wait, "wait_settled", settled)
     selected = nodes(environment, "redis1", "redis2", "redis3")
     with pytest.raises(CheckFailed, match=r"^stopped at redis3: .* 60 s; left alone: redis2$"):
-        node_by_node(environment, selected, lambda node: steps.append(node.name), print)
+        change_rolling(environment, selected, lambda node: steps.append(node.name), print)
     assert steps == ["redis1", "redis3"]
 
 

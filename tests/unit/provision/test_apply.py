@@ -6,9 +6,8 @@ from typing import Any
 import pytest
 
 from redis_ha import roles
-from redis_ha.cluster import persist, query, switchover
+from redis_ha.cluster import persist, query, switchover, wait
 from redis_ha.cluster.state import RedisState, Snapshot
-from redis_ha.cluster.switchover import Switchover, Timing
 from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -83,7 +82,7 @@ def scripts(monkeypatch: pytest.MonkeyPatch) -> Scripts:
         return fake.run(node, *argv, **how)
 
     def keep(_: Environment, node: Node, __: Log) -> list[str]:
-        assert configured(fake) == []
+        assert node.name not in configured(fake)
         fake.persisted.append(node.name)
         return ["user app"] if node.name == "redis1" else []
 
@@ -213,7 +212,7 @@ def test_run_stops_if_a_node_is_not_in_sync_again(
         HEALTHY.sentinels,
     )
     set_snapshots(monkeypatch, HEALTHY, HEALTHY, loading)
-    monkeypatch.setattr(apply, "SETTLE_S", 0)
+    monkeypatch.setattr(wait, "SETTLE_S", 0)
     with pytest.raises(TimedOut, match=r"redis1 in sync again.*redis1: the link .* down"):
         provision(environment, lambda step: None)
     assert configured(scripts) == ["redis1"]
@@ -228,7 +227,7 @@ def test_run_stops_if_a_sentinel_has_no_quorum(
         sentinel_view("redis3", master="redis2", quorum_ok=False),
     ]
     set_snapshots(monkeypatch, HEALTHY, HEALTHY, snapshot(HEALTHY.nodes, lonely))
-    monkeypatch.setattr(apply, "SETTLE_S", 0)
+    monkeypatch.setattr(wait, "SETTLE_S", 0)
     with pytest.raises(TimedOut, match="Sentinel redis3:26379 sees no quorum"):
         provision(environment, lambda step: None)
 
@@ -265,16 +264,16 @@ def test_provisioning_waits_for_a_running_failover(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_snapshots(monkeypatch, TWO_MASTERS, TWO_MASTERS, HEALTHY)
-    assert apply.wait_for_failover_end(environment, None) is HEALTHY
+    assert wait.snapshot_after_failover(environment, None) is HEALTHY
 
 
 def test_wait_for_a_failover_has_a_timeout(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(apply, "FAILOVER_END_S", 0)
+    monkeypatch.setattr(wait, "FAILOVER_END_S", 0)
     now = snapshot(HEALTHY.nodes, [*HEALTHY.sentinels[:2], sentinel_view("redis3", epoch=0)])
     set_snapshots(monkeypatch, now)
-    assert apply.wait_for_failover_end(environment, None) is now
+    assert wait.snapshot_after_failover(environment, None) is now
 
 
 @pytest.mark.parametrize("state", [DOWN, HEALTHY], ids=["nothing runs", "healthy"])
@@ -283,7 +282,7 @@ def test_no_wait_without_a_failover(
 ) -> None:
     monkeypatch.setattr("time.sleep", pytest.fail)
     set_snapshots(monkeypatch, state)
-    assert apply.wait_for_failover_end(environment, None) is state
+    assert wait.snapshot_after_failover(environment, None) is state
 
 
 def with_stopped(name: str) -> list[RedisState]:
@@ -302,7 +301,7 @@ def test_provisioning_waits_until_a_failed_master_is_replaced(
         [sentinel_view(name, master="redis1") for name in NAMES],
     )
     set_snapshots(monkeypatch, lost, lost, taken_over)
-    assert apply.wait_for_failover_end(environment, lost) is taken_over
+    assert wait.snapshot_after_failover(environment, lost) is taken_over
 
 
 def test_no_wait_for_a_stopped_replica(
@@ -311,7 +310,7 @@ def test_no_wait_for_a_stopped_replica(
     monkeypatch.setattr("time.sleep", pytest.fail)
     state = snapshot(with_stopped("redis3"), HEALTHY.sentinels)
     set_snapshots(monkeypatch, state)
-    assert apply.wait_for_failover_end(environment, None) is state
+    assert wait.snapshot_after_failover(environment, None) is state
 
 
 def test_check_changes_nothing_and_lists_the_stages(
@@ -358,41 +357,15 @@ def test_step_record_has_milliseconds() -> None:
     assert record | expected == record
 
 
-def provision_with_switchover(
-    environment: Environment, monkeypatch: pytest.MonkeyPatch, switch: Callable[..., object]
-) -> list[str]:
-    """Provision a change of every node whose master is redis2; return the log without steps."""
-    write_files(environment, *NAMES)
-    set_snapshots(monkeypatch, HEALTHY)
-    monkeypatch.setattr(switchover, "switch_over", switch)
-    log: list[str] = []
-    provision(environment, lambda step: None, log=log.append)
-    return [line for line in log if " changed (" not in line]
-
-
-def test_switchover_comes_before_the_restart_of_the_master(
+def test_failed_switchover_leaves_the_master_alone(
     environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before: list[str] = []
-
-    def switch(_: Environment) -> Switchover:
-        before.extend(configured(scripts))
-        return Switchover("redis2", "redis1", Timing(0, 0.2))
-
-    log = provision_with_switchover(environment, monkeypatch, switch)
-    assert sorted(before) == ["redis1", "redis3"]
-    assert configured(scripts)[-1] == "redis2"
-    (line,) = log
-    assert line.startswith("redis1 is master, it was redis2; writes were paused for 0.20 s")
-    assert line.endswith("; redis2 is restarted as a replica")
-
-
-def test_master_restarts_in_place_if_the_switchover_fails(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def refuse(_: Environment) -> Switchover:
+    def refuse(*_: object, **__: object) -> None:
         raise CheckFailed("no replica can be made master")
 
-    log = provision_with_switchover(environment, monkeypatch, refuse)
-    assert configured(scripts)[-1] == "redis2"
-    assert log == ["redis2 is restarted as master: no replica can be made master"]
+    write_files(environment, *NAMES)
+    set_snapshots(monkeypatch, HEALTHY)
+    monkeypatch.setattr(switchover, "switch_over", refuse)
+    with pytest.raises(CheckFailed, match="up --in-place"):
+        provision(environment, lambda step: None)
+    assert configured(scripts) == ["redis1", "redis3"]

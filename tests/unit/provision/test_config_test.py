@@ -1,4 +1,4 @@
-"""redis_ha/provision/apply.py: the test of new configuration files."""
+"""redis_ha/provision/trial.py: the test of new configuration files."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -11,8 +11,8 @@ from redis_ha.errors import CommandFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
 from redis_ha.proc import Result
-from redis_ha.provision import apply
 from redis_ha.provision import files as provision_files
+from redis_ha.provision import trial
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import registry
@@ -60,7 +60,7 @@ def test_only_changed_files_are_tested(
         return Result(argv, 0, "")
 
     monkeypatch.setattr(LocalNode, "run", run)
-    apply.test_configs(run_of(environment), files(environment))
+    trial.test_configs(run_of(environment), files(environment))
     assert tested == [("redis2", ["--redis", "--sentinel", "--root"])]
 
 
@@ -76,7 +76,7 @@ def test_server_error_is_reported_without_passwords(
 
     monkeypatch.setattr(LocalNode, "run", run)
     with pytest.raises(RedisHaError) as refused:
-        apply.test_configs(run_of(environment), files(environment))
+        trial.test_configs(run_of(environment), files(environment))
     assert str(refused.value) == (
         "redis2: redis refuses its configuration: 'masterauth ******** x' no"
     )
@@ -89,7 +89,7 @@ def test_trial_sentinel_contacts_no_other_server() -> None:
         "sentinel notification-script mymaster /etc/redis/notification.sh\n"
         "sentinel monitor other 10.9.0.1 6379 1\nsentinel known-replica other 10.9.0.2 6379\n"
     )
-    assert apply.trial_config(text) == (
+    assert trial.trial_config(text) == (
         "port 26379\nsentinel monitor mymaster 127.0.0.1 1 2\n"
         "sentinel monitor other 127.0.0.1 1 1\n"
     )
@@ -97,9 +97,9 @@ def test_trial_sentinel_contacts_no_other_server() -> None:
 
 def test_trial_config_has_an_absolute_acl_path() -> None:
     text = "dir /var/lib/redis\naclfile users.acl\n"
-    assert apply.trial_config(text).splitlines()[1] == 'aclfile "/var/lib/redis/users.acl"'
+    assert trial.trial_config(text).splitlines()[1] == 'aclfile "/var/lib/redis/users.acl"'
 
 
 def test_trial_redis_has_no_master() -> None:
     text = "port 6379\nreplicaof 10.0.0.1 6379\nslaveof 10.0.0.1 6379\n"
-    assert apply.trial_config(text) == "port 6379\n"
+    assert trial.trial_config(text) == "port 6379\n"

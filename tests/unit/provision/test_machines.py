@@ -106,8 +106,7 @@ def test_redis_of_another_tool_stops_with_the_choices(
 
 def test_other_changes_need_up_first(tmp_path: Path) -> None:
     built = builders.on_machines(builders.environment((), TOPOLOGY, tmp_path))
-    run = ScriptRun(built, [], lambda _: None, print)
     with pytest.raises(NotApplicable, match="up` comes first"):
-        run.prepare()
+        machines.require_checked(built)
     state.remember(TOPOLOGY.name, HOSTS)
-    run.prepare()
+    machines.require_checked(built)

@@ -1,4 +1,4 @@
-"""redis_ha/provision/apply.py: missing rights of the user `default`."""
+"""redis_ha/provision/live_settings.py: missing rights of the user `default`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,7 +7,7 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.cluster.state import MissingPermission, Snapshot
-from redis_ha.provision import apply, plan
+from redis_ha.provision import live_settings, plan
 from redis_ha.provision.scripts import ScriptRun, Step
 from tests.unit import builders, resp
 from tests.unit.builders import redis_view, snapshot
@@ -50,7 +50,7 @@ def test_default_user_gets_missing_rights_back(
         hosts = [builders.folder_host(spec, tmp_path, "127.0.0.1") for spec in topology.nodes]
         built = builders.environment(hosts, topology, tmp_path)
         run = ScriptRun(built, plan.required_roles(), steps.append, print, is_check)
-        apply.restore_default_user(run, state)
+        live_settings.restore_default_user(run, state, {}, "redis1")
     assert commands == expected
     assert [(step.node, step.step, step.result) for step in steps] == [
         ("redis1", "rights", result) for result in results

@@ -114,7 +114,7 @@ def without_waits(monkeypatch: pytest.MonkeyPatch) -> None:
         for node in nodes:
             work(node)
 
-    monkeypatch.setattr(restart, "node_by_node", one_by_one)
+    monkeypatch.setattr(restart, "change_rolling", one_by_one)
 
 
 DOWN = redis_view("redis3", "down", link=None, follows=None)
