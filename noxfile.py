@@ -67,9 +67,10 @@ def lint(session: nox.Session) -> None:
     session.run("ruff", "check")
     session.run("ruff", "format", "--check")
     session.run("mypy")
-    session.run("lint-imports", "--no-cache", env={"PYTHONPATH": "."})
-    session.run("shellcheck", "--external-sources", *SCRIPTS)
-    session.run("shfmt", "--diff", *SCRIPTS)
+    session.run("lint-imports", "--no-cache", "--no-logo", env={"PYTHONPATH": "."})
+    for check in (("shellcheck", "--external-sources"), ("shfmt", "--diff")):
+        session.log(f"{' '.join(check)} on {len(SCRIPTS)} scripts")
+        session.run(*check, *SCRIPTS, log=False)
     session.run("actionlint")
     session.run("zizmor", "--offline", "--quiet", ".github")
     session.run("rumdl", "check", "--quiet", ".")

@@ -35,7 +35,7 @@ def test_untar_returns_files_only() -> None:
     assert untar(folder.getvalue()) == untar(b"") == {}
 
 
-PACKED = {".gz": gzip.compress(b"words"), ".xz": lzma.compress(b"words"), ".csv": b"words"}
+PACKED = {".gz": gzip.compress(b"words", mtime=0), ".xz": lzma.compress(b"words"), ".csv": b"words"}
 
 
 @pytest.mark.parametrize("name", ["a.csv", "a.csv.gz", "a.csv.xz"])
@@ -59,8 +59,8 @@ def test_compressed_file_is_read_again(tmp_path: Path) -> None:
     ("name", "data"),
     [
         ("a.gz", b"nothing packed"),
-        ("a.gz", gzip.compress(b"words")[:-9]),
-        ("a.gz", gzip.compress(b"words")[:12] + b"\xff" * 20),
+        ("a.gz", gzip.compress(b"words", mtime=0)[:-9]),
+        ("a.gz", gzip.compress(b"words", mtime=0)[:12] + b"\xff" * 20),
         ("a.xz", b"nothing packed"),
         ("a.xz", lzma.compress(b"words")[:-9]),
     ],

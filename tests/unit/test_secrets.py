@@ -198,7 +198,9 @@ def test_current_hash_is_reused_if_it_matches() -> None:
 
 
 @pytest.mark.parametrize(
-    "current", ["", "no hash", bcrypt.hashpw(b"other", bcrypt.gensalt(4)).decode()]
+    "current",
+    ["", "no hash", bcrypt.hashpw(b"other", bcrypt.gensalt(4)).decode()],
+    ids=["empty", "no hash", "another"],
 )
 def test_new_hash_if_the_current_one_does_not_match(current: str) -> None:
     new = secrets.reuse_hash("word", current)
