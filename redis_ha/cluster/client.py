@@ -189,6 +189,11 @@ class RememberingClient(redis.Redis):
         self.last_command = " ".join(words[: 2 if words[0] in TWO_WORDS else 1])
         return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
 
+    def connect_error(self) -> str | None:
+        """Return the error with which its server closes new connections, None without one."""
+        options = self.connection_pool.connection_kwargs
+        return connect_error(options["host"], options["port"])
+
 
 class ServerConnection(redis.Connection):
     """A connection through SSH, with TLS, or with several logins.
@@ -389,29 +394,24 @@ def connection(
     try:
         yield client
     except redis.RedisError as error:
-        raise _converted(
-            error, client, with_address(server, address, port), address, port
-        ) from None
+        raise _converted(error, client, with_address(server, address, port)) from None
     finally:
         client.close()
 
 
-def _converted(
-    error: redis.RedisError, client: redis.Redis, server: str, address: str, port: int
-) -> RedisHaError:
+def _converted(error: redis.RedisError, client: RememberingClient, server: str) -> RedisHaError:
     reply = server_reply(error)
     has_tls = client.connection_pool.connection_kwargs.get("tls")
     if has_tls and EXPIRED in str(error):
         reply = EXPIRED
     if reply is None and not has_tls and not isinstance(error, redis.TimeoutError):
-        reply = connect_error(address, port)
+        reply = client.connect_error()
     if reply is None:
         reason = str(error).rstrip(".").split(". ")[-1]
         return Unreachable(f"does not answer: {reason}", server=server)
     if UNPROTECTED in reply:
         return Unreachable("asks for no password: it is not provisioned yet", server=server)
-    command = client.last_command if isinstance(client, RememberingClient) else ""
-    return server_error(server, command, reply)
+    return server_error(server, client.last_command, reply)
 
 
 SENTINELS = "sentinel-"

@@ -10,7 +10,7 @@ import re
 import shlex
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import reduce
+from functools import lru_cache, reduce
 from itertools import chain
 
 from redis_ha.nodes.accounts import hashed
@@ -366,7 +366,8 @@ def _unescape(match: re.Match[str]) -> str:
     return bytes.fromhex(match[0].replace("\\x", "")).decode(errors="replace")
 
 
-def _parse_line(line: str) -> list[tuple[Key, tuple[str, ...]]]:
+@lru_cache(maxsize=2048)  # one `provision` reads each line hundreds of times
+def _parse_line(line: str) -> Sequence[tuple[Key, tuple[str, ...]]]:
     """Return the settings of a line; buffer limits may have several, one for each client class."""
     stripped = line.strip()
     if not stripped or stripped.startswith("#"):

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from redis_ha import inventory, providers, roles, state
 from redis_ha import secrets as secrets_module
@@ -20,11 +20,8 @@ from redis_ha.providers import Choice, Host, LocalHost, Provider
 from redis_ha.roles import users
 from redis_ha.roles.adopted import Adopted
 
-if TYPE_CHECKING:
-    import redis
-
-Connect = Callable[..., "redis.Redis"]
-"""Connects to a server, with the arguments of `cluster.client.connect`."""
+Connect = Callable[..., Any]
+"""Connects to a server, as `cluster.client.connect` does."""
 
 
 @dataclass(frozen=True)
