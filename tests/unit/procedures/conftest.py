@@ -1,0 +1,44 @@
+"""The fake set. Its time passes without a wait, and its nodes work one after the other."""
+
+from concurrent.futures import Executor, Future
+
+import pytest
+
+from redis_ha import concurrency, wait
+from tests.unit.procedures.fake.fake_set import FakeSet
+
+KEYS = {"cart": "3 books"}
+
+
+class InOrder(Executor):
+    """Runs all work in the calling thread, so that events always have the same order."""
+
+    def __init__(self, max_workers):
+        pass
+
+    def submit(self, work, /, *arguments):
+        future = Future()
+        try:
+            future.set_result(work(*arguments))
+        except BaseException as error:  # after Ctrl-C the other nodes end their work
+            future.set_exception(error)
+        return future
+
+
+@pytest.fixture
+def empty(monkeypatch):
+    """Three machines on which nothing is installed."""
+    fake = FakeSet()
+    monkeypatch.setattr(wait, "time", fake)
+    monkeypatch.setattr(concurrency, "ThreadPoolExecutor", InOrder)
+    return fake
+
+
+@pytest.fixture
+def fake(empty):
+    """A healthy set with `KEYS`. It has run for a minute, and redis1 is master."""
+    empty.provision()
+    empty.write(**KEYS)
+    empty.sleep(60)
+    empty.forget_events()
+    return empty

@@ -1,0 +1,170 @@
+"""A set of three nodes in memory, on which the real procedures run."""
+
+from copy import deepcopy
+from dataclasses import replace
+from functools import cache, partial
+
+from redis_ha import inventory, state
+from redis_ha.cluster import health, query
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Choice, no_log
+from redis_ha.provision import apply, plan
+from tests.unit.procedures.fake import connection
+from tests.unit.procedures.fake.machine import Machine
+from tests.unit.procedures.fake.node import FakeNode
+from tests.unit.procedures.fake.world import Application, World
+
+PROVIDER = "docker"
+"""Fake machines are like containers: they have no kernel of their own."""
+APPLICATION = "192.0.2.99"
+
+
+@cache
+def three_nodes():
+    """Return the default inventory with only Redis and the Sentinels."""
+    default = inventory.load("default")
+    nodes = tuple(replace(spec, roles=("redis",)) for spec in default.redis_nodes)
+    return replace(default, nodes=nodes)
+
+
+class FakeProvider:
+    name = PROVIDER
+
+    def __init__(self, machines):
+        self._machines = machines
+
+    def hosts(self):
+        return ()
+
+    def running(self):
+        return frozenset(machine.name for machine in self._machines if machine.is_reachable)
+
+    def is_up(self):
+        return all(machine.is_reachable for machine in self._machines)
+
+    def up(self, log):
+        for machine in self._machines:
+            machine.is_reachable = True
+
+    def down(self, *, purge, log=no_log):
+        for machine in self._machines:
+            for process in reversed([*machine.running]):
+                machine.stop(process)
+            machine.is_reachable = False
+            if purge:
+                machine.files.clear()
+
+
+class FakeSet:
+    """The machines are empty at first.
+
+    Attributes:
+        topology: the inventory of the next command.
+        steps, lines: what the commands have reported and logged.
+    """
+
+    def __init__(self):
+        self.world, self.topology = World(), three_nodes()
+        self.steps, self.lines = [], []
+        self.on_step, self.log = self.steps.append, self.lines.append
+
+    # The part of the module `time` that `redis_ha.wait` uses
+
+    def monotonic(self):
+        return self.world.now_s
+
+    def sleep(self, seconds):
+        self.world.sleep(seconds)
+
+    # Commands
+
+    @property
+    def environment(self):
+        """Return a new environment, as each command opens one."""
+        return self.open(self.topology, state.folder(self.topology.name, PROVIDER))
+
+    def open(self, topology, folder):
+        nodes = {
+            spec.name: FakeNode(self._machine_for(spec), spec, topology.processes(spec))
+            for spec in topology.nodes
+        }
+        provider = FakeProvider([self._machine_for(spec) for spec in topology.nodes])
+        choice = Choice(PROVIDER, "as asked")
+        return Environment(
+            topology, choice, provider, folder, given_nodes=nodes, connect=self.connect
+        )
+
+    def _machine_for(self, spec):
+        machine = Machine(self.world, spec.name, spec.address or f"192.0.2.{spec.host}")
+        return self.world.machines.setdefault(spec.name, machine)
+
+    @property
+    def connect(self):
+        return partial(connection.connect, self.world)
+
+    def change(self, *tables):
+        """Replace tables of the inventory."""
+        self.topology = self.topology.with_tables(*tables)
+
+    def provision(self, **options):
+        environment = self.environment
+        roles = plan.available_roles(environment)
+        return apply.provision(environment, roles, self.on_step, self.log, **options)
+
+    # What a test does and sees
+
+    @property
+    def events(self):
+        return self.world.events
+
+    def forget_events(self):
+        for record in (self.events, self.world.refused_logins, self.steps, self.lines):
+            record.clear()
+
+    def machine(self, name):
+        return self.world.machines[name]
+
+    def redis(self, name):
+        return self.machine(name).running["redis"]
+
+    @property
+    def master(self):
+        (master,) = (server for server in self.world.servers() if server.role == "master")
+        return master
+
+    def write(self, **keys):
+        for key, value in keys.items():
+            self.master.write(key, value)
+        self.world.settle()
+
+    def keys(self):
+        """Return the keys of each running Redis."""
+        return [server.keys for server in self.world.servers() if server.role != "sentinel"]
+
+    def add_application(self, user, password):
+        application = Application(self.world, APPLICATION, user, password)
+        self.world.applications.append(application)
+        self.world.settle()
+        return application
+
+    def problems(self):
+        return health.problems(query.read_snapshot(self.environment))
+
+    # Several runs from one start
+
+    def save(self):
+        """Return the machines, the inventory and the state folder, for `load`."""
+        paths = [path for path in state.STATE.rglob("*") if path.is_file()]
+        files = {path.relative_to(state.STATE): path.read_bytes() for path in paths}
+        return deepcopy(self.world), self.topology, files
+
+    def load(self, saved):
+        world, self.topology, files = saved
+        self.world = deepcopy(world)
+        for path in state.STATE.rglob("*"):
+            if path.is_file():
+                path.unlink()
+        for name, content in files.items():
+            (state.STATE / name).parent.mkdir(parents=True, exist_ok=True)
+            (state.STATE / name).write_bytes(content)
+        self.forget_events()

@@ -1,0 +1,159 @@
+"""A fake machine as the product sees it: a `Node` with its `Units`."""
+# ruff: noqa: C901, PLR0911 - one branch for each command
+
+from contextlib import contextmanager
+from io import BytesIO
+
+from redis_ha.errors import NotStarted, Unreachable
+from redis_ha.nodes import Node, NodeMarks
+from redis_ha.proc import Result
+from tests.unit.procedures.fake import rdb
+from tests.unit.procedures.fake.machine import DATA
+from tests.unit.procedures.fake.scripts import SCRIPTS, Call
+from tests.unit.procedures.fake.server import VERSION
+from tests.unit.procedures.fake.world import Refused, Unknown
+
+UPLOAD = "/tmp/redis-ha.upload"
+MARK = "/run/redis-ha."
+UNITS = {"redis": "redis-server.service", "sentinel": "redis-sentinel.service"}
+
+
+class FakeUnits:
+    def __init__(self, node):
+        self._node = node
+
+    def start(self, unit):
+        if not self._node.machine.start(unit):
+            raise NotStarted(self._node.why_down(unit))
+
+    def restart(self, unit):
+        self._node.machine.stop(unit)
+        self.start(unit)
+        return False
+
+    def is_active(self, unit):
+        return unit in self._node.machine.running
+
+    def active(self, *units):
+        return set(filter(self.is_active, units))
+
+    def log_command(self, unit, lines, *, follow):
+        return ("journalctl", unit)
+
+
+class FakeNode(Node):
+    is_machine = True
+
+    def __init__(self, machine, spec, processes):
+        self._machine, self.spec, self.processes = machine, spec, processes
+        self.address, self.bind = machine.address, ("127.0.0.1", machine.address)
+        self.units, self._uploads = FakeUnits(self), {}
+
+    @property
+    def machine(self):
+        if not self._machine.is_reachable:
+            raise Unreachable(f"{self.name} does not accept commands")
+        return self._machine
+
+    def execute(self, command):
+        lines = []
+        try:
+            for line in self._output(command):
+                lines.append(f"{line}\n")
+                if command.on_line:
+                    command.on_line(line)
+        except Refused as error:
+            return Result(command.argv, 1, "".join(lines), f"{error}\n")
+        return Result(command.argv, 0, "".join(lines))
+
+    def _output(self, command):
+        match command.argv:
+            case ["bash", script, *words]:
+                assert script in self._uploads, f"{script} was not uploaded"
+                if not (run := SCRIPTS.get(script.partition("/provision/")[2])):
+                    raise Unknown(f"{self.name}: {script}")
+                return run(self.machine, Call(words, self._uploads))
+            case ["dd", target, *_]:
+                command.stdin(content := BytesIO())
+                self.machine.files[target.removeprefix("of=")] = content.getvalue()
+                self.machine.record("upload")
+            case ["install", *_, source, target]:
+                self.machine.files[target] = self._uploads[source]
+                self.machine.record("install", target.rpartition("/")[2])
+            case ["rm", "-rf", path]:
+                if self.machine.remove(path):
+                    self.machine.record("remove", path)
+            case ["mkdir", *_]:
+                pass  # the fake has no empty folders
+            case words:
+                return self._query(words)
+        return ()
+
+    def _query(self, words):
+        machine = self.machine
+        match [words[0].removeprefix("/usr/bin/"), *words[1:]]:
+            case ["redis-server", "--version"]:
+                return [f"Redis server v={VERSION} sha=00000000:0"] if machine.has_packages else []
+            case ["redis-check-rdb", path]:
+                if (keys := rdb.load(machine.files[path])) is None:
+                    raise Refused("Can't handle RDB format version")
+                return [f"[info] {len(keys)} keys read"]
+            case ["du", "-sDm", *_]:
+                return ["1"]
+            case ["df", "-m", "--output=avail", _]:
+                return ["Avail", str(machine.free_mib)]
+            case ["find", folder, "-maxdepth", "2", *_] if folder == DATA:
+                return self._data_files()
+            case ["setpriv", *_, "!", "-writable"] | ["test", "-x", "/usr/bin/redis-server"]:
+                return []
+            case ["journalctl", unit]:
+                return [machine.log.get(unit, "")]
+            case ["ps", "-o", _, pid]:
+                servers = machine.servers()
+                return [
+                    f"redis redis {UNITS[one.process]}" for one in servers if one.pid == int(pid)
+                ]
+            case ["systemctl", "show", "--property=MainPID", *_, unit]:
+                return [str(one.pid) for one in machine.servers() if UNITS[one.process] == unit]
+        raise Unknown(f"{self.name}: {' '.join(words)}")
+
+    def _data_files(self):
+        machine, time_s = self.machine, self.machine.written_s
+        for path in machine.below(DATA):
+            if path.endswith(".rdb") and ".replaced-" not in path:
+                name = path.removeprefix(f"{DATA}/")
+                yield f"{len(machine.files[path])} {time_s} {time_s} {name}"
+
+    def path(self, absolute):
+        return absolute
+
+    def read(self, *paths):
+        return {path: self.machine.text(path) for path in paths}
+
+    @contextmanager
+    def upload(self, files):
+        before = self._uploads
+        self._uploads = before | {f"{UPLOAD}/{name}": content for name, content in files.items()}
+        try:
+            yield UPLOAD
+        finally:
+            self._uploads = before
+
+    def why_down(self, process):
+        return f"{self.name}: {process} does not run: {self.machine.log.get(process, 'stopped')}"
+
+    def mark(self, name, text, *, survives_restart):
+        self.machine.files[f"{MARK}{name}"] = text.encode()
+
+    def unmark(self, name):
+        self.machine.remove(f"{MARK}{name}")
+
+    def read_marks(self):
+        paths = [path for path in self.machine.files if path.startswith(MARK)]
+        return NodeMarks({path.removeprefix(MARK): self.machine.text(path) for path in paths})
+
+    def provision_flags(self):
+        return ()
+
+    def service_flags(self):
+        return ()

@@ -1,0 +1,159 @@
+"""What the scripts of provision/ do on a fake machine. Each yields the lines of its output."""
+
+from tests.unit.procedures.fake import rdb
+from tests.unit.procedures.fake.machine import DATA, DROP_IN, GUARD_CONFIGS
+from tests.unit.procedures.fake.redis_server import Redis
+from tests.unit.procedures.fake.sentinel_server import Sentinel
+from tests.unit.procedures.fake.world import Refused
+
+DUE = "/var/lib/redis-ha/due"
+HEADERS = ("# Managed by redis-ha", "# Directives of the inventory:")
+
+
+class Call:
+    """The options of a script, and the files that were uploaded with it."""
+
+    def __init__(self, words, uploads):
+        self._words, self.uploads, self.is_check = words, uploads, "--check" in words
+
+    def all(self, option):
+        words = self._words
+        return [words[at + 1] for at, word in enumerate(words) if word == option]
+
+    def one(self, option):
+        return next(iter(self.all(option)), None)
+
+    @property
+    def processes(self):
+        return [word.partition("=")[0] for word in self.all("--process")]
+
+    def step(self, name, *, is_due):
+        return f":: {name} {'ok' if not is_due else 'due' if self.is_check else 'changed'}"
+
+
+def prepare(machine, call):
+    is_due = not machine.has_packages
+    if is_due and not call.is_check:
+        machine.has_packages = True
+        machine.record("install packages")
+    yield call.step("packages", is_due=is_due)
+
+
+def configure(machine, call):
+    """As role.sh: a restart that is due is saved before its file changes."""
+    folder, pending, installed = call.one("--files"), {}, []
+    for line in call.uploads[f"{folder}/files.list"].decode().splitlines():
+        path, *_, action, processes = line.split()
+        new, name = call.uploads[f"{folder}/files{path}"], path.rpartition("/")[2]
+        is_due = machine.files.get(path) != new
+        if is_due and action != "nothing" and processes != "-":
+            pending |= {f"{DUE}/{process}": b"restart\n" for process in processes.split(",")}
+        if is_due and not call.is_check:
+            machine.files |= {**pending, path: new}
+            installed.append(name)
+        yield call.step(name, is_due=is_due)
+    if installed:
+        machine.record("install", *installed)
+    for process in call.processes:
+        marker = f"{DUE}/{process}"
+        is_due = marker in pending or marker in machine.files or process not in machine.running
+        if is_due and not call.is_check:
+            machine.stop(process)
+            if not machine.start(process):
+                yield f":: {process} failed"
+                raise Refused(machine.log[process])
+            machine.remove(marker)
+        yield call.step(process, is_due=is_due)
+
+
+def try_configs(machine, call):
+    for role, kind in (("redis", Redis), ("sentinel", Sentinel)):
+        for path in call.all(f"--{role}"):
+            try:
+                kind(machine, role, call.uploads[path].decode())
+            except Refused as error:
+                raise Refused(f"try.sh: {role} refuses its configuration: {error}") from None
+    return ()
+
+
+def stop(machine, call):
+    for process in call.processes:
+        machine.stop(process)
+    return ()
+
+
+def keep_data(machine, call):
+    assert "redis" not in machine.running, "the data of a running Redis are moved"
+    names = {path.removeprefix(f"{DATA}/").partition("/")[0] for path in machine.below(DATA)}
+    saved = []
+    for name in sorted(names):
+        if name != "restore" and ".replaced-" not in name:
+            saved.append(f"{DATA}/{name}.replaced-{machine.world.next_id()}")
+            machine.move(f"{DATA}/{name}", saved[-1])
+    if saved:
+        machine.record("keep data")
+        yield f"its old data are saved: {' '.join(saved)}"
+
+
+def load_snapshot(machine, call):
+    return _load(machine, call, machine.files[f"{DATA}/{call.one('--snapshot')}"])
+
+
+def load_append_only(machine, call):
+    """The fake loads only the base of append-only files."""
+    folder, manifest = f"{DATA}/{call.one('--from')}", call.uploads[call.one("--manifest")]
+    content = machine.files[f"{folder}/{manifest.decode().split()[1]}"]
+    machine.remove(folder)
+    return _load(machine, call, content)
+
+
+def _load(machine, call, content):
+    assert "redis" not in machine.running, "the data of a running Redis are replaced"
+    name = call.one("--dump") or f"{call.one('--folder')}/{call.one('--file')}.1.base.rdb"
+    machine.files[f"{DATA}/{name}"], machine.written_s = content, machine.world.epoch_s
+    machine.record("load", str(len(rdb.load(content))), "keys")
+    return ()
+
+
+def put_back(machine, call):
+    machine.files[call.one("--file")] = call.uploads[call.one("--from")]
+    machine.record("put back", call.one("--file"))
+    return ()
+
+
+def certificate(machine, call):
+    if not (text := machine.text("/etc/redis-ha/tls/node.pem")):
+        raise Refused("certificate.sh: /etc/redis-ha/tls/node.pem is missing")
+    yield text.partition("-----BEGIN PRIVATE KEY")[0]
+
+
+def leave(machine, call):
+    folders = ("/usr/local/lib/redis-ha/", "/var/lib/redis-ha/")
+    ends = (DROP_IN, "/redis-guard.service", *GUARD_CONFIGS)
+    paths = [path for path in machine.files if path.startswith(folders) or path.endswith(ends)]
+    yield from (f"note removes {path}" for path in paths)
+    if call.is_check or not paths:
+        return
+    machine.stop("guard")
+    for path in paths:
+        machine.remove(path)
+    for path in (machine.config_path(server.process) for server in machine.servers()):
+        lines = machine.text(path).splitlines(keepends=True)
+        machine.files[path] = "".join(one for one in lines if not one.startswith(HEADERS)).encode()
+    machine.record("leave")
+
+
+SCRIPTS = {
+    "redis/1-provision.sh": prepare,
+    "redis/2-configure.sh": configure,
+    "common/2-configure.sh": configure,
+    "redis/try.sh": try_configs,
+    "redis/stop.sh": stop,
+    "redis/keep-data.sh": keep_data,
+    "redis/load-snapshot.sh": load_snapshot,
+    "redis/load-aof.sh": load_append_only,
+    "redis/put-back.sh": put_back,
+    "redis/certificate.sh": certificate,
+    "redis/leave.sh": leave,
+}
+"""By their paths below provision/."""

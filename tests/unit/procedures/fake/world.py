@@ -1,0 +1,110 @@
+"""The machines of a fake set, their clock, and the record of what happens to them."""
+
+from dataclasses import dataclass
+from itertools import count
+
+EPOCH_S = 1_800_000_000
+SHORTEST_SLEEP_S = 2.0
+"""The fake reacts at once, so a wait that goes on needs few looks until its deadline."""
+
+
+class Unknown(AssertionError):
+    """The fake does not know a command or a script. Add it, as the real one behaves."""
+
+
+class Refused(Exception):
+    """The error reply of a server, or the reason why it does not start."""
+
+
+@dataclass(eq=False)
+class Client:
+    """A connection to a server."""
+
+    server: object
+    address: str
+    id: int
+    since_s: float
+    user: str | None = None
+    name: str = ""
+    flags: str = "N"
+    queued: list | None = None
+
+    @property
+    def is_open(self):
+        return self in self.server.clients
+
+    def close(self):
+        if self.is_open:
+            self.server.clients.remove(self)
+
+
+class World:
+    """Everything outside this machine.
+
+    Attributes:
+        events: each change in order, such as `redis2 stop redis` or `redis1 redis CONFIG REWRITE`.
+        refused_logins: the address and the user of each.
+        interrupt_at: Ctrl-C comes right after the event with this number, counted from 1.
+    """
+
+    def __init__(self):
+        self.machines, self.applications = {}, []
+        self.events, self.refused_logins = [], []
+        self.now_s, self.interrupt_at = 1000.0, None
+        self._last_id = 0
+
+    @property
+    def epoch_s(self):
+        return EPOCH_S + self.now_s
+
+    def next_id(self):
+        self._last_id += 1
+        return self._last_id
+
+    def servers(self):
+        return [server for machine in self.machines.values() for server in machine.servers()]
+
+    def server_at(self, address, port):
+        places = ((server.machine.address, server.port, server) for server in self.servers())
+        return next((server for *place, server in places if place == [address, int(port)]), None)
+
+    def record(self, event):
+        self.events.append(event)
+
+    def react(self):
+        """Let all programs react to a change; then Ctrl-C may come."""
+        self.settle()
+        if self.interrupt_at is not None and len(self.events) >= self.interrupt_at:
+            self.interrupt_at = None
+            raise KeyboardInterrupt
+
+    def sleep(self, seconds):
+        self.now_s += max(seconds, SHORTEST_SLEEP_S)
+        self.settle()
+
+    def settle(self):
+        """Give each program its turn, until none has anything to do."""
+        machines = self.machines.values()
+        programs = [program for machine in machines for program in machine.running.values()]
+        for turn in count():
+            assert turn < 10, "the programs of the fake do not come to rest"
+            results = [program.tick() for program in (*programs, *self.applications) if program]
+            if not any(results):
+                return
+
+
+class Application:
+    """A client of the master that this tool does not configure. It connects again at once."""
+
+    def __init__(self, world, address, user, password):
+        self.world, self.address, self.login = world, address, (user, password)
+        self.client = None
+
+    @property
+    def is_connected(self):
+        return bool(self.client and self.client.is_open)
+
+    def tick(self):
+        for server in self.world.servers():
+            if not self.is_connected and server.role == "master":
+                self.client = server.accept(self.address, *self.login)
