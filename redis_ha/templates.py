@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import places
 from redis_ha.errors import RedisHaError
-from redis_ha.text import endpoint
+from redis_ha.text import bracketed, endpoint
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -147,6 +147,7 @@ def _environment(folders: tuple[Path, ...]) -> Environment:
         "word": _of_redis,
         "supervised": _of_supervisord,
         "command": _of_protocol,
+        "bracketed": bracketed,
     }
     environment.filters |= {"php": _of_php, "quoted": shlex.quote, "at": endpoint}
     return environment

@@ -1,7 +1,10 @@
 """The interface that users rely on: tests compare it with `released.json`.
 
-`python -m tests.released` has written that file from commit b455d34. Everything in it must remain;
-additions are fine. Write it again only for a release with incompatible changes.
+`python -m tests.released` has written that file from commit 558b76e, which has all of b455d34.
+Everything in it must remain; additions are fine. Write it again only for a release.
+
+"names for roles" has what the console's modules used at these commits, and the attributes of the
+objects that roles receive and return. Add to it by hand.
 """
 
 import json
@@ -9,25 +12,30 @@ import re
 import sys
 from collections.abc import Iterator
 from dataclasses import fields
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from redis_ha import errors, secrets
+from redis_ha import compat, errors, secrets
 from redis_ha.cli import namespace, program
 from redis_ha.drill.evidence import EVIDENCE
 from redis_ha.drill.record import DRILL
 from redis_ha.faults import FAULTS
+from redis_ha.inventory.node import RESERVED
 from redis_ha.inventory.schema import schema
 from redis_ha.providers import PROVIDERS
+from redis_ha.report.memory import RECORD as MEMORY
 from redis_ha.roles import BUILT_IN
+from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
+from tests.contract import record_fields
 
 FILE = Path(__file__).with_suffix(".json")
 CHECKOUT = Path(__file__).resolve().parents[1]
 VARIABLE = re.compile(r"\b(?:REDIS_HA|INVOKE)_[A-Z_]+\b")
-INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_SESSIONS"}
+INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SESSIONS"}
 """Variables between programs of this project, which users do not set."""
 CAPABILITY = re.compile(r'capability\("([\w/]+)", [^,]+, "(\w+)"\)')
 
@@ -42,6 +50,9 @@ def interface() -> dict[str, Any]:
         "faults": sorted(FAULTS),
         "providers": sorted(PROVIDERS),
         "inventory keys": sorted(paths(schema())),
+        "reserved names": sorted(RESERVED),
+        "documented records": documented_records(),
+        "memory record": sorted(paths(MEMORY.json_schema())),
         "drill record": sorted(paths(DRILL.json_schema())),
         "evidence": sorted(paths(EVIDENCE.json_schema())),
         "variables": sorted(variables()),
@@ -49,9 +60,13 @@ def interface() -> dict[str, Any]:
             "own": sorted(BUILT_IN),
             **{
                 kind.__name__: [field.name for field in fields(kind)]
-                for kind in (Role, File, Process)
+                for kind in (Role, File, Process, Connection)
             },
             "capabilities": sorted(capabilities()),
+        },
+        "names for roles": {
+            module: [name for name in names if role_can_use(module, name)]
+            for module, names in json.loads(FILE.read_text("utf-8"))["names for roles"].items()
         },
     }
 
@@ -85,6 +100,25 @@ def _schema_keys(
             yield from _schema_keys(whole, value, f"{prefix}{name}.", kinds)
         for word in ("anyOf", "items", "additionalProperties"):
             yield from _schema_keys(whole, part.get(word), prefix, kinds)
+
+
+def documented_records() -> dict[str, list[str]]:
+    """Return the fields that docs/records.md promises, by command."""
+    tables = ("status", "provision", "diff", "doctor")
+    records = {name: record_fields.documented_fields(name) for name in tables}
+    others = record_fields.PAGE.read_text("utf-8").partition("\n## Others\n")[2].partition("\n#")[0]
+    for name, row in re.findall(r"^\| `([^`]+)`[^|]*\|(.*)", others, re.MULTILINE):
+        records.setdefault(name, set()).update(re.findall(r"`([\w\[\]]+)`", row))
+    return {name: sorted(names) for name, names in records.items() if names}
+
+
+def role_can_use(module: str, name: str) -> bool:
+    """Say whether a module has a name, or an attribute of a class such as `Node.address`."""
+    compat.install()
+    owner = import_module(f"redis_ha.{module}")
+    kind, _, attribute = name.rpartition(".")
+    owner = getattr(owner, kind, None) if kind else owner
+    return attribute in (*dir(owner), *getattr(owner, "__annotations__", ()))
 
 
 def variables() -> set[str]:

@@ -156,6 +156,9 @@ mark_pending() {
 	done
 }
 
+# The former name of mark_pending, for the scripts of additional roles
+announce() { mark_pending "$@"; }
+
 # reload_units - let systemd read changed units, also those of an interrupted run
 reload_units() {
 	[ -n "$(pending daemon-reload)" ] || return 0

@@ -214,9 +214,10 @@ def render_file(context: RenderContext, target: TargetFile, current: str | None 
     if not file.is_template:
         return read_source(file.source)
     variables: dict[str, object] = {"process": process, "port": process.port} if process else {}
-    users = user_lines(context, target.role.name) if target.role.is_clustered else ()
-    names = dict.fromkeys([f"user {DEFAULT}", *(" ".join(line.split()[:2]) for line in users)])
-    variables |= {"users": users, "user_names": names}
+    if target.role.is_clustered and target.role.name in roles.BUILT_IN:
+        users = user_lines(context, target.role.name)
+        names = dict.fromkeys([f"user {DEFAULT}", *(" ".join(line.split()[:2]) for line in users)])
+        variables |= {"users": users, "user_names": names}
     if file.is_rewritten:
         is_served = None if current is None else config_file.has_tls(current)
         variables["has_tls"] = context.tls.is_wanted(is_served)

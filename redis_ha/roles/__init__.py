@@ -88,5 +88,8 @@ def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
     for folder_name in (layer, *OLD_LAYERS.get(layer, ())) if folder else ():
         path = folder / folder_name / f"{role}.py"
         if path.exists():
+            from redis_ha import compat  # only additional roles need it
+
+            compat.install()
             return templates.load_extra_role(f"redis_ha.more.{layer}.{role}", path)
     return None

@@ -2,6 +2,8 @@
 
 import re
 from dataclasses import fields
+from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -38,6 +40,15 @@ def test_the_page_has_every_optional_function() -> None:
     asked = {found for file in files for found in CAPABILITY.findall(file.read_text("utf-8"))}
     assert len(asked) > 5
     assert offered(ROLES) == asked
+
+
+def test_the_page_has_present_import_paths() -> None:
+    rows = ROLES.rows("module")
+    assert rows
+    for module, names in rows:
+        source = Path(str(import_module(module.strip("`")).__file__)).read_text("utf-8")
+        for name in re.findall(r"`(\w+)`", names):
+            assert re.search(rf"^(class |def )?{name}\b", source, re.MULTILINE), name
 
 
 def test_undocumented_part_of_a_role_is_reported() -> None:

@@ -14,9 +14,7 @@ from tests.unit.inventory.files import FINE, written
 
 
 def test_only_tasks_of_the_first_version_are_reserved() -> None:
-    assert set(TASKS) == {
-        name for name in json.loads(released.FILE.read_text())["tasks"] if "." not in name
-    }
+    assert sorted(RESERVED) == json.loads(released.FILE.read_text())["reserved names"]
     assert set(TASKS) <= program.by_name(namespace()).keys()
 
 

@@ -1,0 +1,14 @@
+from redis_ha.doctor.finding import Finding, Severity
+from redis_ha.doctor.settings import Settings
+
+
+def queue(settings: Settings):
+    yield Finding("mailer.queue", Severity.WRONG, str(settings.min_replicas), "1", "mails get lost")
+
+
+def findings_on(topology, kernels):
+    for node, kernel in kernels.items():
+        yield Finding("mailer.kernel", Severity.NOTE, kernel, better="BSD", why=f"{node} is slow")
+
+
+RULES = (queue,)
