@@ -130,6 +130,20 @@ final class Client
         } while (is_string($cursor) && $cursor !== '0');
     }
 
+    /**
+     * Open another connection to the master and subscribe to a channel. Redis counts the subscriber until it closes.
+     *
+     * @throws Unavailable there is no master, or the user may not subscribe
+     * @throws CommandFailed the server refuses the command
+     */
+    public function subscribe(string $channel): Connection
+    {
+        $connection = $this->open($this->address() ?? $this->sentinels->master($this->settings->addressLifetimeS));
+        $connection->run([['SUBSCRIBE', $channel]]);
+
+        return $connection;
+    }
+
     /** Return the pattern that matches all keys with a prefix. */
     public static function pattern(string $prefix): string
     {

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
+use SensitiveParameter;
+
 /** A connection to one server. It never reconnects by itself, because the new connection would not be logged in. */
 final class Connection
 {
@@ -53,27 +55,50 @@ final class Connection
      */
     public function run(array $commands, int $database = 0, float $blockS = 0.0): array
     {
-        $first = $this->isLoggedIn && $database === $this->database ? [] : $this->preparation($database);
-        $this->socket->write([...$first, ...$commands], $this->readTimeoutS + $blockS);
-        $replies = [];
-        try {
-            for ($left = count($first) + count($commands); $left > 0; $left--) {
-                $replies[] = $this->socket->read();
-            }
-        } catch (CommandFailed $error) {
-            $this->close();
-            throw $this->failure($error, isMaybeDone: count($replies) > count($first));
+        if (!$this->isLoggedIn || $database !== $this->database) {
+            // In a round trip of their own: if one of them fails, Redis still runs what follows it.
+            $this->exchange($this->preparation($database), 0.0, mayChangeData: false);
+            $this->isLoggedIn = true;
+            $this->database = $database;
         }
-        $this->isLoggedIn = true;
-        $this->database = $database;
 
-        return array_slice($replies, count($first));
+        return $this->exchange($commands, $blockS, mayChangeData: true);
+    }
+
+    /** Say whether neither side has closed it. That costs no round trip. */
+    public function isOpen(): bool
+    {
+        return $this->socket->isOpen();
     }
 
     /** Close it. An answer that comes late would otherwise be taken for that of the next command. */
     public function close(): void
     {
         $this->socket->close();
+    }
+
+    /**
+     * @param list<list<int|float|string>> $commands
+     * @return list<mixed>
+     */
+    private function exchange(#[SensitiveParameter] array $commands, float $blockS, bool $mayChangeData): array
+    {
+        $replies = [];
+        $left = count($commands);
+        try {
+            // The argument is emptied: PHP 8.1 would show the password in a stack trace.
+            $this->socket->write(array_splice($commands, 0), $this->readTimeoutS + $blockS);
+            while ($left-- > 0) {
+                $replies[] = $this->socket->read();
+            }
+        } catch (CommandFailed $error) {
+            $this->close();
+            throw $this->failure($error, isMaybeDone: $mayChangeData && $replies !== []);
+        } catch (Unavailable $failure) {
+            throw $mayChangeData ? $failure : new Unavailable($failure->getMessage(), isSilent: $failure->isSilent);
+        }
+
+        return $replies;
     }
 
     /** @return list<list<string>> what has to run before other commands */

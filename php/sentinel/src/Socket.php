@@ -64,7 +64,7 @@ final class Socket
             }
         }
         unset($commands); // PHP 8.1 would show the password in a stack trace.
-        if (!is_resource($this->stream) || feof($this->stream)) {
+        if (!$this->isOpen()) {
             throw new Unavailable("{$this->address}: the connection is closed");
         }
         stream_set_timeout($this->stream, 0, (int) ($timeoutS * 1e6));
@@ -95,6 +95,11 @@ final class Socket
             '-' => throw new CommandFailed(substr($line, 1, -2)),
             default => throw new Unavailable("{$this->address} does not answer like Redis: check the port and `tls`"),
         };
+    }
+
+    public function isOpen(): bool
+    {
+        return is_resource($this->stream) && !feof($this->stream);
     }
 
     public function close(): void
