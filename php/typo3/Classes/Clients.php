@@ -19,13 +19,20 @@ use RedisHa\Sentinel\Settings;
 final class Clients
 {
     private static ?Client $site = null;
+    /** @var array<string, Client> by `sessions`, `locks` or the name of a cache */
+    private static array $parts = [];
     /** @var array<string, Client> */
     private static array $others = [];
 
-    /** Set the servers of the site. Nothing connects yet. */
-    public static function setSite(Settings $settings): void
+    /**
+     * Set the servers of some parts of the site, and of all parts that have none. Nothing connects yet.
+     *
+     * @param list<string> $parts `sessions`, `locks` and names of caches
+     */
+    public static function setSite(Settings $settings, array $parts = []): void
     {
         self::$site = new Client($settings);
+        self::$parts = array_fill_keys($parts, self::$site) + self::$parts;
     }
 
     public static function hasSite(): bool
@@ -33,6 +40,7 @@ final class Clients
         return self::$site !== null;
     }
 
+    /** Return the client for the servers that were set last. */
     public static function site(): Client
     {
         return self::$site ?? throw new LogicException(
@@ -41,14 +49,15 @@ final class Clients
     }
 
     /**
-     * Return the client for options that TYPO3's own Redis backends have too; without an address that of the site.
+     * Return the client for options that TYPO3's own Redis backends have too; without an address that of a part.
      *
      * @param array<mixed> $options
+     * @param string $part `sessions`, `locks` or the name of a cache
      */
-    public static function fromOptions(array $options): Client
+    public static function fromOptions(array $options, string $part = ''): Client
     {
         if (!isset($options['hostname']) && !isset($options['sentinels'])) {
-            return self::site();
+            return self::$parts[$part] ?? self::site();
         }
         /** @var Options $options */
         $id = md5(serialize($options));

@@ -7,12 +7,14 @@ namespace RedisHa\Typo3Sentinel;
 use InvalidArgumentException;
 use RedisHa\Sentinel\Settings;
 use RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend;
+use RedisHa\Typo3Sentinel\Locking\LockSettings;
 use RedisHa\Typo3Sentinel\Session\RedisSentinelSessions;
 use SensitiveParameter;
 use TYPO3\CMS\Core\Information\Typo3Version;
 
 /**
- * Moves caches, sessions and locks to Redis. Call it at the end of config/system/additional.php.
+ * Moves caches, sessions and locks to Redis. Call it at the end of config/system/additional.php, once for each set
+ * of servers.
  *
  * @phpstan-import-type ServerSettings from Settings
  */
@@ -27,24 +29,32 @@ final class Setup
         'ratelimiter' => 'a lost entry would allow more password guesses',
     ];
 
-    /** A flush empties the whole database of a cache, so each has its own. */
     private const DATABASES = ['sessions' => 2, 'locks' => 3, 'hash' => 4, 'pages' => 5, 'rootline' => 6];
     private const DATABASES_OF_12 = self::DATABASES + ['imagesizes' => 7];
 
     /** How long TYPO3 keeps entries without a lifetime of their own, where that is not an hour. */
     private const LIFETIMES = ['rootline' => 2_592_000, 'imagesizes' => 0, 'l10n' => 0, 'assets' => 0, 'extbase' => 0];
 
-    private static ?int $lockDatabase = null;
-    private static bool $hasOneWebServer = false;
+    /** The options that a cache keeps. The others belong to its former backend, or to the server of that. */
+    private const KEPT_OPTIONS = ['defaultLifetime', 'compression', 'compressionLevel', 'keyPrefix'];
+
+    /** @var array<string, array<string, int>> the databases of the parts, by the ID of their servers */
+    private static array $databases = [];
+    /** @var list<string> */
+    private static array $newCaches = [];
+    private static ?LockSettings $locks = null;
 
     /**
      * @param ServerSettings $servers `sentinels` and `master`, or `server` for a single Redis; `user`, `password`,
      *     `tls` and the other settings of RedisHa\Sentinel\Settings
-     * @param array<string, int>|null $databases what moves to Redis, each with its database: `sessions`, `locks`
-     *     and names of caches; null for everything that is worth it
-     * @param bool $oneWebServer lets locks be files while Redis is away
-     * @param string $prefix what all keys begin with, if several sites share the databases
+     * @param array<string, int>|null $databases what moves to these servers, each with its database: `sessions`,
+     *     `locks` and names of caches; null for everything that is worth it
+     * @param bool $oneWebServer lets all locks work as files while Redis is away
+     * @param string $prefix what keys of caches and sessions begin with, if several sites share the databases
      * @param int|null $minReplicas the master's `min-replicas-to-write`, for a user that may not run CONFIG GET
+     * @param string $cachePrefix what follows `$prefix` in the keys of caches, such as the name of a release
+     * @param int $lockLifetimeS how long a lock stays when Redis cannot know whether its holder lives
+     * @param int $lockPriority TYPO3 takes the locking strategy with the highest priority; that of files is 75
      * @throws InvalidArgumentException a value is wrong
      */
     public static function apply(
@@ -54,32 +64,25 @@ final class Setup
         bool $oneWebServer = false,
         string $prefix = '',
         ?int $minReplicas = null,
+        string $cachePrefix = '',
+        int $lockLifetimeS = 30,
+        int $lockPriority = 95,
     ): void {
         $databases ??= (new Typo3Version())->getMajorVersion() < 13 ? self::DATABASES_OF_12 : self::DATABASES;
-        self::check($databases);
-        Clients::setSite(new Settings(...$servers));
-        /** @var array{SYS: array{
-         *     caching: array{cacheConfigurations: array<string, array<string, mixed>>},
-         *     session: array<string, array<string, mixed>>
-         * }} $variables
-         */
-        $variables = &$GLOBALS['TYPO3_CONF_VARS'];
-        $system = &$variables['SYS'];
-        $common = $prefix === '' ? [] : ['keyPrefix' => $prefix];
+        $settings = new Settings(...$servers);
+        $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority);
+        self::reserve($settings, $databases);
+        Clients::setSite($settings, array_keys($databases));
         foreach (array_diff_key($databases, ['sessions' => 0, 'locks' => 0]) as $cache => $database) {
-            $options = ['database' => $database] + $common;
-            $options += isset(self::LIFETIMES[$cache]) ? ['defaultLifetime' => self::LIFETIMES[$cache]] : [];
-            $options += $cache === 'pages' ? ['compression' => true] : [];
-            $system['caching']['cacheConfigurations'][$cache]['backend'] = RedisSentinelBackend::class;
-            $system['caching']['cacheConfigurations'][$cache]['options'] = $options;
+            self::moveCache($cache, self::options($database, $prefix . $cachePrefix));
         }
-        $confirmation = $minReplicas === null ? [] : ['minReplicas' => $minReplicas];
-        foreach (isset($databases['sessions']) ? ['BE', 'FE'] : [] as $kind) {
-            $system['session'][$kind]['backend'] = RedisSentinelSessions::class;
-            $system['session'][$kind]['options'] = ['database' => $databases['sessions']] + $common + $confirmation;
+        if (isset($databases['sessions'])) {
+            $confirmation = $minReplicas === null ? [] : ['minReplicas' => $minReplicas];
+            self::moveSessions(self::options($databases['sessions'], $prefix) + $confirmation);
         }
-        self::$lockDatabase = $databases['locks'] ?? null;
-        self::$hasOneWebServer = $oneWebServer;
+        if ($locks->database !== null || self::lockDatabase() === null) {
+            self::$locks = $locks;
+        }
     }
 
     /** Return what makes the names of this site different from those of others. */
@@ -91,15 +94,73 @@ final class Setup
         return $variables['SYS']['encryptionKey'] ?? '';
     }
 
+    public static function locks(): LockSettings
+    {
+        return self::$locks ?? new LockSettings();
+    }
+
     /** Return the database of the locks; null if they are not in Redis. */
     public static function lockDatabase(): ?int
     {
-        return self::$lockDatabase;
+        return self::locks()->database;
     }
 
     public static function hasOneWebServer(): bool
     {
-        return self::$hasOneWebServer;
+        return self::locks()->hasOneWebServer;
+    }
+
+    /** @return list<string> the caches that had no settings before `apply()`. Extensions register theirs later */
+    public static function newCaches(): array
+    {
+        return self::$newCaches;
+    }
+
+    /** @return array<string, int|string> */
+    private static function options(int $database, string $prefix): array
+    {
+        return ['database' => $database] + ($prefix === '' ? [] : ['keyPrefix' => $prefix]);
+    }
+
+    /** @param array<string, int|string> $options */
+    private static function moveCache(string $cache, array $options): void
+    {
+        /** @var array{SYS: array{caching: array{cacheConfigurations: array<string, array{options?: array<mixed>}>}}} $variables */
+        $variables = &$GLOBALS['TYPO3_CONF_VARS'];
+        $present = $variables['SYS']['caching']['cacheConfigurations'][$cache] ?? null;
+        if ($present === null) {
+            self::$newCaches[] = $cache;
+        }
+        $options += array_intersect_key($present['options'] ?? [], array_flip(self::KEPT_OPTIONS));
+        $options += isset(self::LIFETIMES[$cache]) ? ['defaultLifetime' => self::LIFETIMES[$cache]] : [];
+        $options += $cache === 'pages' ? ['compression' => true] : [];
+        $moved = ['backend' => RedisSentinelBackend::class, 'options' => $options];
+        $variables['SYS']['caching']['cacheConfigurations'][$cache] = array_replace($present ?? [], $moved);
+    }
+
+    /** @param array<string, int|string> $options */
+    private static function moveSessions(array $options): void
+    {
+        /** @var array{SYS: array{session: array<string, array<string, mixed>>}} $variables */
+        $variables = &$GLOBALS['TYPO3_CONF_VARS'];
+        foreach (['BE', 'FE'] as $kind) {
+            $variables['SYS']['session'][$kind]['backend'] = RedisSentinelSessions::class;
+            $variables['SYS']['session'][$kind]['options'] = $options;
+        }
+    }
+
+    /**
+     * Note the databases of some parts. Earlier calls may have given other parts databases on the same servers.
+     *
+     * @param array<string, int> $databases
+     */
+    private static function reserve(Settings $settings, array $databases): void
+    {
+        $all = array_map(static fn (array $parts): array => array_diff_key($parts, $databases), self::$databases);
+        $id = $settings->id();
+        $all[$id] = ($all[$id] ?? []) + $databases;
+        self::check($all[$id]);
+        self::$databases = $all;
     }
 
     /** @param array<string, int> $databases */
@@ -116,7 +177,7 @@ final class Setup
         foreach (array_count_values($databases) as $database => $count) {
             if ($count > 1) {
                 $names = implode('` and `', array_keys($databases, $database, true));
-                throw new InvalidArgumentException("`{$names}` need databases of their own: a flush empties a whole one");
+                throw new InvalidArgumentException("`{$names}` need databases of their own");
             }
         }
     }

@@ -397,7 +397,7 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
 
     private function client(): Client
     {
-        return $this->client ??= Clients::fromOptions($this->server);
+        return $this->client ??= Clients::fromOptions($this->server, $this->cache());
     }
 
     /** Return what all keys begin with, after a check that this master has all flushes. */

@@ -192,7 +192,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
      */
     private function run(array|Closure $commands, float $waitS = 0.0, float $blockS = 0.0): array
     {
-        return Clients::site()->run($commands, (int) Setup::lockDatabase(), $waitS, $blockS);
+        return Clients::fromOptions([], 'locks')->run($commands, (int) Setup::lockDatabase(), $waitS, $blockS);
     }
 
     /** Lock a file while Redis is away. Other web servers do not see it. */

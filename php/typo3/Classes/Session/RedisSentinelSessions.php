@@ -266,6 +266,6 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
 
     private function client(): Client
     {
-        return $this->client ??= Clients::fromOptions($this->options);
+        return $this->client ??= Clients::fromOptions($this->options, 'sessions');
     }
 }

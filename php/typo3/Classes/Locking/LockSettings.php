@@ -1,0 +1,29 @@
+<?php
+
+declare(strict_types=1);
+
+namespace RedisHa\Typo3Sentinel\Locking;
+
+use InvalidArgumentException;
+
+/** The arguments of `Setup::apply()` that concern locks. */
+final class LockSettings
+{
+    /**
+     * @param int|null $database null if the locks are not in Redis
+     * @throws InvalidArgumentException a value is wrong
+     */
+    public function __construct(
+        public readonly ?int $database = null,
+        public readonly bool $hasOneWebServer = false,
+        public readonly int $lifetimeS = 30,
+        public readonly int $priority = 95,
+    ) {
+        if ($lifetimeS < 1) {
+            throw new InvalidArgumentException('`lockLifetimeS` must be 1 or more');
+        }
+        if ($priority < 0 || $priority > 100) {
+            throw new InvalidArgumentException('`lockPriority` must be between 0 and 100');
+        }
+    }
+}
