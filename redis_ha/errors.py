@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from redis_ha.text import printable
 
@@ -73,6 +74,14 @@ class RedisHaError(Exception):
 
 class InventoryError(RedisHaError):
     """The inventory is invalid; the message has the file, the key and the allowed values."""
+
+
+class InvalidValues(InventoryError):
+    """The files of an inventory have wrong values; `problems` has them by file."""
+
+    def __init__(self, problems: Mapping[Path, list[str]]) -> None:
+        self.problems = problems
+        super().__init__(*(f"{path}: {'; '.join(texts)}" for path, texts in problems.items()))
 
 
 class ProviderError(RedisHaError):

@@ -8,6 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import Annotated, Any, TypeVar, dataclass_transform
 
@@ -187,8 +188,36 @@ AnyNetwork = Annotated[
 """An IPv4 or IPv6 network."""
 
 
-def duplicates(key: str, values: Iterable[Any]) -> Iterator[str]:
+@dataclass(frozen=True)
+class Contradiction:
+    """A value that contradicts the rest of the inventory.
+
+    Args:
+        needs: other keys that must be valid for this to be certain; `*` stands for any text.
+    """
+
+    key: str
+    problem: str
+    needs: tuple[str, ...] = ()
+
+    def is_certain(self, invalid_keys: Iterable[str]) -> bool:
+        """Say whether it does not depend on invalid keys, which have no indexes."""
+        return not any(
+            needed.startswith(invalid) or fnmatchcase(invalid, f"{needed}*")
+            for invalid in invalid_keys
+            for needed in (self.key, *self.needs)
+        )
+
+    def __str__(self) -> str:
+        return f"{self.key}: {self.problem}" if self.problem else self.key
+
+
+PORTS = ("*port", "*sentinels")
+"""All keys with ports."""
+
+
+def duplicates(key: str, values: Iterable[Any]) -> Iterator[Contradiction]:
     """Yield an error for each value that occurs more than once."""
     for value, count in Counter(values).items():
         if count > 1:
-            yield f"{key}: `{value}` is used {count} times, each needs its own"
+            yield Contradiction(key, f"`{value}` is used {count} times, each needs its own")

@@ -260,21 +260,21 @@ class LiveDrill:
             view = live_view(monitor.title, monitor.status()) if monitor else waiting
             self._screen.update(view, refresh=True)
         elif monitor:
-            for line in live_lines(monitor.status()):
-                name = line.partition(" (")[0]
+            for name, line in live_lines(monitor.status()).items():
                 if name not in self._printed:
                     self._printed.append(name)
                     progress(line)
 
 
-def live_lines(status: RoundStatus) -> Iterator[str]:
-    """Yield a line for each completed phase, in order of time, and the current stage."""
+def live_lines(status: RoundStatus) -> dict[str, str]:
+    """Return a line for each completed phase, in order of time, and for the stage, by name."""
+    lines = {}
     if status.since_s is not None:
         phases = zip(vars(status.phases).values(), LIVE_PHASES, strict=True)
         reached = sorted((at_s, name) for at_s, name in phases if at_s is not None)
         for at_s, name in [(0.0, "fault"), *reached]:
-            yield f"+{at_s:.2f} s {name} ({write_counts(status)})"
-    yield f"{status.stage} …"
+            lines[name] = f"+{at_s:.2f} s {name} ({write_counts(status)})"
+    return lines | {status.stage: f"{status.stage} …"}
 
 
 def write_counts(status: RoundStatus) -> str:

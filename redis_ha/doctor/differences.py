@@ -124,6 +124,7 @@ def setting_differences(master: RedisState, candidates: Iterable[RedisState]) ->
                 f"`CONFIG SET {name}` with the same value on all nodes, or `redis.directives` in "
                 "the inventory",
                 "a failover changes it",
+                kind="difference",
             )
 
 
@@ -158,6 +159,7 @@ def version_difference(master: RedisState, candidates: Iterable[RedisState]) -> 
                 f"{replica.server_version} on {replica.name}",
                 f"`{CMD} upgrade`",
                 f"after a failover to {replica.name} the older server cannot copy its data",
+                node=replica.name,
             )
 
 

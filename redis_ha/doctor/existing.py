@@ -26,14 +26,13 @@ NEED_CONFIG = frozenset({"min-replicas-to-write", "requirepass", "masterauth"})
 NOT_VISIBLE = frozenset({"client.retry_budget_ms"})
 """Findings about the inventory."""
 ADVICE: Mapping[str, Mapping[str, str]] = {
-    "requirepass": {"better": "a long random password"},
-    "requirepass (Sentinel)": {"better": "a long random password"},
-    "maxmemory": {
+    "difference": {"better": "`CONFIG SET {setting}` with the same value on all nodes"},
+    "no_limit": {
         "better": "the value that `memory` with the same options recommends",
         "why": "Redis grows until the kernel kills it",
     },
 }
-"""Texts for existing servers, where those of the rules name this tool's defaults."""
+"""Texts for existing servers, by the kinds of findings whose own texts name an inventory."""
 
 
 def examine(environment: ExistingSet) -> tuple[list[Requirement], list[Finding]]:
@@ -150,9 +149,9 @@ def examine_settings(environment: ExistingSet, snapshot: Snapshot) -> list[Findi
 
 def _for_existing(finding: Finding) -> Finding:
     """Return a finding with texts that fit servers of another tool."""
-    advice = ADVICE.get(finding.setting, {}) if finding.now.startswith(("not set", "no ")) else {}
-    better = finding.better.replace(", or `redis.directives` in the inventory", "")
-    return replace(finding, better=advice.get("better", better), why=advice.get("why", finding.why))
+    advice = ADVICE.get(finding.kind, {})
+    better = advice["better"].format(setting=finding.setting) if advice else finding.better
+    return replace(finding, better=better, why=advice.get("why", finding.why))
 
 
 def replication_passwords(snapshot: Snapshot) -> Iterator[Finding]:
@@ -174,6 +173,7 @@ def replication_passwords(snapshot: Snapshot) -> Iterator[Finding]:
                 f"{'another password' if password else 'not set'} on {node.name}",
                 f"the password of {user} on all nodes",
                 f"it cannot replicate from {', '.join(refusing)} after a failover",
+                node=node.name,
             )
 
 

@@ -1,7 +1,7 @@
 """The results of the doctor: requirements, and problems with settings."""
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -58,6 +58,9 @@ class Finding:
         setting: the name as in the configuration files.
         better: the recommended value; it depends on the other settings.
         where: the sources that have this value.
+        node: the node, if it is about a single one.
+        part: the cache, session or server of a site that has the setting.
+        kind: as in `Diagnosis`; by default the setting.
     """
 
     setting: str
@@ -66,9 +69,22 @@ class Finding:
     better: str
     why: str
     where: str = ""
+    node: str = field(default="", compare=False)
+    part: str = ""
+    kind: str = ""
+
+    def of(self, part: str) -> "Finding":
+        """Return it as a finding about a part of a site."""
+        return replace(self, setting=f"{part}: {self.setting}", part=part, kind=self.setting)
+
+    @property
+    def diagnosis(self) -> Diagnosis:
+        """Return it in the form of errors and health problems."""
+        problem, kind = f"{self.setting}: {self.now}; {self.why}", self.kind or self.setting
+        return Diagnosis(problem, node=self.node, fix=self.better, kind=kind)
 
     def __str__(self) -> str:
-        return f"{self.setting}: {self.now}; {self.why}. Better: {self.better}"
+        return f"{self.diagnosis.problem}. Better: {self.diagnosis.fix}"
 
     @property
     def is_wrong(self) -> bool:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from redis_ha.cluster import redis_replies
@@ -95,7 +96,7 @@ def _memory_findings(redis: RedisSettings) -> Iterator[Finding]:
     """Check that memory has a limit, and that eviction spares sessions and tag sets."""
     if not redis.maxmemory:
         why = "Redis grows until the kernel kills it; the default of inventories is 256mb"
-        yield Finding("maxmemory", Severity.RISKY, "no limit", "256mb", why)
+        yield Finding("maxmemory", Severity.RISKY, "no limit", "256mb", why, kind="no_limit")
     if why := UNSUITABLE_POLICIES.get(redis.policy.partition("-")[0], ""):
         yield Finding("maxmemory-policy", Severity.RISKY, redis.policy, "volatile-ttl", why)
 
@@ -163,7 +164,7 @@ CLIENT_SHARE = 0.8
 def check_limits(info_by_node: Mapping[str, InfoReply]) -> list[Finding]:
     """Return a finding for each limit that a running Redis has almost reached."""
     return [
-        finding
+        replace(finding, node=node)
         for node, info in info_by_node.items()
         for rule in LIMIT_RULES
         for finding in rule(node, info)

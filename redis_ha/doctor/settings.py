@@ -70,8 +70,10 @@ def check_each(
         for finding in check(process):
             nodes.setdefault(finding, []).append(process.node)
     for finding, names in nodes.items():
-        suffix = f" ({', '.join(dict.fromkeys(names))})" if len(names) < len(processes) else ""
-        yield replace(finding, now=finding.now + suffix)
+        distinct = list(dict.fromkeys(names))
+        suffix = f" ({', '.join(distinct)})" if len(names) < len(processes) else ""
+        node = distinct[0] if len(distinct) == 1 else ""
+        yield replace(finding, now=finding.now + suffix, node=node)
 
 
 @dataclass(frozen=True)

@@ -66,7 +66,7 @@ def option_values(site: Site) -> Iterator[Finding]:
             if part in site.caches and name in lenient:
                 severity, why = Severity.RISKY, "the next version refuses it"
             now = f"{value}, {value.kind}" if str(value) != value.kind else value.kind
-            yield Finding(f"{part.name}: {name}", severity, now, better, why)
+            yield Finding(name, severity, now, better, why).of(part.name)
 
 
 def _refused_values(site: Site, part: RedisUse) -> dict[str, str]:
@@ -105,7 +105,7 @@ def empty_options(site: Site) -> Iterator[Finding]:
         for name in ("password", "username"):
             if (value := part.options.get(name)) and value.is_empty:
                 why = f"TYPO3 {site.version.name} logs in with it, and Redis refuses that"
-                yield Finding(f"{part.name}: {name}", Severity.WRONG, "empty", "leave it out", why)
+                yield Finding(name, Severity.WRONG, "empty", "leave it out", why).of(part.name)
 
 
 def unknown_options(site: Site) -> Iterator[Finding]:
@@ -124,7 +124,7 @@ def unknown_options(site: Site) -> Iterator[Finding]:
             better = f"`{meant}`" if meant and meant not in part.options else "leave it out"
             if name == "username":
                 better = "['USER', 'PASSWORD'] as password"
-            yield Finding(f"{part.name}: {name}", severity, "set", better, why)
+            yield Finding(name, severity, "set", better, why).of(part.name)
 
 
 def _unknown_options(site: Site, part: RedisUse) -> dict[str, str | None]:
@@ -159,14 +159,14 @@ def misplaced_options(site: Site) -> Iterator[Finding]:
             severity, why = Severity.RISKY, "TYPO3 ignores it there"
             if part.failure and part not in site.caches:
                 severity, why = Severity.WRONG, f"{why}, and {PAGES_FAIL}"
-            yield Finding(f"{part.name}: {name}", severity, "beside `options`", "in `options`", why)
+            yield Finding(name, severity, "beside `options`", "in `options`", why).of(part.name)
 
 
 def lock_options(site: Site) -> Iterator[Finding]:
     """Check the options that b13/distributed-locks needs."""
     for part in site.locks:
         for name, (now, better) in _lock_faults(site, part).items():
-            yield Finding(f"{part.name}: {name}", Severity.WRONG, now, better, PAGES_FAIL)
+            yield Finding(name, Severity.WRONG, now, better, PAGES_FAIL).of(part.name)
 
 
 def _lock_faults(site: Site, part: RedisUse) -> dict[str, tuple[str, str]]:
@@ -196,11 +196,11 @@ def core_classes(site: Site) -> Iterator[Finding]:
         if part.backend.startswith(CORE_NAMESPACES) and not part.is_like_core:
             better = "RedisSessionBackend" if part in site.sessions else "RedisBackend"
             why = f"TYPO3 has no such class for this: {PAGES_FAIL}"
-            yield Finding(f"{part.name}: backend", Severity.WRONG, part.backend, better, why)
+            yield Finding("backend", Severity.WRONG, part.backend, better, why).of(part.name)
         name = part.frontend.rpartition("\\")[2]
         if part.frontend.startswith(CORE_NAMESPACES) and name not in CORE_FRONTENDS:
             why = f"TYPO3 has no such class any more: {PAGES_FAIL}"
-            yield Finding(f"{part.name}: frontend", Severity.WRONG, name, CORE_FRONTENDS[0], why)
+            yield Finding("frontend", Severity.WRONG, name, CORE_FRONTENDS[0], why).of(part.name)
 
 
 def fixed_caches(site: Site) -> Iterator[Finding]:
@@ -208,7 +208,7 @@ def fixed_caches(site: Site) -> Iterator[Finding]:
     for part in site.caches:
         if part.is_core and (why := FIXED.get(part.name)):
             severity = FIXED_SEVERITY.get(part.name, Severity.WRONG)
-            yield Finding(f"{part.name}: backend", severity, "in Redis", "TYPO3's default", why)
+            yield Finding("backend", severity, "in Redis", "TYPO3's default", why).of(part.name)
 
 
 def old_caches(site: Site) -> Iterator[Finding]:
@@ -229,18 +229,18 @@ def lifetimes(site: Site) -> Iterator[Finding]:
     for part in site.used_caches:
         lifetime = LIFETIMES.get(part.name)
         if part.is_core and lifetime is not None and "defaultLifetime" not in part.options:
-            setting = f"{part.name}: defaultLifetime"
+            now, better = "not set (3600)", str(lifetime)
             why = "new options replace TYPO3's defaults: entries expire after an hour"
-            yield Finding(setting, Severity.NOTE, "not set (3600)", str(lifetime), why)
+            yield Finding("defaultLifetime", Severity.NOTE, now, better, why).of(part.name)
 
 
 def prefixes(site: Site) -> Iterator[Finding]:
     """Check that prefixes contain neither pattern characters nor colons."""
     for part in site.caches:
-        setting, now = f"{part.name}: keyPrefix", f"'{part.prefix}'"
+        now = f"'{part.prefix}'"
         if PATTERN & set(part.prefix):
             why = "a flush uses it as a pattern and deletes no keys, or the wrong ones"
-            yield Finding(setting, Severity.WRONG, now, "letters", why)
+            yield Finding("keyPrefix", Severity.WRONG, now, "letters", why).of(part.name)
         elif ":" in part.prefix:
             why = "garbage collection splits keys at colons and does not delete old tag sets"
-            yield Finding(setting, Severity.RISKY, now, "no colon", why)
+            yield Finding("keyPrefix", Severity.RISKY, now, "no colon", why).of(part.name)

@@ -67,7 +67,7 @@ def usable_server(site: Site) -> Iterator[Finding]:
         else:
             severity, why = _page_effect(site, part, failure)
         now = f"{part.address}: {failure.why}" if part.is_direct else failure.why
-        yield Finding(f"{part.name}: {option}", severity, now, better, why)
+        yield Finding(option, severity, now, better, why).of(part.name)
 
 
 def _fix(part: RedisUse, failure: Failure) -> tuple[str, str]:
@@ -96,7 +96,7 @@ def refused_commands(site: Site) -> Iterator[Finding]:
                 severity, why = Severity.NOTE, "its class is not installed: it has no effect"
         elif NO_CLASS.fullmatch(failure.why):
             setting, better = "frontend", "a class that is installed"
-        yield Finding(f"{part.name}: {setting}", severity, now, better, why)
+        yield Finding(setting, severity, now, better, why).of(part.name)
 
 
 def _failed_at(part: RedisUse, stage: TrialStage) -> bool:
@@ -136,7 +136,7 @@ def connect_timeout(site: Site) -> Iterator[Finding]:
         if part.is_like_core and (not value or value.shown == 0):
             why = "if the machine is down, each request waits for `default_socket_timeout`"
             now = "not set" if not value else "0"
-            yield Finding(f"{part.name}: connectionTimeout", Severity.RISKY, now, "1", why)
+            yield Finding("connectionTimeout", Severity.RISKY, now, "1", why).of(part.name)
 
 
 def eviction_policy(site: Site) -> Iterator[Finding]:
@@ -145,8 +145,8 @@ def eviction_policy(site: Site) -> Iterator[Finding]:
         if policy := POLICIES.get(server.policy.partition("-")[0]):
             with_limit, without_limit, why = policy
             severity = with_limit if server.maxmemory else without_limit
-            setting = f"{address}: maxmemory-policy"
-            yield Finding(setting, severity, server.policy, "volatile-ttl", why)
+            option = "maxmemory-policy"
+            yield Finding(option, severity, server.policy, "volatile-ttl", why).of(address)
 
 
 def address_of_replica(site: Site) -> Iterator[Finding]:

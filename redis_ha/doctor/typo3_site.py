@@ -57,7 +57,7 @@ def unknown_backends(site: Site) -> Iterator[Finding]:
         if part.origin is Origin.UNKNOWN and not part.failure and not is_of_core:
             why = "its class is not installed here: only the option `database` is checked"
             better = "check the folder of the installed site"
-            yield Finding(f"{part.name}: backend", Severity.NOTE, part.backend, better, why)
+            yield Finding("backend", Severity.NOTE, part.backend, better, why).of(part.name)
 
 
 def socket_timeout(site: Site) -> Iterator[Finding]:
@@ -122,7 +122,7 @@ def database_names(site: Site) -> Iterator[Finding]:
         is_shared = _flushes(part, site.caches)
         if part.is_core and "database" not in part.options and not is_shared:
             why = "a persistent connection still uses the database that was selected last"
-            yield Finding(f"{part.name}: database", Severity.RISKY, "not set", "a number", why)
+            yield Finding("database", Severity.RISKY, "not set", "a number", why).of(part.name)
 
 
 def sessions_apart(site: Site) -> Iterator[Finding]:
@@ -153,9 +153,9 @@ def caches_apart(site: Site) -> Iterator[Finding]:
         shared = [part for part in caches if _is_flushed_by_others(part, caches)]
         if shared:
             why = "a flush of one of them empties the others as well"
-            setting = f"{', '.join(part.name for part in shared)}: database"
+            names = ", ".join(part.name for part in shared)
             now = f"{_database_of(shared[0])} for all"
-            yield Finding(setting, Severity.RISKY, now, "one for each", why)
+            yield Finding("database", Severity.RISKY, now, "one for each", why).of(names)
 
 
 def _flushes(part: RedisUse, caches: Iterable[RedisUse]) -> list[RedisUse]:
@@ -180,7 +180,7 @@ def _shared_database(
     part: RedisUse, caches: list[RedisUse], severity: Severity, why: str
 ) -> Finding:
     now = f"{_database_of(part)}, as {_part_names(caches)}"
-    return Finding(f"{part.name}: database", severity, now, "a database of its own", why)
+    return Finding("database", severity, now, "a database of its own", why).of(part.name)
 
 
 def _database_of(part: RedisUse) -> str:
@@ -228,11 +228,9 @@ RULES: tuple[Rule, ...] = (
 def check_typo3(site: Site) -> list[Finding]:
     """Return the findings of all rules, one for each cause, the worst first."""
     findings = [finding for rule in RULES for finding in rule(site)]
-    explained = {_part_names_of(finding) for finding in findings if finding.is_wrong}
+    explained = {finding.part for finding in findings if finding.is_wrong}
     findings += (
-        finding
-        for finding in typo3_servers.refused_commands(site)
-        if _part_names_of(finding) not in explained
+        finding for finding in typo3_servers.refused_commands(site) if finding.part not in explained
     )
     return worst_first(_join(_relevant(site, findings)))
 
@@ -242,21 +240,15 @@ def _relevant(site: Site, findings: Iterable[Finding]) -> Iterator[Finding]:
     unused = {cache.name for cache in site.caches} - {cache.name for cache in site.used_caches}
     why = "no page uses this cache, but `cache:flush` connects to all caches, and fails"
     for finding in findings:
-        is_unused = finding.is_wrong and _part_names_of(finding) in unused
+        is_unused = finding.is_wrong and finding.part in unused
         yield replace(finding, severity=Severity.RISKY, why=why) if is_unused else finding
-
-
-def _part_names_of(finding: Finding) -> str:
-    return finding.setting.rpartition(": ")[0]
 
 
 def _join(findings: Iterable[Finding]) -> Iterator[Finding]:
     """Yield one finding for several parts that have the same problem with the same option."""
     groups = defaultdict(list)
     for finding in findings:
-        part = _part_names_of(finding)
-        option = finding.setting.rpartition(": ")[2] if part else ""
-        groups[option, replace(finding, setting="")].append(part or finding.setting)
-    for (option, finding), parts in groups.items():
+        groups[replace(finding, setting="", part="")].append(finding.part or finding.setting)
+    for finding, parts in groups.items():
         names = ", ".join(parts)
-        yield replace(finding, setting=f"{names}: {option}" if option else names)
+        yield replace(finding, setting=f"{names}: {finding.kind}" if finding.kind else names)

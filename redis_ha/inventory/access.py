@@ -16,6 +16,7 @@ from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.users import DEFAULT, USERS
 from redis_ha.values import (
     AnyNetwork,
+    Contradiction,
     TextPattern,
     Unique,
     duplicates,
@@ -150,34 +151,47 @@ def _own_logins(topology: Any) -> Iterator[str]:
             yield f"{name}.directives.{directive}"
 
 
-def access_contradictions(topology: Any) -> Iterator[str]:
+def access_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the users, and the directives that they set."""
     access = topology.table(Access)
     yield from duplicates("access.users.name", [user.name for user in access.applications])
     for number, user in enumerate(access.applications):
-        yield from (f"access.users[{number}].{problem}" for problem in _user_problems(user))
+        yield from _user_problems(f"access.users[{number}]", user)
     if access.wants_users is False and not access.default:
-        yield "access.default: without users, `default` is the only one"
+        yield Contradiction("access.default", "without users, `default` is the only one")
     if access.wants_users:
-        yield from (f"{key}: is set by access.users" for key in _own_logins(topology))
+        yield from (
+            Contradiction(key, "is set by access.users", ("access.users",))
+            for key in _own_logins(topology)
+        )
     yield from _tls_problems(topology, access)
 
 
-def _tls_problems(topology: Any, access: Access) -> Iterator[str]:
+def _tls_problems(topology: Any, access: Access) -> Iterator[Contradiction]:
     """Yield keys that contradict `access.tls`."""
     if access.certificates and not access.tls:
-        yield "access.certificates: needs `tls = true`"
+        yield Contradiction("access.certificates", "needs `tls = true`")
     for name in USER_DIRECTIVES if access.tls else ():
         for directive in getattr(topology, name).directives:
             if directive.startswith(TLS_PREFIX):
-                yield f"{name}.directives.{directive}: is set by access.tls"
+                yield Contradiction(
+                    f"{name}.directives.{directive}", "is set by access.tls", ("access.tls",)
+                )
 
 
-def _user_problems(user: ApplicationUser) -> Iterator[str]:
+def _user_problems(key: str, user: ApplicationUser) -> Iterator[Contradiction]:
     """Yield names of other users, and limits that Redis does not have."""
     if user.name in (*USERS, DEFAULT):
-        yield f"name: `{user.name}` is a user of redis-ha; take another name"
+        yield Contradiction(
+            f"{key}.name", f"`{user.name}` is a user of redis-ha; take another name"
+        )
     if user.database is not None:
-        yield f"database: Redis cannot limit a user to a database; use `keys`, or {OWN_REDIS}"
+        yield Contradiction(
+            f"{key}.database",
+            f"Redis cannot limit a user to a database; use `keys`, or {OWN_REDIS}",
+        )
     if "*" not in user.keys and (wide := sorted(OF_ALL_KEYS & {*user.commands})):
-        yield f"commands: Redis cannot limit {', '.join(wide).upper()} to `keys`; {OWN_REDIS}"
+        yield Contradiction(
+            f"{key}.commands",
+            f"Redis cannot limit {', '.join(wide).upper()} to `keys`; {OWN_REDIS}",
+        )

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field
 
-from redis_ha.values import TextPattern, Unique, duplicates, table
+from redis_ha.values import Contradiction, TextPattern, Unique, duplicates, table
 
 
 def _check_address(text: str) -> str:
@@ -139,20 +139,22 @@ class Hosts:
 PASSWORDS = ("password", "passphrase", "sudo_password")
 
 
-def hosts_contradictions(topology: Any) -> Iterator[str]:
+def hosts_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the addresses of existing machines, and the sources of passwords."""
     settings = topology.table(Hosts)
     for key in PASSWORDS:
         if read_source(getattr(settings, key)) is None:
-            yield f"hosts.{key}: takes {SOURCE_WORDS}, not the password itself"
+            yield Contradiction(f"hosts.{key}", f"takes {SOURCE_WORDS}, not the password itself")
     addresses = {node.name: node.address for node in topology.nodes if node.address}
     if not addresses:
         return
     if missing := [node.name for node in topology.nodes if not node.address]:
-        yield f"nodes.address: {', '.join(missing)} has none, but other nodes have one"
+        yield Contradiction(
+            "nodes.address", f"{', '.join(missing)} has none, but other nodes have one"
+        )
     yield from duplicates("nodes.address", addresses.values())
     if len({":" in address for address in addresses.values()}) > 1:
-        yield "nodes.address: takes either IPv4 or IPv6 for all nodes"
+        yield Contradiction("nodes.address", "takes either IPv4 or IPv6 for all nodes")
 
 
 FIRST_NUMBER = 11

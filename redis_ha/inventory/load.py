@@ -11,7 +11,7 @@ from typing import Annotated, Any
 
 from pydantic import Field, TypeAdapter, ValidationError
 
-from redis_ha.errors import InventoryError
+from redis_ha.errors import InvalidValues
 from redis_ha.inventory.access import ApplicationUser
 from redis_ha.inventory.files import (
     INHERITANCE_HEADER,
@@ -23,11 +23,11 @@ from redis_ha.inventory.files import (
     inheritance_chain,
 )
 from redis_ha.inventory.hosts import with_host_numbers
-from redis_ha.inventory.model import Inventory, find_contradictions, is_certain, tables
+from redis_ha.inventory.model import Inventory, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.sentinel import Sentinel
-from redis_ha.text import REQUIRED, Loc, Problem, did_you_mean, key_problem, validation_problems
+from redis_ha.text import REQUIRED, Loc, Problem, did_you_mean, validation_problems
 from redis_ha.values import Name
 
 
@@ -207,7 +207,7 @@ def load(name: str) -> Inventory:
     for path, error in errors:
         by_file.setdefault(path, []).append(str(error))
     if by_file:
-        raise InventoryError("; ".join(f"{path}: {'; '.join(by_file[path])}" for path in by_file))
+        raise InvalidValues(by_file)
     return inventory
 
 
@@ -232,12 +232,12 @@ def _contradictions(
     inventory: Inventory, problems: Sequence[Problem], merged: Merged
 ) -> Iterator[tuple[Path, object]]:
     """Yield the contradictions that remain when the other problems are fixed."""
-    keys = [key_problem(problem.loc) for problem in problems]
-    for message in find_contradictions(inventory):
-        key = message.partition(": ")[0]
-        if not problems or (merged.has(key) and is_certain(message, keys)):
-            file = merged.file_of(key)
-            yield merged.path, message if file == merged.path else f"{message} (set in {file})"
+    names = ([part for part in problem.loc if isinstance(part, str)] for problem in problems)
+    keys = [*map(".".join, names)]
+    for item in find_contradictions(inventory):
+        if not problems or (merged.has(item.key) and item.is_certain(keys)):
+            file = merged.file_of(item.key)
+            yield merged.path, item if file == merged.path else f"{item} (set in {file})"
 
 
 def _unknown_tables(data: Document) -> list[Problem]:

@@ -1,7 +1,7 @@
 """The classes of a loaded inventory and the checks of its consistency."""
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -26,6 +26,8 @@ from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
 from redis_ha.text import did_you_mean
 from redis_ha.values import (
     HOUR_MS,
+    PORTS,
+    Contradiction,
     Unique,
     duplicates,
     table,
@@ -148,7 +150,7 @@ class Inventory:
         raise InventoryError(f"no node `{name}` {where}; it has {', '.join(names)}")
 
 
-Contradictions = Callable[[Any], Iterator[str]]
+Contradictions = Callable[[Any], Iterator[Contradiction | str]]
 
 
 @dataclass(frozen=True)
@@ -165,7 +167,7 @@ class Table:
     contradictions: Contradictions | None = None
 
 
-def adoption_contradictions(inventory: Inventory) -> Iterator[str]:
+def adoption_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
     """Check the table of adopted servers, and the keys that need the files of redis-ha."""
     yield from adopted.contradictions(inventory)
     if adopted.is_own(inventory):
@@ -177,10 +179,10 @@ def adoption_contradictions(inventory: Inventory) -> Iterator[str]:
         **{f"sentinel.{key}": getattr(inventory.sentinel, key) for key in SCRIPT_NAMES},
     }
     for key in filter(keys.get, keys):
-        yield f"{key}: not for adopted servers, which have this in their own files"
+        yield Contradiction(key, "not for adopted servers, which have this in their own files")
     for command in inventory.table(Hosts).allow:
         if command.startswith(("benchmark", "down --purge")):
-            yield f"hosts.allow: `{command}` is not for adopted servers"
+            yield Contradiction("hosts.allow", f"`{command}` is not for adopted servers")
 
 
 PROVIDERS = [Table(name, *definition) for name, definition in networks.PROVIDERS.items()]
@@ -201,32 +203,32 @@ def tables() -> dict[str, Table]:
     return {table.name: table for table in (*role_tables, *others)}
 
 
-def find_contradictions(inventory: Inventory) -> Iterator[str]:
-    """Yield all contradictions, each with its key at the beginning."""
+def find_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
+    """Yield all contradictions."""
     yield from duplicates("nodes.name", [node.name for node in inventory.nodes])
     yield from duplicates("nodes.host", [node.host for node in inventory.nodes])
     for definition in tables().values():
         if definition.contradictions:
-            yield from definition.contradictions(inventory)
+            yield from map(_as_contradiction, definition.contradictions(inventory))
     for node in inventory.nodes:
         yield from _duplicate_ports(inventory, node)
 
 
-def is_certain(contradiction: str, invalid_keys: Sequence[str]) -> bool:
-    """Say whether a contradiction does not depend on invalid keys."""
-    dependent = {re.sub(r"\[\d+\]", "", key) for key in invalid_keys}
-    if any(key.startswith("nodes") for key in invalid_keys):
-        dependent |= {"nodes: ", "(the number of "}
-    if any("port" in key or "sentinels" in key for key in invalid_keys):
-        dependent.add("uses port")
-    return not any(text in contradiction for text in dependent)
+def _as_contradiction(item: Contradiction | str) -> Contradiction:
+    """Read the form `KEY: PROBLEM` of external roles; it needs the keys that it mentions."""
+    if isinstance(item, Contradiction):
+        return item
+    key, _, problem = item.partition(": ")
+    return Contradiction(key, problem, tuple(re.findall(r"\w+\.[\w.]+", problem)))
 
 
-def _duplicate_ports(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
+def _duplicate_ports(inventory: Inventory, node: NodeSpec) -> Iterator[Contradiction]:
     """Yield an error for each port of a node that several processes use."""
     ports: set[int] = set()
     for process in inventory.processes(node):
         if process.port in ports:
-            yield f"{process.port_key}: {node.name} uses port {process.port} already"
+            yield Contradiction(
+                process.port_key, f"{node.name} uses port {process.port} already", PORTS
+            )
         elif process.port is not None:
             ports.add(process.port)

@@ -12,6 +12,7 @@ from pydantic import (
 from redis_ha.inventory.hosts import Hosts, hosts_contradictions
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.values import (
+    Contradiction,
     Megabytes,
     Network4,
     TextPattern,
@@ -37,7 +38,7 @@ NodeNetwork = Annotated[Network4, BeforeValidator(_check_ipv4)]
 """The network of a provider without IPv6."""
 
 
-def not_private(key: str, network: Network) -> Iterator[str]:
+def not_private(key: str, network: Network) -> Iterator[Contradiction]:
     """Yield an error for a network that nodes cannot use.
 
     Docker accepts such a network, but its containers do not start or are unreachable.
@@ -48,16 +49,22 @@ def not_private(key: str, network: Network) -> Iterator[str]:
         or network.is_reserved
         or network[0].is_unspecified
     ):
-        yield f"{key}: {network} is reserved; use a private network such as 10.213.0.0/16"
+        yield Contradiction(
+            key, f"{network} is reserved; use a private network such as 10.213.0.0/16"
+        )
 
 
-def without_address(key: str, network: Network, nodes: Iterable[NodeSpec]) -> Iterator[str]:
+def without_address(
+    key: str, network: Network, nodes: Iterable[NodeSpec]
+) -> Iterator[Contradiction]:
     """Yield an error for each node whose host number is too high for the network."""
     # The last IPv4 address is the broadcast address.
     last = network.num_addresses - (2 if isinstance(network, IPv4Network) else 1)
     for node in nodes:
         if node.host > last:
-            yield f"{key}: {network} has no host {node.host} for {node.name}, at most {last}"
+            yield Contradiction(
+                key, f"{network} has no host {node.host} for {node.name}, at most {last}"
+            )
 
 
 def placeholder_address(node: NodeSpec) -> str:
@@ -76,7 +83,7 @@ class Docker:
     """The release of Debian: 13 or 12."""
 
 
-def docker_contradictions(topology: Any) -> Iterator[str]:
+def docker_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the network of Docker nodes."""
     network = topology.table(Docker).subnet
     yield from not_private("docker.subnet", network)
@@ -95,11 +102,11 @@ class Local:
     """The network of the nodes, within 127.0.0.0/8."""
 
 
-def local_contradictions(topology: Any) -> Iterator[str]:
+def local_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the network of local nodes."""
     network = topology.table(Local).network
     if not network.subnet_of(LOOPBACK):
-        yield f"local.network: needs to be within {LOOPBACK}, not `{network}`"
+        yield Contradiction("local.network", f"needs to be within {LOOPBACK}, not `{network}`")
     yield from without_address("local.network", network, topology.nodes)
 
 
@@ -141,7 +148,7 @@ class Vagrant:
     """The number of processors of each machine."""
 
 
-def vagrant_contradictions(topology: Any) -> Iterator[str]:
+def vagrant_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the network of Vagrant nodes."""
     network = topology.table(Vagrant).network
     yield from not_private("vagrant.network", network)

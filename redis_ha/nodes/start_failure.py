@@ -7,6 +7,7 @@ from typing import Protocol
 
 from redis_ha.errors import CommandFailed, Diagnosis, NotStarted
 from redis_ha.proc import LATE, Result
+from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import PROGRAMS, Process
 from redis_ha.secrets import without_passwords
 
@@ -78,7 +79,8 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
     line = obstacle or relevant_line(node.run(*command, check=False).stdout.splitlines())
     ending = f"its log ends: {line}" if line else "its log is empty"
     programs = {name: node.manual_command(name) for name in PROGRAMS}
-    values = {**programs, "node": node.name, "root": node.path("")}
+    data = (process.adopted or Adopted()).data
+    values = {**programs, "node": node.name, "root": node.path(""), "data": data}
     fixes = filter(None, (trouble.fix_for(line, values) for trouble in process.troubles))
     return Diagnosis(f"{process.name} does not run, {ending}", node=node.name, fix=next(fixes, ""))
 

@@ -16,7 +16,7 @@ from redis_ha.cluster.client import Server, redis_client, send, server_connectio
 from redis_ha.cluster.existing import ExistingSet
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, InventoryError, NotApplicable, RedisHaError
+from redis_ha.errors import CheckFailed, InvalidValues, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -306,8 +306,8 @@ def _drafted(path: Path, text: str, passwords: Mapping[str, str]) -> Iterator[En
         draft.write_text(text, encoding="utf-8")
         try:
             loaded = inventory.load(str(draft))
-        except InventoryError as error:
-            reason = str(error).removeprefix(f"{draft}: ")
+        except InvalidValues as error:
+            reason = "; ".join(text for texts in error.problems.values() for text in texts)
             raise NotApplicable(f"{path} would not be valid: {reason}") from None
     topology = replace(loaded, name=state.claimed(loaded.name, path), path=path)
     provider = providers.make_provider(HOSTS, topology)

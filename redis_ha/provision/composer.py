@@ -15,6 +15,14 @@ ERROR_TITLE = re.compile(r"In \S+ line \d+:$|.*could not be resolved")
 """The start of the paragraph before Composer's reason."""
 
 
+class ComposerFailed(ProviderError):
+    """Composer has ended with an error; `cause` is its own reason."""
+
+    def __init__(self, command: tuple[str, ...], output: str) -> None:
+        self.cause = composer_cause(output)
+        super().__init__(f"`{' '.join(command)}`: {self.cause}")
+
+
 def run_composer(
     folder: Path, *words: str, timeout_s: float = 600, variables: Mapping[str, str] | None = None
 ) -> None:
@@ -27,7 +35,7 @@ def run_composer(
     command = ("composer", "--no-ansi", *words)
     result = proc.run(*command, cwd=folder, env=os.environ | own, timeout_s=timeout_s, check=False)
     if not result.ok:
-        raise ProviderError(f"`{' '.join(command)}`: {composer_cause(result.stderr)}")
+        raise ComposerFailed(command, result.stderr)
 
 
 def composer_cause(output: str) -> str:

@@ -18,7 +18,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import typo3_project, typo3_settings, web
-from redis_ha.provision.composer import run_composer
+from redis_ha.provision.composer import ComposerFailed, run_composer
 from redis_ha.roles.typo3 import (
     EDITOR,
     LOCKS,
@@ -204,8 +204,10 @@ def _composer_error(
             run_composer(folder, *words, timeout_s=COMPOSER_TIMEOUT_S)
         except CommandFailed:
             return TOO_SLOW
+        except ComposerFailed as error:
+            return error.cause
         except ProviderError as error:
-            return str(error).partition("`: ")[2]
+            return error.diagnosis.problem
     return None
 
 

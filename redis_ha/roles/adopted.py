@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Annotated, Any
 
-from redis_ha.values import TextPattern, Word, table
+from redis_ha.values import Contradiction, TextPattern, Word, table
 
 _PATH = r"(/[A-Za-z0-9._@+-]+)+"
 NodePath = Annotated[str, TextPattern(rf"^{_PATH}$", "an absolute path without spaces")]
@@ -65,19 +65,25 @@ def is_own(topology: Any) -> bool:
     return not is_adopted(topology)
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check that the table describes all servers."""
     adopted = topology.table(Adopted)
     if is_own(topology):
         if adopted != Adopted():
-            yield "adopted.redis_unit: is needed for the other keys of this table"
+            yield Contradiction("adopted.redis_unit", "is needed for the other keys of this table")
         return
     count = max((len(node.sentinels) for node in topology.nodes), default=0)
     for key in ("sentinel_units", "sentinel_configs", "sentinel_logs"):
         if len(getattr(adopted, key)) < count:
-            yield f"adopted.{key}: needs {count} values, one for each Sentinel of a node"
+            yield Contradiction(
+                f"adopted.{key}", f"needs {count} values, one for each Sentinel of a node"
+            )
     if any(adopted.users.values()):
         for role in filter(topology.nodes_with, ("commander", "web")):
-            yield f"nodes.roles: {role} cannot log in to adopted servers as an ACL user"
+            yield Contradiction(
+                "nodes.roles", f"{role} cannot log in to adopted servers as an ACL user"
+            )
     if topology.redis.directives.get("appendonly") not in (True, False, "yes", "no"):
-        yield "redis.directives.appendonly: adopted servers need it, with `yes` or `no`"
+        yield Contradiction(
+            "redis.directives.appendonly", "adopted servers need it, with `yes` or `no`"
+        )

@@ -11,7 +11,7 @@ from redis_ha.roles.process import Process, Program
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.tool import Tool
-from redis_ha.values import Natural, Network4, Port, TextPattern, Unique, Word, table
+from redis_ha.values import Contradiction, Natural, Network4, Port, TextPattern, Unique, Word, table
 
 NAME = "commander"
 ACCOUNT = "redis-commander"
@@ -75,12 +75,16 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check that Redis has the databases."""
     last = topology.table(Redis).databases - 1
     for database in topology.table(Commander).databases:
         if database > last:
-            yield f"commander.databases: at most {last} (redis.databases), not `{database}`"
+            yield Contradiction(
+                "commander.databases",
+                f"at most {last} (redis.databases), not `{database}`",
+                ("redis.databases",),
+            )
 
 
 def connections(topology: Any) -> Iterator[Connection]:

@@ -20,9 +20,9 @@ class StartProblem:
 
     Args:
         pattern: a regular expression for the line in its log.
-        fix: what to do. `{root}` is the folder that local nodes use as `/`, `{node}` the node's
-            name, and the name of a program the command that runs it on the node. Named groups of
-            the pattern can be used as well.
+        fix: what to do. `{root}` is the folder that local nodes use as `/`, `{data}` that of the
+            data of Redis, `{node}` the node's name, and the name of a program the command that
+            runs it on the node. Named groups of the pattern can be used as well.
     """
 
     pattern: str

@@ -10,7 +10,7 @@ from redis_ha.roles.file import File, Then, unit
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.tool import Tool
-from redis_ha.values import Port, table
+from redis_ha.values import PORTS, Contradiction, Port, table
 
 NAME = "proxy"
 ACCOUNT = "haproxy"
@@ -54,15 +54,15 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check that there are Sentinels, and that the port of the status page is free."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     if nodes and not any(node.sentinels for node in topology.nodes):
-        yield "nodes: the proxy needs Sentinels, and no node has one"
+        yield Contradiction("nodes", "the proxy needs Sentinels, and no node has one")
     for node in nodes:
         port = topology.table(Proxy).status_port
         if port in {process.port for process in topology.processes(node)}:
-            yield f"proxy.status_port: {node.name} uses port {port} already"
+            yield Contradiction("proxy.status_port", f"{node.name} uses port {port} already", PORTS)
 
 
 ROLE = Role(

@@ -1,7 +1,6 @@
 """Redis: one master and its replicas."""
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
@@ -13,7 +12,7 @@ from redis_ha.roles.file import File, Then
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
-from redis_ha.values import Directives, Natural, Port, Purpose, Size, Unique, table
+from redis_ha.values import Contradiction, Directives, Natural, Port, Purpose, Size, Unique, table
 
 DirectiveValues = Mapping[str, bool | int | str]
 
@@ -101,17 +100,19 @@ def _as_text(value: bool | int | str) -> str:
 
 def directive_contradictions(
     table: str, directives: DirectiveValues, rendered: Mapping[str, str]
-) -> Iterator[str]:
+) -> Iterator[Contradiction]:
     """Yield an error for each directive that the inventory must not set."""
     for name in directives:
         if (directive := ALIASES.get(name, name)) in rendered:
             key = rendered[directive]
             reason = f"is set by {key}" if key else "has a fixed value in redis-ha"
-            yield f"{table}.directives.{name}: {reason}"
+            yield Contradiction(f"{table}.directives.{name}", reason)
         elif name in LOCAL_DIRECTIVES:
-            yield f"{table}.directives.{name}: add it to the server's own file, where it stays"
+            yield Contradiction(
+                f"{table}.directives.{name}", "add it to the server's own file, where it stays"
+            )
         elif name.startswith("sentinel ") and table != "sentinel":
-            yield f"{table}.directives.{name}: belongs to sentinel.directives"
+            yield Contradiction(f"{table}.directives.{name}", "belongs to sentinel.directives")
 
 
 NAME = "redis"
@@ -185,8 +186,8 @@ class Redis:
 
 DEFAULT_DIRECTIVES = {"tcp-keepalive": 60}
 """Directives that the inventory may replace."""
-AOF = "{root}/var/lib/redis/appendonlydir"
-DAMAGED = "{root}/var/lib/redis-damaged"
+AOF = "{root}{data}/appendonlydir"
+DAMAGED = "{root}{data}-damaged"
 """A place for damaged data outside the data folder, because a node with that folder has data."""
 COPY_AGAIN = (
     f"or, only if another node is master and has your data, `{{mv}} {AOF} {DAMAGED}` on {{node}} "
@@ -249,28 +250,29 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
                 ("redis-server", f"{{root}}{config}", "--replica-priority", "0"),
                 wrapper=(f"{{root}}{CHECK}", f"{{root}}{config}", f"{{root}}{NOTES}"),
             ),
-            troubles=tuple(
-                replace(problem, fix=problem.fix.replace(Adopted.data, adopted.data))
-                for problem in DAMAGED_DATA
-            ),
+            troubles=DAMAGED_DATA,
             adopted=adopted if adopted.redis_unit else None,
             logfile=adopted.redis_log,
         ),
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, priorities and the number of replicas."""
     settings = topology.table(Redis)
     keys = ADOPTED_KEYS if is_adopted(topology) else REDIS_KEYS
     yield from directive_contradictions(NAME, settings.directives, keys)
     servers = [node for node in topology.nodes if ROLE.is_on(node)]
     if not any(node.priority > 0 for node in servers):
-        yield "nodes: at least one with the role redis needs a priority above 0"
+        yield Contradiction("nodes", "at least one with the role redis needs a priority above 0")
         return
     replicas = len(servers) - 1
     if settings.min_replicas_to_write > replicas:
-        yield f"redis.min_replicas_to_write: at most {replicas} (the number of replicas)"
+        yield Contradiction(
+            "redis.min_replicas_to_write",
+            f"at most {replicas} (the number of replicas)",
+            ("nodes",),
+        )
 
 
 ROLE = Role(

@@ -8,6 +8,7 @@ from redis_ha.roles.connection import ConnectionFunction, no_connections
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
 from redis_ha.tool import Tool
+from redis_ha.values import Contradiction
 
 Table = TypeVar("Table")
 
@@ -38,7 +39,7 @@ class Topology(Protocol):
 
 
 ProcessFunction = Callable[[Spec, Topology], tuple[Process, ...]]
-CheckFunction = Callable[[Any], Iterator[str]]
+CheckFunction = Callable[[Any], Iterator[Contradiction | str]]
 """Yields an error for each contradiction in an inventory. It starts with the key."""
 
 

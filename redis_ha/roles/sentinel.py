@@ -16,7 +16,7 @@ from redis_ha.roles.process import Process, Program
 from redis_ha.roles.redis import ACCOUNT, FOLDER
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.templates import read_source
-from redis_ha.values import HOUR_MS, Directives, Positive, ScriptPath, Word, table
+from redis_ha.values import HOUR_MS, Contradiction, Directives, Positive, ScriptPath, Word, table
 
 SCRIPT_NAMES = {
     "notification_script": "notification.sh",
@@ -54,7 +54,7 @@ SCRIPT_FILES = (
 )
 
 
-def script_contradictions(topology: Any) -> Iterator[str]:
+def script_contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check that Sentinel can run the scripts."""
     for key in SCRIPT_NAMES:
         if not (path := _script_path(topology, key)):
@@ -65,7 +65,7 @@ def script_contradictions(topology: Any) -> Iterator[str]:
             problem = "the first line must name a program, such as `#!/bin/sh`"
         except (OSError, UnicodeDecodeError) as error:
             problem = getattr(error, "strerror", None) or "not a text file"
-        yield f"sentinel.{key}: {path}: {problem}"
+        yield Contradiction(f"sentinel.{key}", f"{path}: {problem}")
 
 
 def _script_path(topology: Any, key: str) -> Path | None:
@@ -157,16 +157,20 @@ def _process(port: int, *, is_first: bool) -> Process:
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, quorum and scripts."""
     settings = topology.table(Sentinel)
     yield from redis.directive_contradictions(NAME, settings.directives, redis.SENTINEL_KEYS)
     count = sum(len(node.sentinels) for node in topology.nodes)
     if settings.quorum > count:
-        yield f"sentinel.quorum: at most {count} (the number of Sentinels)"
+        yield Contradiction(
+            "sentinel.quorum", f"at most {count} (the number of Sentinels)", ("nodes",)
+        )
     for node in topology.nodes:
         if NAME in node.roles and not node.sentinels:
-            yield f"nodes.sentinels: {node.name} has the role sentinel, and needs a port"
+            yield Contradiction(
+                "nodes.sentinels", f"{node.name} has the role sentinel, and needs a port"
+            )
     yield from script_contradictions(topology)
 
 

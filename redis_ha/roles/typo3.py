@@ -13,7 +13,7 @@ from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.web import ACCOUNT, LINKED, PROGRAM, SESSIONS, SITE
 from redis_ha.templates import PROJECT
 from redis_ha.tool import Tool
-from redis_ha.values import TextPattern, Unique, table
+from redis_ha.values import Contradiction, TextPattern, Unique, table
 
 NAME = "typo3"
 FOLDER = "/etc/redis-ha/typo3"
@@ -150,36 +150,58 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check the other roles of the node, and the packages for the version of TYPO3."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     site = topology.table(Typo3)
     if len(nodes) > 1:
-        yield "nodes.roles: only one node can have typo3: two sites would share caches and sessions"
+        yield Contradiction(
+            "nodes.roles", "only one node can have typo3: two sites would share caches and sessions"
+        )
     needed = ("web", "proxy") if site.mode == "proxy" else ("web",)
     for node in nodes:
         for role in needed:
             if role not in node.roles:
-                yield f"nodes.roles: typo3 on {node.name} also needs the role {role} there"
+                yield Contradiction(
+                    "nodes.roles", f"typo3 on {node.name} also needs the role {role} there"
+                )
     if nodes and GRACEFUL in site.packages and site.version != "12.4":
-        yield f"typo3.packages: {GRACEFUL} supports TYPO3 12.4, not `{site.version}`"
+        yield Contradiction(
+            "typo3.packages", f"{GRACEFUL} supports TYPO3 12.4, not `{site.version}`"
+        )
     if nodes:
         yield from _project_contradictions(site)
     for package in {GRACEFUL, LOCKS} & {*site.packages} if nodes and site.mode == SENTINEL else ():
-        yield f'typo3.packages: {package} is not for `typo3.mode = "{SENTINEL}"`: leave it out'
+        yield Contradiction(
+            "typo3.packages",
+            f'{package} is not for `typo3.mode = "{SENTINEL}"`: leave it out',
+            ("typo3.mode",),
+        )
 
 
-def _project_contradictions(site: Typo3) -> Iterator[str]:
+def _project_contradictions(site: Typo3) -> Iterator[Contradiction]:
     """Check that the keys for a project fit together."""
     if not site.project:
         for key in OF_PROJECT:
             if getattr(site, key):
-                yield f"typo3.{key}: only for a project of your own: set `typo3.project`"
+                yield Contradiction(
+                    f"typo3.{key}",
+                    "only for a project of your own: set `typo3.project`",
+                    ("typo3.project",),
+                )
         return
     if not site.database:
-        yield "typo3.project: needs `typo3.database`, a dump of the project's database"
+        yield Contradiction(
+            "typo3.project",
+            "needs `typo3.database`, a dump of the project's database",
+            ("typo3.database",),
+        )
     if site.packages:
-        yield "typo3.packages: with `typo3.project` its composer.json names the packages"
+        yield Contradiction(
+            "typo3.packages",
+            "with `typo3.project` its composer.json names the packages",
+            ("typo3.project",),
+        )
 
 
 def connections(topology: Any) -> Iterator[Connection]:

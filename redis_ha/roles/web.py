@@ -13,7 +13,7 @@ from redis_ha.roles.redis import Redis
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.templates import PROJECT
 from redis_ha.tool import Tool
-from redis_ha.values import Natural, Port, table
+from redis_ha.values import Contradiction, Natural, Port, table
 
 NAME = "web"
 ACCOUNT = "site"
@@ -110,16 +110,24 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
-def contradictions(topology: Any) -> Iterator[str]:
+def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check that Redis has the database of the sessions, and that their handler has the mode."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     if not nodes:
         return
     if topology.table(Web).mode == sentinel.NAME and topology.table(Web).sessions == "php-redis":
-        yield "web.mode: the handler of php-redis cannot ask Sentinels; remove `web.sessions`"
+        yield Contradiction(
+            "web.mode",
+            "the handler of php-redis cannot ask Sentinels; remove `web.sessions`",
+            ("web.sessions",),
+        )
     last = topology.table(Redis).databases - 1
     if (database := topology.table(Web).session_database) > last:
-        yield f"web.session_database: at most {last} (redis.databases), not `{database}`"
+        yield Contradiction(
+            "web.session_database",
+            f"at most {last} (redis.databases), not `{database}`",
+            ("redis.databases",),
+        )
 
 
 def connections(topology: Any) -> Iterator[Connection]:

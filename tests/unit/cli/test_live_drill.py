@@ -17,12 +17,12 @@ AFTER = replace(DURING, stage="healing", phases=Phases(2.1, 2.2, 2.3, 2.4, 3.2, 
 
 
 def test_status_before_fault_is_one_line() -> None:
-    assert list(drill_tables.live_lines(BEFORE)) == ["waiting until every client writes …"]
+    assert list(drill_tables.live_lines(BEFORE).values()) == ["waiting until every client writes …"]
 
 
 def test_phase_line_has_write_counts() -> None:
     counts = "(1000 writes acknowledged, 20 refused, 3 unanswered)"
-    assert list(drill_tables.live_lines(DURING)) == [
+    assert list(drill_tables.live_lines(DURING).values()) == [
         f"+0.00 s fault {counts}",
         f"+2.10 s s-down {counts}",
         f"+2.20 s o-down {counts}",
@@ -32,10 +32,8 @@ def test_phase_line_has_write_counts() -> None:
 
 def test_phases_are_in_order_of_time() -> None:
     visible_first = replace(AFTER, phases=Phases(promoted_s=2.4, visible_s=0.3))
-    names = [
-        line.split()[2] for line in drill_tables.live_lines(visible_first) if line.startswith("+")
-    ]
-    assert names == ["fault", "visible", "promoted"]
+    names = list(drill_tables.live_lines(visible_first))
+    assert names == ["fault", "visible", "promoted", "healing"]
 
 
 @pytest.mark.parametrize("status", [BEFORE, DURING, AFTER])

@@ -7,6 +7,7 @@ import pytest
 from redis_ha.cluster import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor import run as doctor
+from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.errors import ProviderError
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files
@@ -113,3 +114,10 @@ def test_unreadable_nodes_are_reported(
 
     monkeypatch.setattr(files, "read_configs", unreadable)
     assert ("nodes", "not read", "nodes") in findings(environment)
+
+
+def test_finding_has_the_fields_of_a_diagnosis() -> None:
+    finding = Finding("port", Severity.WRONG, "0", "6379", "no server has it", node="web1")
+    diagnosis = finding.of("pages").diagnosis
+    assert (diagnosis.kind, diagnosis.node, diagnosis.fix) == ("port", "web1", "6379")
+    assert diagnosis.problem == "pages: port: 0; no server has it"

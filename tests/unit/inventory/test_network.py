@@ -27,8 +27,8 @@ def node(host: int) -> NodeSpec:
     ],
 )
 def test_last_address_of_a_network_is_usable(network: Network, last: int) -> None:
-    assert list(without_address("x.network", network, [node(last)])) == []
-    assert list(without_address("x.network", network, [node(last), node(last + 1)])) == [
+    assert [*map(str, without_address("x.network", network, [node(last)]))] == []
+    assert [*map(str, without_address("x.network", network, [node(last), node(last + 1)]))] == [
         f"x.network: {network} has no host {last + 1} for redis{last + 1}, at most {last}"
     ]
 

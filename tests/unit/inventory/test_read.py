@@ -9,6 +9,7 @@ from redis_ha.errors import InventoryError
 from redis_ha.inventory import INVENTORIES
 from redis_ha.roles.commander import Commander
 from redis_ha.roles.typo3 import Typo3
+from redis_ha.values import Contradiction
 from tests.unit.inventory.files import FINE, written
 
 
@@ -263,6 +264,15 @@ UNSURE = {
 @pytest.mark.parametrize("text", UNSURE.values(), ids=UNSURE)
 def test_consequence_of_an_error_is_not_reported(text: str, tmp_path: Path) -> None:
     assert refusal(tmp_path, text).count("; ") == refusal(tmp_path, text).count("; allowed are")
+
+
+@pytest.mark.parametrize(
+    ("invalid_key", "is_certain"),
+    [("web.port", False), ("redis", False), ("nodes.host", False), ("redis.maxmemory", True)],
+)
+def test_contradiction_is_certain_if_its_keys_are_valid(invalid_key: str, is_certain: bool) -> None:
+    contradiction = Contradiction("redis.databases", "redis.maxmemory", ("*port", "nodes"))
+    assert contradiction.is_certain([invalid_key]) is is_certain
 
 
 SAVED = {

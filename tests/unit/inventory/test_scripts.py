@@ -41,7 +41,7 @@ def test_invalid_script_is_refused(content: bytes | None, says: str, tmp_path: P
     if content is not None:
         (tmp_path / "told.sh").write_bytes(content)
     topology = naming(tmp_path, client_reconfig_script="told.sh")
-    (problem,) = sentinel.script_contradictions(topology)
+    (problem,) = map(str, sentinel.script_contradictions(topology))
     assert problem.startswith("sentinel.client_reconfig_script: ")
     assert problem.endswith(says)
 

@@ -68,7 +68,7 @@ def test_session_handler_can_ask_the_sentinels(tmp_path: Path) -> None:
     assert settings["sentinels"] == [f"127.0.0.1{number}:26379" for number in (1, 2, 3)]
     assert {"redis", "sentinel"} < {entry.to for entry in ROLE.connections(built.topology)}
     theirs = built.topology.with_tables(Web(mode="sentinel", sessions="php-redis"))
-    assert "cannot ask Sentinels" in "".join(ROLE.contradictions(theirs))
+    assert [item.key for item in ROLE.contradictions(theirs)] == ["web.mode"]
 
 
 def test_upload_progress_is_off_for_the_own_session_handler(tmp_path: Path) -> None:
