@@ -24,6 +24,16 @@ settings() { bash "$BATS_TEST_DIRNAME/../../files/typo3/ddev/redis-ha/settings.s
 	cmp "$file" "$file.before"
 }
 
+@test "DDEV cannot take the settings out of its .gitignore until the removal" {
+	local ignored=${file%/*}/.gitignore
+	printf '<?php\n// #ddev-generated\n' >"$file"
+	printf '#ddev-generated\n/additional.php\n' | tee "$ignored.before" >"$ignored"
+	settings add
+	[[ $(<"$ignored") == *$'\n/additional.php' && $(<"$ignored") != *'#ddev-generated'* ]]
+	settings remove
+	cmp "$ignored" "$ignored.before"
+}
+
 @test "a closing tag does not turn the line into output" {
 	printf '<?php\necho 1;\n?>\n' >"$file"
 	settings add

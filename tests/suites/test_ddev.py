@@ -71,6 +71,27 @@ def test_only_the_names_of_the_project_select_its_nodes() -> None:
     assert not ddev.find_add_on("another.test")
 
 
+@pytest.mark.usefixtures("site")
+def test_the_set_keeps_its_data_when_the_containers_swap_their_addresses() -> None:
+    before = ddev.find_add_on(HOST)
+    assert before
+    wait_healthy(before)
+    with SentinelAware(client_settings(before)).get() as master:
+        master.set("kept", "yes")
+        assert master.wait(2, 10_000) == 2
+    addresses = {name: node.address for name, node in before.nodes.items()}
+    names = [f"ddev-{NAME}-{name}" for name in sorted(addresses, key=addresses.__getitem__)]
+    proc.run("docker", "stop", *names)
+    for name in (*names[1:], names[0]):  # each gets the lowest free address
+        proc.run("docker", "start", name)
+    after = ddev.find_add_on(HOST)
+    assert after
+    assert all(node.address != addresses[name] for name, node in after.nodes.items())
+    wait_healthy(after)
+    with SentinelAware(client_settings(after)).get() as master:
+        assert master.exists("kept")
+
+
 def test_a_stopped_container_is_named(site: str) -> None:
     proc.run("docker", "stop", f"ddev-{NAME}-redis-ha2")
     assert "not running: redis-ha2; run `ddev restart`" in run("failover", "--site", site).error

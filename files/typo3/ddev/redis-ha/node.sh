@@ -49,6 +49,23 @@ write_settings() {
 	END
 }
 
+# Containers may get other addresses at each start. The servers have stored the old ones.
+follow_addresses() {
+	local node new moves='' file
+	for node in redis-ha{1..3}; do
+		new=$(address "$node") || continue
+		[ ! -e "$node.address" ] || moves+="$(<"$node.address") $new "
+		echo "$new" >"$node.address"
+	done
+	for file in redis.conf sentinel.conf; do
+		awk -v moves="$moves" '
+			BEGIN { for (i = split(moves, word); i > 0; i -= 2) new[word[i - 1]] = word[i] }
+			{ for (i = 1; i <= NF; i++) if ($i in new) $i = new[$i]; print }
+		' "$file" >"$file.new"
+		mv "$file.new" "$file"
+	done
+}
+
 # signal SIGNAL SERVER... - print the time
 signal() {
 	local server
@@ -69,6 +86,7 @@ start() {
 
 run() {
 	[ -e sentinel.conf ] || write_settings
+	follow_addresses
 	rm -f ./*.pid
 	start redis
 	start sentinel
