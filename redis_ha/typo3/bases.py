@@ -2,7 +2,9 @@
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from contextlib import suppress
+from glob import escape, glob
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import yaml
@@ -13,57 +15,108 @@ from redis_ha.text import shorten
 BASE, VARIANTS, LANGUAGES = "base", "baseVariants", "languages"
 ROOT = "/"
 PATH = re.compile(r"/[\w./~-]*")
+PLACEHOLDER = re.compile(r"%[^%]+%")
+EXTENSION_PATH = re.compile(r"EXT:(\w+)/(.*)")
 Fields = dict[str, yaml.Node]
+Documents = dict[Path, yaml.MappingNode]
 
 
-def local_bases(sites: Mapping[str, str]) -> dict[str, str]:
-    """Return site configurations whose bases are paths, by identifier.
+def localise_bases(folder: Path, sites: Iterable[Path], extensions: Mapping[str, Path]) -> None:
+    """Replace the bases in site configurations, and in the files that they import, with paths.
 
     A base keeps its path if no other one has it. Everything else stays as it is written, because
     TYPO3 reads YAML in another way than Python: `no` is a language there.
 
+    Args:
+        folder: the copy. No file outside of it changes.
+        extensions: the folders of its own extensions, by their keys.
+
     Raises:
         RedisHaError: a configuration is no valid YAML.
     """
-    documents = {name: _read(name, text) for name, text in sites.items()}
+    files = {site: _with_imports(folder, site, extensions) for site in sites}
     taken: set[str] = set()
-    for name in sorted(documents, key=lambda name: (_root_page(documents[name]), name)):
-        fields = _fields(documents[name])
-        _set_base(documents[name], _free_path(_text(fields.get(BASE)), [ROOT, f"/{name}/"], taken))
-        languages = fields.get(LANGUAGES)
-        _localise_languages(languages.value if isinstance(languages, yaml.SequenceNode) else ())
-    return {
-        name: yaml.serialize(document, allow_unicode=True) for name, document in documents.items()
-    }
+    for site in sorted(files, key=lambda site: (_root_page(files[site]), site)):
+        base = _free_path(_setting(files[site], BASE), [ROOT, f"/{site.parent.name}/"], taken)
+        documents = {
+            path: document
+            for path, document in files[site].items()
+            if path == site or _fields(document).keys() & {BASE, VARIANTS, LANGUAGES}
+        }
+        for document in documents.values():
+            document.value = list(_without_bases(document))
+        _set_base(documents[site], base)
+        _localise_languages(node for each in documents.values() for node in _items(each, LANGUAGES))
+        for path, document in documents.items():
+            path.write_text(yaml.serialize(document, allow_unicode=True), encoding="utf-8")
 
 
-def _read(name: str, text: str) -> yaml.MappingNode:
+def _with_imports(folder: Path, site: Path, extensions: Mapping[str, Path]) -> Documents:
+    """Return a configuration, followed by the files of the copy that it imports."""
+    documents = {site: _read(folder, site)}
+    pending, visited = [site], {site.resolve()}
+    while pending:
+        parent = pending.pop()
+        for path in _imports(parent, documents[parent], extensions):
+            if path not in visited and path.is_relative_to(folder.resolve()):
+                visited.add(path)
+                with suppress(RedisHaError):  # TYPO3 skips a broken import too
+                    documents[path] = _read(folder.resolve(), path)
+                    pending.append(path)
+    return documents
+
+
+def _imports(
+    parent: Path, document: yaml.MappingNode, extensions: Mapping[str, Path]
+) -> Iterator[Path]:
+    """Yield the files that a document may import, the one that overrides the others first."""
+    for entry in reversed(_items(document, "imports")):
+        folder, pattern = parent.parent, PLACEHOLDER.sub("*", _text(_fields(entry).get("resource")))
+        if (match := EXTENSION_PATH.fullmatch(pattern)) and match[1] in extensions:
+            folder, pattern = extensions[match[1]], match[2]
+        names = glob(str(Path(escape(str(folder)), pattern)))  # noqa: PTH207 - it may be absolute
+        yield from (Path(name).resolve() for name in sorted(names, reverse=True))
+
+
+def _read(folder: Path, path: Path) -> yaml.MappingNode:
+    name = path.relative_to(folder)
     try:
-        document = yaml.compose(text.removeprefix("\ufeff"), Loader=yaml.SafeLoader)
-    except yaml.YAMLError as error:
+        document = yaml.compose(path.read_text(encoding="utf-8-sig"), Loader=yaml.SafeLoader)
+    except (yaml.YAMLError, OSError, UnicodeError) as error:
         reason = shorten(" ".join(str(error).split()))
-        raise RedisHaError(f"config/sites/{name}/config.yaml: no valid YAML: {reason}") from None
+        raise RedisHaError(f"{name}: no valid YAML: {reason}") from None
     if not isinstance(document, yaml.MappingNode):
-        raise RedisHaError(f"config/sites/{name}/config.yaml: has no keys")
+        raise RedisHaError(f"{name}: has no keys")
     return document
 
 
-def _localise_languages(languages: Iterable[Any]) -> None:
+def _items(document: yaml.MappingNode, key: str) -> list[yaml.MappingNode]:
+    """Return the entries of a list, which may be written with numbers as keys."""
+    node = _fields(document).get(key)
+    items = node.value if isinstance(node, yaml.SequenceNode) else []
+    if isinstance(node, yaml.MappingNode):
+        items = _fields(node).values()
+    return [item for item in items if isinstance(item, yaml.MappingNode)]
+
+
+def _localise_languages(languages: Iterable[yaml.MappingNode]) -> None:
     taken: set[str] = set()
     for language in languages:
-        if isinstance(language, yaml.MappingNode):
-            fields = _fields(language)
-            code = _text(fields.get("locale"))[:2].lower() or "language"
-            number = _text(fields.get("languageId")) or "0"
-            others = [*([ROOT] if number == "0" else []), f"/{code}/", f"/{code}-{number}/"]
-            _set_base(language, _free_path(_text(fields.get(BASE)), others, taken))
+        fields = _fields(language)
+        if not fields.keys() & {BASE, VARIANTS, "languageId"}:
+            continue  # it changes other keys of an imported language
+        code = _text(fields.get("locale"))[:2].lower() or "language"
+        number = _text(fields.get("languageId")) or "0"
+        others = [*([ROOT] if number == "0" else []), f"/{code}/", f"/{code}-{number}/"]
+        _set_base(language, _free_path(_text(fields.get(BASE)), others, taken))
 
 
 def _free_path(base: str, others: Iterable[str], taken: set[str]) -> str:
     """Return the path of a base, or the first of the others that is free, and take it."""
-    paths = [path for path in (_path(base), *others) if path and path not in taken]
-    taken.add(paths[0])
-    return paths[0]
+    paths = [path for path in (_path(base), *others) if path]
+    path = next((path for path in paths if path not in taken), paths[-1])
+    taken.add(path)
+    return path
 
 
 def _path(base: str) -> str:
@@ -76,9 +129,14 @@ def _path(base: str) -> str:
     return path if PATH.fullmatch(path) and (path != ROOT or not parts.netloc) else ""
 
 
-def _root_page(document: yaml.MappingNode) -> int:
-    number = _text(_fields(document).get("rootPageId"))
+def _root_page(documents: Documents) -> int:
+    number = _setting(documents, "rootPageId")
     return int(number) if number.isdecimal() else 0
+
+
+def _setting(documents: Documents, key: str) -> str:
+    """Return the first value of a key in a configuration and its imports."""
+    return next(filter(None, (_text(_fields(each).get(key)) for each in documents.values())), "")
 
 
 def _fields(node: yaml.MappingNode) -> Fields:

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass
 from functools import cached_property
@@ -14,7 +15,7 @@ from typing import Any
 
 from redis_ha.errors import RedisHaError
 from redis_ha.text import shorten
-from redis_ha.typo3.bases import local_bases
+from redis_ha.typo3.bases import localise_bases
 from redis_ha.typo3.versions import VERSIONS
 
 JSON, LOCK = "composer.json", "composer.lock"
@@ -79,11 +80,12 @@ class Project:
     @property
     def web(self) -> str:
         """Return its web folder."""
-        return str(self._extra.get("web-dir", WEB)).strip("/") or "."
+        return str(self.extra.get("web-dir", WEB)).strip("/") or "."
 
     @property
-    def _extra(self) -> Mapping[str, Any]:
-        return dict(self.definition.get("extra", {}).get(CMS, {}))
+    def extra(self) -> Mapping[str, Any]:
+        """Return the settings for TYPO3 in its composer.json."""
+        return dict(dict(self.definition.get("extra") or {}).get(CMS, {}))
 
     @property
     def uploads(self) -> Path | None:
@@ -188,10 +190,17 @@ def copy_code(project: Project, target: Path, without: Collection[Path] = ()) ->
             (target / WEB / old).rename(target / new)
     if (target / ADDITIONAL).exists():
         (target / ADDITIONAL).rename(target / PROJECT)
-    sites = {path.parent.name: path for path in (target / SITES).glob("*/config.yaml")}
-    texts = {name: path.read_text(encoding="utf-8") for name, path in sites.items()}
-    for name, text in local_bases(texts).items():
-        sites[name].write_text(text, encoding="utf-8")
+    localise_bases(target, (target / SITES).glob("*/config.yaml"), _extensions(target))
+
+
+def _extensions(folder: Path) -> dict[str, Path]:
+    """Return the folders of the extensions in a copy, by their keys."""
+    packages = {}
+    for path in folder.rglob(JSON):
+        package = Project(path.parent)
+        with suppress(RedisHaError):  # not every file of that name belongs to a package
+            packages[package.extra.get("extension-key", "")] = package.folder
+    return packages
 
 
 def _new_place(path: Path, web: str) -> Path:

@@ -149,3 +149,18 @@ def test_digest_changes_with_the_code_only(folder: Path) -> None:
     assert Project(folder).digest() == digest
     write(folder, {".env": "KEY=3"})
     assert Project(folder).digest() != digest
+
+
+def test_languages_from_an_extension_of_the_project_get_paths(folder: Path, tmp_path: Path) -> None:
+    languages = "packages/site/Configuration/Languages.yaml"
+    imports = "imports: [resource: 'EXT:acme/Configuration/Languages.yaml']"
+    files = {
+        "config/sites/main/config.yaml": imports,
+        "packages/site/composer.json": '{"extra": {"typo3/cms": {"extension-key": "acme"}}}',
+        "packages/site/Tests/composer.json": "broken",
+        languages: "languages: [{languageId: 1, locale: fr_FR, base: 'https://fr.acme.example/'}]",
+    }
+    write(folder, files)
+    copy_code(Project(folder), tmp_path / "copy")
+    assert "base: /fr/" in (tmp_path / "copy" / languages).read_text()
+    assert (folder / languages).read_text() == files[languages]
