@@ -1,4 +1,4 @@
-"""Tasks for TYPO3: print settings, check those of a site, open the environment's own site."""
+"""Tasks for TYPO3: print settings, check those of a site, write the extension, open the site."""
 
 from __future__ import annotations
 
@@ -10,7 +10,13 @@ from typing import TYPE_CHECKING, Any
 from redis_ha.cli import options, web
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, say, show, verdict
-from redis_ha.cli.task import EnvironmentOptions, TaskGroup, environment_task, lazy_environment_task
+from redis_ha.cli.task import (
+    EnvironmentOptions,
+    TaskGroup,
+    environment_task,
+    lazy_environment_task,
+    task,
+)
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.text import shorten
 
@@ -97,6 +103,19 @@ def settings(
     )
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
     sys.stdout.write(create(environment, request))
+    if warning := typo3_settings.database_warning(environment, request):
+        note(warning)
+
+
+@task(TaskGroup.INSPECT, help={"to": Option("the folder for the file", value="FOLDER")})
+def extension(to: str = "dist") -> None:
+    """Write the package of the TYPO3 extension.
+
+    It is a zip file for Composer and for TYPO3's extension manager.
+    """
+    from redis_ha.typo3.extension import build
+
+    say(str(build(Path(to))))
 
 
 def _split(names: str) -> tuple[str, ...]:
@@ -321,6 +340,7 @@ NEXT = (("typo3.open", "print the URL and the login of the site"),)
 """What `up` suggests if there is a site."""
 TASKS: dict[str, Task[Any]] = {
     "check": check,
+    "extension": extension,
     "open": open_site,
     "settings": settings,
     "sync": sync,

@@ -30,6 +30,8 @@ SWITCH = "TYPO3_WITHOUT_REDIS"
 """If this environment variable is set, TYPO3's command line works without Redis."""
 DEFAULT_DATABASE = 0
 """Not used: other programs use it if they select none."""
+DEFAULT_DATABASES = 16
+"""How many databases Redis has without the directive `databases`."""
 MARGIN_S = 2
 """A client waits for an answer this much longer than the proxy waits for a master."""
 CORE = r"\TYPO3\CMS\Core\Cache\Backend\RedisBackend"
@@ -104,6 +106,12 @@ class SettingsRequest:
     first_database: int = 0
     variables: bool = False
     persistent: bool = False
+
+    @property
+    def moved_caches(self) -> tuple[str, ...]:
+        """Return all caches that move to Redis, in the order of their databases."""
+        selected = self.caches or self.version.caches
+        return (*(name for name in LIFETIMES if name in selected), *self.more)
 
 
 def find_version(name: str) -> Typo3Version:
@@ -187,8 +195,7 @@ def settings_file(
     _check_choices("--mode", (request.mode,), MODES, {})
     _check_choices("--with", request.packages, request.version.packages, {})
     _check_choices("--caches", request.caches, request.version.movable, FIXED)
-    selected = request.caches or request.version.caches
-    caches = (*(name for name in LIFETIMES if name in selected), *request.more)
+    caches = request.moved_caches
     if request.mode == SENTINEL:
         databases_of_caches = {name: numbers[name] for name in caches}
         return _through_sentinels(environment, request, databases_of_caches, node)
@@ -214,6 +221,18 @@ def settings_file(
         variables=VARIABLES if request.variables else (),
         password_file=node.path(PASSWORD_FILE) if node else PASSWORD_FILE,
         switch=SWITCH,
+    )
+
+
+def database_warning(environment: Environment, request: SettingsRequest) -> str | None:
+    """Return a warning if another Redis needs more databases than it has by default."""
+    highest = _numbers(environment, request)[request.moved_caches[-1]]
+    if not request.server or highest < DEFAULT_DATABASES:
+        return None
+    return (
+        f"these settings use database {highest}, but by default Redis has only 0 to "
+        f"{DEFAULT_DATABASES - 1}: set `databases {highest + 1}` in its redis.conf, or lower "
+        "--first-database"
     )
 
 

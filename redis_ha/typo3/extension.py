@@ -2,10 +2,12 @@
 
 import json
 import re
+import stat
 import sys
 from collections.abc import Iterator
+from io import BytesIO
 from pathlib import Path
-from zipfile import ZIP_DEFLATED, ZipFile
+from zipfile import ZipFile, ZipInfo
 
 from redis_ha import __version__
 from redis_ha.templates import PROJECT
@@ -18,29 +20,40 @@ PACKAGE = "redis-ha/typo3-redis-sentinel"
 """Composer's name for the extension."""
 KEY = "redis_sentinel"
 """TYPO3's name for the extension; in classic mode also that of its folder."""
+CONTENT = (
+    *("LICENSE", "README.md", "composer.json", "ext_*.php", "ext_*.sql"),
+    *("Classes/**/*.php", "Configuration/**/*.php", "Documentation/*.rst", "Documentation/*.xml"),
+)
+"""The files of the extension. A checkout may have others, such as the backups of an editor."""
+UNIX = 3
 
 
 def build(folder: Path) -> Path:
     """Write the package as TYPO3's extension manager and Composer take it, and return its path.
 
-    Composer reads the folder as a repository of type `artifact`.
+    Composer reads the folder as a repository of type `artifact`, and locks the checksum. So the
+    bytes depend on the sources alone: the files have no time, and no compression, whose result
+    differs between versions of zlib.
     """
+    content = BytesIO()
+    with ZipFile(content, "w") as archive:
+        for name, data in files():
+            entry = ZipInfo(name)
+            entry.create_system, entry.external_attr = UNIX, (stat.S_IFREG | 0o644) << 16
+            archive.writestr(entry, data)
     folder.mkdir(parents=True, exist_ok=True)
     package = folder / f"{KEY}_{__version__}.zip"
-    with ZipFile(package, "w", ZIP_DEFLATED) as archive:
-        for name, content in files():
-            archive.writestr(name, content)
+    package.write_bytes(content.getvalue())
     return package
 
 
 def files() -> Iterator[tuple[str, bytes]]:
     """Yield the path and the content of each file in the package."""
-    for path in sorted(SOURCE.rglob("*")):
-        name = path.relative_to(SOURCE)
-        if path.is_file() and name.parts[0] != LIBRARY_FOLDER:
-            yield name.as_posix(), _content(path).encode()
-    for path in sorted(LIBRARY.glob("*.php")):
-        yield f"{LIBRARY_FOLDER}/{path.name}", path.read_bytes()
+    own = (path for pattern in CONTENT for path in SOURCE.glob(pattern))
+    paths = {path.relative_to(SOURCE).as_posix(): path for path in own}
+    paths |= {f"{LIBRARY_FOLDER}/{path.name}": path for path in LIBRARY.glob("*.php")}
+    for name in sorted(paths):
+        yield name, _content(paths[name]).encode()
 
 
 def _content(path: Path) -> str:

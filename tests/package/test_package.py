@@ -10,6 +10,7 @@ import pytest
 
 from redis_ha import __version__
 from redis_ha.places import PROJECT
+from redis_ha.typo3 import extension
 from tests.contract.conftest import one_node
 from tests.contract.inv import Result
 from tests.package.conftest import Installation
@@ -61,6 +62,13 @@ def test_task_test_fails_without_a_checkout(redis_ha: Command) -> None:
     result = redis_ha("test")
     assert result.status == 2
     assert result.error.startswith("redis-ha: an installed package has no tests")
+
+
+def test_extension_has_the_same_bytes_as_from_a_checkout(redis_ha: Command, tmp_path: Path) -> None:
+    result = redis_ha("typo3.extension")
+    assert (result.status, result.out) == (0, f"dist/redis_sentinel_{__version__}.zip\n")
+    expected = extension.build(tmp_path / "checkout").read_bytes()
+    assert (tmp_path / result.out.strip()).read_bytes() == expected
 
 
 def test_up_and_down_work_in_an_empty_folder(

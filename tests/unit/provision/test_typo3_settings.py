@@ -223,6 +223,16 @@ def test_external_redis_may_have_more_databases() -> None:
     assert "'hash' => ['database' => 34]" in typo3_settings.settings_file(environment(), options)
 
 
+def test_more_databases_than_redis_has_by_default_get_a_warning() -> None:
+    def warning(first: int) -> str | None:
+        server = typo3_settings.external_address("cache.example", 6379)
+        options = SettingsRequest(V13, "proxy", server=server, first_database=first)
+        return typo3_settings.database_warning(environment(), options)
+
+    assert warning(11) is None
+    assert "set `databases 17`" in str(warning(12))
+
+
 def test_watch_service_supports_only_the_default_user() -> None:
     assert "redis-site-watch.service" in typo3_settings.watch_script(
         environment(), SettingsRequest(V13, "proxy")
