@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import secrets, state, wait
+from redis_ha.providers import local
 
 FOREIGN = (
     "DOCKER_HOST",
@@ -25,6 +26,7 @@ def own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     runtime = tmp_path / "run"
     runtime.mkdir()
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    monkeypatch.setattr(local, "SHARED", runtime)  # a long path would lead to the real folder
     folder = tmp_path / "state"
     monkeypatch.setattr(state, "STATE", folder)
     return folder

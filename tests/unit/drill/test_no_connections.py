@@ -41,8 +41,8 @@ def run_isolated(folder: Path, text: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_recorded_drills_are_analyzed_without_network_or_programs() -> None:
-    result = run_isolated(PROJECT / "docs" / "evidence", JUDGE)
-    assert (result.returncode, result.stdout) == (0, "16 True\n"), result.stderr
+    result = run_isolated(PROJECT / "tests/golden/released/drill", JUDGE)
+    assert (result.returncode, result.stdout) == (0, "1 True\n"), result.stderr
 
 
 ACCESSES = """

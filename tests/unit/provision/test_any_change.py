@@ -8,7 +8,7 @@ from random import Random
 from types import MappingProxyType
 
 import pytest
-from hypothesis import example, find, given
+from hypothesis import Phase, example, find, given, settings
 from hypothesis import strategies as st
 
 from redis_ha import inventory
@@ -92,7 +92,7 @@ def test_examples_include_accepted_and_refused_changes(is_fine: bool) -> None:
     def fits(pair: Pair) -> bool:
         return pair[0] != pair[1] and is_accepted(*pair, 0, keeps_names=False) is is_fine
 
-    assert find(PAIRS, fits)
+    assert find(PAIRS, fits, settings=settings(max_examples=2000, phases=[Phase.generate]))
 
 
 def test_check_detects_a_lost_data_folder() -> None:
