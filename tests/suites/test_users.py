@@ -210,7 +210,7 @@ def test_missing_rights_are_named_and_restored(changed: Result) -> None:
     def problems() -> list[str]:
         blockers = health.blockers(query.read_snapshot(environment))
         checks = access.access_checks(environment)
-        return [*(blocker.message for blocker in blockers), *(check.name for check in checks)]
+        return [*map(str, blockers), *(check.name for check in checks)]
 
     assert problems() == []
     node = environment.redis_nodes[2]

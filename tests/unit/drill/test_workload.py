@@ -67,8 +67,8 @@ REPLY = "OOM command not allowed when used memory > 'maxmemory'."
 FAILURES = {
     "a refusal": (
         [(Outcome.FAILED, REPLY), (Outcome.FAILED, NO_MASTER)],
-        "; redis1 has used up its maxmemory and may evict nothing; raise `redis.maxmemory` or "
-        "delete keys (SET: OOM command not allowed when used memory > 'maxmemory')",
+        "; redis1 has used up its maxmemory and may evict nothing (SET: OOM command not allowed "
+        "when used memory > 'maxmemory'); raise `redis.maxmemory` or delete keys",
     ),
     "no master": ([(Outcome.FAILED, NO_MASTER)], "; the last write failed: no master"),
     "silence": (

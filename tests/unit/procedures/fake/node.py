@@ -4,7 +4,7 @@
 from contextlib import contextmanager
 from io import BytesIO
 
-from redis_ha.errors import NotStarted, Unreachable
+from redis_ha.errors import Diagnosis, NotStarted, Unreachable
 from redis_ha.nodes import Node, NodeMarks
 from redis_ha.proc import Result
 from tests.unit.procedures.fake import rdb
@@ -140,7 +140,8 @@ class FakeNode(Node):
             self._uploads = before
 
     def why_down(self, process):
-        return f"{self.name}: {process} does not run: {self.machine.log.get(process, 'stopped')}"
+        reason = self.machine.log.get(process, "stopped")
+        return Diagnosis(f"{process} does not run: {reason}", node=self.name)
 
     def mark(self, name, text, *, survives_restart):
         self.machine.files[f"{MARK}{name}"] = text.encode()
