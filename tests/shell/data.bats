@@ -7,7 +7,10 @@ setup() {
 	mkdir -p "$data/appendonlydir" "$data/vendor-1"
 	echo file >"$data/appendonlydir/appendonly.aof.manifest"
 	echo keys >"$data/dump.rdb"
-	today=$(date +%F)
+	today=2026-03-04
+	# shellcheck disable=SC2329  # the script calls it
+	date() { command date -d '2026-03-04 12:00' "$@"; }
+	export -f date
 	PATH=$BATS_TEST_TMPDIR/stubs:$PATH
 }
 

@@ -135,7 +135,7 @@ engine_up() {
 	python3 -c 'import socket, sys, time
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); time.sleep(60)' "$socket" 3>&- &
 	started_pid=$!
-	for _ in {1..200}; do listens "$socket" && break || sleep 0.05; done
+	wait_until listens "$socket"
 	clear_leftovers "$run_dir"
 	[ -S "$socket" ]
 	kill "$started_pid"
@@ -165,6 +165,7 @@ s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); time.sleep(6
 	echo "$started_pid" >"$run_dir/docker.pid"
 	echo "time=1 level=info msg=waiting" >"$LOG"
 	stub docker 'exit 1'
+	fast_clock
 	run start_engine
 	[ "$status" -eq 2 ]
 	[[ $output == *"does not answer after 1 s"*"msg=waiting"* ]]

@@ -127,7 +127,8 @@ drops() {
 
 # start_service NAME - start a process, and save its ID as the main process of NAME.service
 start_service() {
-	sleep 60 3>&- &
+	sleep 600 3>&- &
+	disown # bash would report the kill
 	echo $! >"$BATS_TEST_TMPDIR/$1.service"
 	started+=($!)
 }
@@ -141,15 +142,7 @@ state() {
 	ps -o state= -p "$1" || true
 }
 
-# stopped PID - wait until the process is stopped; fail after 5 s
-stopped() {
-	local n
-	for ((n = 0; n < 100; n++)); do
-		[ "$(state "$1")" != T ] || return 0
-		sleep 0.05
-	done
-	return 1
-}
+is_stopped() { [ "$(state "$1")" = T ]; }
 
 @test "a signal reaches the main processes of all services, and its time is printed" {
 	started=()
@@ -163,13 +156,10 @@ stopped() {
 	time=${output#:: struck }
 	[ "${time%.*}" -ge "$before" ]
 	[ "${time%.*}" -le "$(date +%s)" ]
-	for pid in "${started[@]}"; do stopped "$pid"; done
+	for pid in "${started[@]}"; do wait_until is_stopped "$pid"; done
 	LC_ALL=de_DE.UTF-8 run bash "$faults/signal.sh" KILL redis.service sentinel.service
 	is_fault_time "$output"
-	for pid in "${started[@]}"; do
-		wait "$pid" 2>/dev/null || [ $? -eq 137 ]
-		[ -z "$(state "$pid")" ]
-	done
+	for pid in "${started[@]}"; do wait_until has_ended "$pid"; done
 }
 
 @test "if one of the services does not run, no signal is sent" {

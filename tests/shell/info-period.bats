@@ -2,6 +2,8 @@
 # shellcheck disable=SC2154  # variables of bats
 # files/sentinel/info-period.sh with a test server that records the commands.
 
+load stubs
+
 setup() {
 	folder=$BATS_TEST_TMPDIR
 }
@@ -29,13 +31,7 @@ sentinel() {
 		        (folder / "asked").write_text("\n".join(lines))
 		        stream.write(f"+OK\r\n{reply}\r\n")
 	PROGRAM
-	local try
-	for try in {1..100}; do
-		[ ! -e "$folder/sentinel-26380.conf" ] || return 0
-		sleep 0.1
-	done
-	echo "no Sentinel after $try tries"
-	return 1
+	wait_until test -e "$folder/sentinel-26380.conf"
 }
 
 @test "Sentinel is set to send INFO every 2 s" {

@@ -15,7 +15,7 @@ setup() {
 	stub python-of-test 'case "$*" in
 		*"-m venv"*) mkdir -p "${!#}/bin" && cp "$0" "${!#}/bin/python" ;;
 		*"-m pip"*server.txt*) [ ! -e "${0%/.venv*}/pip" ] || { cat "${0%/.venv*}/pip"; exit 1; } ;;
-		*"-m pip"*) sleep 0.5 ;;
+		*"-m pip"*) sleep "${PIP_S:-0}" ;;
 		*sysconfig*) echo "${0%/bin/*}" ;;
 		*redis_ha.cli.program*) echo ran ;;
 	esac'
@@ -23,6 +23,7 @@ setup() {
 }
 
 @test "two commands at the same time create one .venv, and both run" {
+	export PIP_S=0.3
 	"$checkout/inv" up >"$BATS_TEST_TMPDIR/one" 2>&1 &
 	"$checkout/inv" status >"$BATS_TEST_TMPDIR/other" 2>&1
 	wait

@@ -20,7 +20,9 @@ server() {
 	printf '%s\0' "${@:4}" >"$root/$1/cmdline"
 }
 
+# examine [MKTEMP] - run examine.sh; this replaces the command that writes to /etc and /var/lib
 examine() {
+	stub mktemp "${1:-echo $root/probe}"
 	PROC=$root OURS=$root/ours run bash "$COMMON/examine.sh" --ports 6379,26379 --units redis.service,redis-server.service
 }
 
@@ -57,6 +59,11 @@ examine() {
 	stub df 'printf "Avail\n100\n"'
 	examine
 	[[ $output == *'unwritable /var/lib less than 50 MiB are free'* ]]
+}
+
+@test "a folder that cannot be written is reported with the reason" {
+	examine 'echo "mktemp: failed to create file: Read-only file system" >&2; exit 1'
+	[[ $output == *'unwritable /etc Read-only file system'* ]]
 }
 
 @test "copies of replaced files are private, and only five are kept" {

@@ -22,13 +22,14 @@ server = socket.create_server(("127.0.0.1", 0))
 print(server.getsockname()[1], flush=True)
 time.sleep(60)' >"$BATS_TEST_TMPDIR/port" 3>&- &
 	server=$!
-	until [ -s "$BATS_TEST_TMPDIR/port" ]; do sleep 0.05; done
+	wait_until test -s "$BATS_TEST_TMPDIR/port"
 	port=$(cat "$BATS_TEST_TMPDIR/port")
 }
 
 @test "a connection is open, refused or filtered" {
 	serve
-	# Nobody listens on port 1, and a connection without an answer is one that `timeout` ends
+	# No server listens on port 1, and a connection without an answer is one that `timeout` ends
+	stub timeout 'exec "${@:2}"'
 	run bash "$script" try "127.0.0.1:$port" 127.0.0.1:1
 	[ "$status" -eq 0 ]
 	[ "$(sort <<<"$output")" = "$(printf ':: %s\n' "127.0.0.1:$port open" '127.0.0.1:1 refused' | sort)" ]

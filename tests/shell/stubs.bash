@@ -20,10 +20,29 @@ refute() {
 	if "$@"; then return 1; fi
 }
 
+# wait_until COMMAND... - repeat it until it succeeds. The deadline only ends a test that has failed.
+wait_until() {
+	local deadline=$((SECONDS + 60))
+	until "$@"; do
+		((SECONDS < deadline)) || return 1
+		command sleep 0.02
+	done
+}
+
+# fast_clock - in scripts, each `sleep` returns at once and counts as a second
+fast_clock() {
+	# shellcheck disable=SC2329  # scripts call it
+	sleep() { SECONDS=$((SECONDS + 1)); }
+	export -f sleep
+}
+
+# has_ended PID
+has_ended() { ! kill -0 "$1" 2>/dev/null; }
+
 # start_program NAME - start a process whose executable has this name, and save its ID in $started_pid
 start_program() {
 	cp "$(command -v sleep)" "$BATS_TEST_TMPDIR/$1"
 	"$BATS_TEST_TMPDIR/$1" 60 3>&- &
 	started_pid=$!
-	until [[ $(readlink "/proc/$started_pid/exe") == *"/$1" ]]; do sleep 0.01; done
+	wait_until test "/proc/$started_pid/exe" -ef "$BATS_TEST_TMPDIR/$1"
 }

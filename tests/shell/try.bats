@@ -11,7 +11,7 @@ setup() {
 	echo 'port 6379' >"$conf"
 	export TMPDIR=$BATS_TEST_TMPDIR/tmp
 	mkdir "$TMPDIR"
-	ready='echo "1:M * Ready to accept connections unix"; exec -a server /bin/sleep 60'
+	ready='echo "1:M * Ready to accept connections unix"; exec -a "$TMPDIR-server" /bin/sleep 60'
 }
 
 try() {
@@ -21,7 +21,7 @@ try() {
 
 # ended - whether the test server has ended and its folder is removed
 ended() {
-	refute pgrep -f "^server 60" >/dev/null
+	refute pgrep -f "^$TMPDIR-server " >/dev/null
 	[ -z "$(ls "$TMPDIR")" ]
 }
 
@@ -59,8 +59,8 @@ ended() {
 }
 
 @test "a server that does not become ready is an error after a timeout" {
-	stub sleep 'exec /bin/sleep 0.01'
-	stub redis-server 'exec -a server /bin/sleep 60'
+	fast_clock
+	stub redis-server 'exec -a "$TMPDIR-server" /bin/sleep 60'
 	try --redis "$conf"
 	[ "$status" -eq 2 ]
 	[[ $output == *"redis refuses its configuration:"* ]]

@@ -24,7 +24,7 @@ teardown() {
 run_host() {
 	(
 		source "$host"
-		RUN_DIR=$run_dir CONF=$BATS_TEST_TMPDIR/qemu.conf DEVICE=${device:-/nonexistent} START_TIMEOUT_S=${patience:-5}
+		RUN_DIR=$run_dir CONF=$BATS_TEST_TMPDIR/qemu.conf DEVICE=${device:-/nonexistent} START_TIMEOUT_S=5
 		systemd_runs() { [ -n "${systemd:-}" ]; }
 		main "$@"
 	)
@@ -112,12 +112,12 @@ start_daemon() {
 }
 
 @test "a daemon that does not answer is an error after the timeout" {
-	patience=1
+	fast_clock
 	stub libvirtd 'exit 0'
 	stub virtlogd 'exit 0'
 	run run_host start
 	[ "$status" -eq 2 ]
-	[[ $output == *": libvirtd does not answer after 1 s" ]]
+	[[ $output == *": libvirtd does not answer after 5 s" ]]
 }
 
 @test "QEMU runs as root only if other users cannot use /dev/kvm" {
@@ -149,7 +149,7 @@ start_daemon() {
 	stub virsh 'exit 0'
 	run run_host stop
 	[ "$output" = ':: libvirt changed' ]
-	until ! kill -0 "$started_pid" 2>/dev/null; do sleep 0.01; done
+	wait_until has_ended "$started_pid"
 }
 
 @test "a pid file with the ID of another program stops no process" {

@@ -12,7 +12,7 @@ setup() {
 
 @test "the second Redis is started and stopped, and its files are removed" {
 	mkdir -p "$root/var/lib/redis"
-	sleep 60 3>&- &
+	sleep 600 3>&- &
 	stub redis-server '
 		while [[ $1 != --pidfile ]]; do shift; done
 		echo '"$!"' >"$2"'
@@ -24,7 +24,7 @@ setup() {
 	run "${vendor_instance[@]}" stop --root "$root" --port 6390 --address 127.0.0.11
 	[ "$status" -eq 0 ]
 	[ -z "$(ls "$root/var/lib/redis")" ]
-	refute kill -0 $! 2>/dev/null
+	wait_until has_ended $!
 }
 
 @test "without redis-server, valkey-server is started" {
@@ -49,7 +49,7 @@ setup() {
 @test "a server that writes no pid file is an error" {
 	mkdir -p "$root/var/lib/redis"
 	stub redis-server 'exit 0'
-	stub sleep 'exit 0'
+	fast_clock
 	run bash "$provision/redis/vendor-instance.sh" start --root "$root" --port 6390 --address 127.0.0.11
 	[ "$status" -eq 2 ]
 	[[ $output == *"redis-server has not written its pid file within 5 s" ]]
@@ -57,10 +57,11 @@ setup() {
 
 @test "a server that does not stop is killed" {
 	mkdir -p "$root/var/lib/redis/vendor-6390"
-	bash -c 'trap "" TERM; while :; do sleep 1; done' 3>&- &
-	echo $! >"$root/var/lib/redis/vendor-6390/pid"
+	bash -c 'trap "" TERM; echo $$ >"$0"; exec sleep 600' "$root/var/lib/redis/vendor-6390/pid" 3>&- &
+	disown
+	wait_until test -s "$root/var/lib/redis/vendor-6390/pid"
+	fast_clock
 	run bash "$provision/redis/vendor-instance.sh" stop --root "$root" --port 6390 --address 127.0.0.11
 	[ "$status" -eq 0 ]
-	wait $! 2>/dev/null || true
-	refute kill -0 $! 2>/dev/null
+	wait_until has_ended $!
 }
