@@ -9,6 +9,7 @@ from redis_ha.nodes import Node
 from redis_ha.provision import data
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import BUILT_IN
 from redis_ha.templates import scripts
 from redis_ha.text import last_line
 
@@ -37,6 +38,7 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
     changed = [
         file
         for file in files
+        if file.target.role.name in BUILT_IN  # the script starts only Redis and Sentinel
         if file.target.file.is_rewritten and file.affected_processes and file.differs
     ]
     if not changed:

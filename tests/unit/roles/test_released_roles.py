@@ -169,10 +169,11 @@ def test_a_container_image_has_what_the_role_prepares(load, monkeypatch):
     assert images["web1"] == ("provision/board/1-provision.sh",)
 
 
-def test_a_rewritten_file_gets_its_first_lines_and_keeps_those_of_the_server(load):
+def test_a_rewritten_file_gets_its_first_lines_and_keeps_those_of_the_server(load, task):
     environment = load("board", '["board"]', '["ledger"]')
+    status, output = task("up")
     (file,) = rendered(environment, "web1", "ledger").values()
-    assert "first-master redis1 ledger" in file.new_text.splitlines()
+    assert (status, file.current) == (0, f"{file.text}first-master redis1 ledger\n"), output
     assert not replace(file, current=f"{file.text}learned yes\n").differs
     assert replace(file, current=file.text.replace("8097", "1")).differs
 

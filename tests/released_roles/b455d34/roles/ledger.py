@@ -8,4 +8,5 @@ ROLE = Role(
     name="ledger",
     processes=lambda spec, topology: (Process("ledger", "ledger", ("ledger.service",), 8097),),
     files=(File("board/process.conf.j2", "/etc/{process}.conf", is_rewritten=True),),
+    optional="ledger",
 )
