@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cache
+from pathlib import Path
 
 import pytest
 
@@ -31,6 +32,14 @@ def missing_php() -> str | None:
     return None if shutil.which("php") else "this machine has no PHP: apt-get install php-cli"
 
 
+def missing_mariadb() -> str | None:
+    """Return why PHP cannot use a MariaDB of its own, None if it can."""
+    has_server = shutil.which("mariadb-install-db")
+    has_driver = any(Path("/usr/lib/php").glob("*/mysqli.so"))
+    advice = "this machine has no MariaDB for PHP: apt-get install mariadb-server php-mysql"
+    return None if has_server and has_driver else advice
+
+
 def missing_typo3() -> str | None:
     """Return why a supported version of TYPO3 cannot be installed, None if all can."""
     from redis_ha.provision import typo3
@@ -46,6 +55,7 @@ def missing_site_programs() -> str | None:
 
 NEEDS: dict[str, Callable[[], str | None]] = {
     "a site": cache(missing_site_programs),
+    "MariaDB": cache(missing_mariadb),
     "PHP": cache(missing_php),
     "TYPO3": cache(missing_typo3),
 }

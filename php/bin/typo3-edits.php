@@ -13,7 +13,6 @@ use RedisHa\Typo3\Site;
 
 require __DIR__ . '/../autoload.php';
 
-$query = Database::open(Site::load($argv[1] ?? '.')->database())
-    ->prepare('SELECT COUNT(*) FROM sys_history WHERE tstamp >= ?');
-$query->execute([(int)($argv[2] ?? 0)]);
-echo json_encode(['edits' => (int)$query->fetchColumn()], JSON_THROW_ON_ERROR), "\n";
+$since = (int)($argv[2] ?? 0);
+$edits = Database::open(Site::load($argv[1] ?? '.')->database())->count('sys_history', "tstamp >= $since");
+echo json_encode(['edits' => $edits], JSON_THROW_ON_ERROR), "\n";

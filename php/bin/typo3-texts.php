@@ -14,6 +14,6 @@ use RedisHa\Typo3\Site;
 require __DIR__ . '/../autoload.php';
 
 $rows = Database::open(Site::load($argv[1] ?? '.')->database())
-    ->query("SELECT uid, bodytext FROM tt_content WHERE CType = 'text' AND deleted = 0");
-$texts = (object)$rows->fetchAll(PDO::FETCH_KEY_PAIR);
+    ->rows("SELECT uid, bodytext FROM tt_content WHERE CType = 'text' AND deleted = 0");
+$texts = (object)array_column($rows, 'bodytext', 'uid');
 echo json_encode($texts, JSON_THROW_ON_ERROR | JSON_INVALID_UTF8_SUBSTITUTE), "\n";

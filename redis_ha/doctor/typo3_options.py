@@ -234,9 +234,22 @@ def lifetimes(site: Site) -> Iterator[Finding]:
             yield Finding("defaultLifetime", Severity.NOTE, now, better, why).of(part.name)
 
 
+def lost_groups(site: Site) -> Iterator[Finding]:
+    """Check that caches still have their groups: an assignment of the whole entry drops them."""
+    for part in site.used_caches:
+        for group in part.lost_groups:
+            severity, why = Severity.RISKY, f"a flush of the group `{group}` leaves it out"
+            if group == "pages":
+                severity, why = Severity.WRONG, "an edit does not flush it: pages stay outdated"
+            better = "assign `backend` and `options`, not the whole entry"
+            yield Finding("groups", severity, f"without `{group}`", better, why).of(part.name)
+
+
 def prefixes(site: Site) -> Iterator[Finding]:
     """Check that prefixes contain neither pattern characters nor colons."""
     for part in site.caches:
+        if part.is_of_extension:
+            continue  # it takes any prefix
         now = f"'{part.prefix}'"
         if PATTERN & set(part.prefix):
             why = "a flush uses it as a pattern and deletes no keys, or the wrong ones"

@@ -21,7 +21,10 @@ POLICIES = {
     ),
 }
 """Severity with a `maxmemory`, severity without one (the policy has no effect yet), and reason."""
+FULL = 0.9
+"""The share of `maxmemory` from which a Redis that can evict nothing counts as full."""
 BETTER = {
+    TrialStage.SENTINELS: "Sentinels that answer, with their `master` and `sentinelPassword`",
     TrialStage.CONNECT: "an address that answers",
     TrialStage.PASSWORD: "the password of that server",
     TrialStage.CLUSTER: "a server without cluster mode: TYPO3 supports no Redis Cluster",
@@ -36,7 +39,7 @@ ADDRESS_FORMS = (
     (re.compile(r"(\w+://)?[^:]+:\d+:\d+"), "hostname", "the name only, and the port as `port`"),
 )
 """Wrong forms of an address with its port: the option, and a better value."""
-ADDRESS = ("hostname", "host", "port")
+ADDRESS = ("hostname", "host", "port", "sentinels")
 """If a missing variable has one of them, PHP has tried another server."""
 NO_PASSWORD = "without any password configured"  # noqa: S105 - part of a reply of Redis
 NO_CLASS = re.compile(r'Class "[\w\\]+" not found')
@@ -72,6 +75,8 @@ def usable_server(site: Site) -> Iterator[Finding]:
 
 def _fix(part: RedisUse, failure: Failure) -> tuple[str, str]:
     """Return the option that most likely causes a failure, and a better value."""
+    if part.is_of_extension and failure.causes[0] == "hostname":
+        return "server", "a master that accepts writes"
     if failure.stage is TrialStage.CONNECT:
         for form, option, better in ADDRESS_FORMS:
             if form.fullmatch(str(part.address)):
@@ -105,6 +110,10 @@ def _failed_at(part: RedisUse, stage: TrialStage) -> bool:
 
 def _page_effect(site: Site, part: RedisUse, failure: Failure) -> tuple[Severity, str]:
     """Return the effect of a failure on pages: TYPO3's caches only handle failed connections."""
+    if part.is_of_extension:
+        if part in site.sessions:
+            return Severity.WRONG, "each request with a session fails"
+        return Severity.WRONG, "TYPO3 continues without it, and generates pages again"
     if part in site.locks and part.is_core and failure.stage is TrialStage.DATABASE:
         return Severity.RISKY, "the locks are in database 0 instead"
     is_handled = failure.stage is TrialStage.CONNECT and part in site.caches
@@ -142,11 +151,41 @@ def connect_timeout(site: Site) -> Iterator[Finding]:
 def eviction_policy(site: Site) -> Iterator[Finding]:
     """Check that Redis only evicts keys that expire, such as cache entries."""
     for address, server in site.servers.items():
+        if server.policy == "noeviction" and not _has_caches(site, address):
+            continue  # as it should be for sessions and locks
         if policy := POLICIES.get(server.policy.partition("-")[0]):
             with_limit, without_limit, why = policy
             severity = with_limit if server.maxmemory else without_limit
             option = "maxmemory-policy"
             yield Finding(option, severity, server.policy, "volatile-ttl", why).of(address)
+
+
+def memory(site: Site) -> Iterator[Finding]:
+    """Check that caches have a limit on their memory, and that Redis has room or can make some."""
+    for address, server in site.servers.items():
+        kind = server.policy.partition("-")[0]
+        can_evict = kind == "allkeys" or (kind == "volatile" and server.has_expiring_keys)
+        if not server.maxmemory and server.policy and _has_caches(site, address):
+            why = "caches grow until the machine has no memory left"
+            yield Finding("maxmemory", Severity.NOTE, "0", "a limit", why).of(address)
+        elif server.maxmemory and server.used_memory >= FULL * server.maxmemory and not can_evict:
+            now = f"{server.used_memory / server.maxmemory:.0%} used"
+            why = "Redis can evict nothing, and refuses every write when it is full"
+            yield Finding("maxmemory", Severity.RISKY, now, "more", why).of(address)
+
+
+def _has_caches(site: Site, address: str) -> bool:
+    """Return whether a cache uses the server at this address, maybe by another address."""
+    names = {address, site.servers[address].id}
+    return any(cache.place[0] in names for cache in site.caches)
+
+
+def apcu(site: Site) -> Iterator[Finding]:
+    """Check that the extension `redis_sentinel` has APCu."""
+    if not site.has_apcu and any(part.is_of_extension for part in site.parts):
+        why = "without it each request waits for a server that hangs, and generates its page"
+        better = "install php-apcu, with `apc.enabled = 1`"
+        yield Finding("extension apcu", Severity.RISKY, "not in this PHP", better, why)
 
 
 def address_of_replica(site: Site) -> Iterator[Finding]:

@@ -72,7 +72,8 @@ def socket_timeout(site: Site) -> Iterator[Finding]:
 
 def garbage_task(site: Site) -> Iterator[Finding]:
     """Check that a scheduler task deletes the tag sets of each cache class: they never expire."""
-    classes = dict.fromkeys(part.backend for part in site.used_caches if part.is_like_core)
+    known = (part for part in site.used_caches if part.is_like_core or part.is_of_extension)
+    classes = dict.fromkeys(part.backend for part in known)
     if classes and site.garbage.trouble:
         why = "it is not known whether old tag sets are deleted"
         yield _garbage_finding(classes, Severity.NOTE, site.garbage.trouble, why)
@@ -102,9 +103,17 @@ def readable_settings(site: Site) -> Iterator[Finding]:
             yield Finding(name, Severity.RISKY, f"{mode:04o}", "0640", why)
 
 
+def unread_files(site: Site) -> Iterator[Finding]:
+    """Yield the files of extensions that may set Redis: only TYPO3 itself can run them."""
+    for name in site.unread:
+        why = "the check does not run this file, and cannot know what it sets"
+        better = "set Redis in additional.php"
+        yield Finding(name, Severity.RISKY, "names Redis, not checked", better, why)
+
+
 def uses_redis(site: Site) -> Iterator[Finding]:
     """Yield a note if the site does not use Redis."""
-    if any(site.parts) or missing_files(site):
+    if any(site.parts) or missing_files(site) or site.unread:
         return
     if site.variables.names_redis:
         now, why = (
@@ -112,7 +121,7 @@ def uses_redis(site: Site) -> Iterator[Finding]:
             "the settings name it: a condition is not met, or a key is misspelt",
         )
     else:
-        now, why = "not used", "caches, sessions and locks have TYPO3's default backends"
+        now, why = "not in the settings", "the check does not see what extensions set later"
     yield Finding("Redis", Severity.NOTE, now, "see docs/typo3-settings.md", why)
 
 
@@ -203,6 +212,7 @@ RULES: tuple[Rule, ...] = (
     typo3_options.fixed_caches,
     typo3_options.old_caches,
     typo3_options.lifetimes,
+    typo3_options.lost_groups,
     typo3_options.prefixes,
     database_names,
     sessions_apart,
@@ -212,6 +222,8 @@ RULES: tuple[Rule, ...] = (
     typo3_servers.usable_server,
     typo3_servers.connect_timeout,
     typo3_servers.eviction_policy,
+    typo3_servers.memory,
+    typo3_servers.apcu,
     typo3_servers.address_of_replica,
     typo3_servers.address_of_one_node,
     typo3_servers.unreachable_server,
@@ -221,6 +233,7 @@ RULES: tuple[Rule, ...] = (
     socket_timeout,
     garbage_task,
     readable_settings,
+    unread_files,
     uses_redis,
 )
 

@@ -67,10 +67,11 @@ SESSION_KEY_PREFIX = "typo3_ses_"
 
 
 class Origin(StrEnum):
-    """The origin of a backend class: TYPO3 core, a class that extends core's, or another one."""
+    """The origin of a backend class: TYPO3 core, a subclass, `redis_sentinel`, or another one."""
 
     CORE = "core"
     EXTENDS = "extends"
+    EXTENSION = "extension"
     OTHER = "other"
     UNKNOWN = "unknown"
 
@@ -79,6 +80,7 @@ class TrialStage(StrEnum):
     """The step at which a test with the site's PHP fails."""
 
     EXTENSION = "extension"
+    SENTINELS = "sentinels"
     CONNECT = "connect"
     PASSWORD = "password"  # noqa: S105 - the step, not a password
     CLUSTER = "cluster"
@@ -89,6 +91,7 @@ class TrialStage(StrEnum):
 
 
 CAUSES = {
+    TrialStage.SENTINELS: ("sentinels",),
     TrialStage.CONNECT: ("hostname", "port"),
     TrialStage.PASSWORD: ("password", "username"),
     TrialStage.CLUSTER: ("hostname",),
@@ -150,6 +153,7 @@ class RedisUse:
         is_direct: it connects to the configured address, and not to the master that Sentinel names.
         keys: the start of its keys, after the configured prefix.
         server: the ID of the server, which may have several addresses; empty if it is unknown.
+        lost_groups: the groups that a cache has by default, but not in the settings.
     """
 
     name: str
@@ -162,6 +166,7 @@ class RedisUse:
     failure: Failure | None = None
     keys: str = ""
     server: str = ""
+    lost_groups: tuple[str, ...] = ()
 
     @property
     def is_core(self) -> bool:
@@ -172,6 +177,11 @@ class RedisUse:
     def is_like_core(self) -> bool:
         """Say whether its class is or extends one of TYPO3 core."""
         return self.origin in {Origin.CORE, Origin.EXTENDS}
+
+    @property
+    def is_of_extension(self) -> bool:
+        """Say whether its class belongs to the extension `redis_sentinel`."""
+        return self.origin is Origin.EXTENSION
 
     @property
     def address(self) -> str | None:
@@ -217,8 +227,11 @@ class NamedServer:
     """
 
     trouble: str = ""
+    id: str = ""
     policy: str = ""
     maxmemory: int = 0
+    used_memory: int = 0
+    has_expiring_keys: bool = False
     role: str = ""
     replicas: int = 0
     direct: bool | None = None
@@ -258,6 +271,7 @@ class Site:
     Args:
         typo3: the version, None if unknown.
         modes: the permissions of files with passwords, by name.
+        unread: files of extensions that may set Redis, and that the check cannot run.
     """
 
     typo3: str | None
@@ -269,6 +283,8 @@ class Site:
     garbage: Garbage
     modes: Mapping[str, int]
     variables: Variables = Variables()
+    has_apcu: bool = True
+    unread: tuple[str, ...] = ()
 
     @property
     def version(self) -> Typo3Version | None:
@@ -305,6 +321,8 @@ def read_site(report: Mapping[str, Any]) -> Site:
         variables=Variables(
             tuple(variables.get("missing", {}).values()), variables.get("redis", False)
         ),
+        has_apcu=report.get("apcu", True),
+        unread=tuple(report.get("unread", {}).values()),
     )
 
 
@@ -321,6 +339,7 @@ def _redis_uses(report: Mapping[str, Any], name: str, keys: str = "") -> tuple[R
             failure=_failure(part),
             keys=keys,
             server=part.get("server", ""),
+            lost_groups=tuple(part.get("lost_groups", {}).values()),
         )
         for key, part in report.items()
     )

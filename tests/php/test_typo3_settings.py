@@ -29,7 +29,14 @@ $server = ['hostname' => '%(host)s', 'port' => %(port)s, 'connectionTimeout' => 
 $login = ['hostname' => '%(host)s', 'port' => %(port)s, 'password' => '%(password)s'];
 $system = &$GLOBALS['TYPO3_CONF_VARS']['SYS'];
 $caches = &$system['caching']['cacheConfigurations'];
+$defaults = $caches;
 """
+END = """
+foreach ($defaults as $name => $default) {
+    $caches[$name] += $default;
+}
+"""
+"""Most tests assign whole entries, which drops the groups."""
 PAGES = "$caches['pages'] = ['backend' => $cache, 'options' => ['database' => %s] + $login];"
 Write = Callable[..., Path]
 
@@ -38,13 +45,13 @@ Write = Callable[..., Path]
 def write(tmp_path: Path, pair: Pair) -> Write:
     """Return a function that writes a site whose `additional.php` ends with some code."""
 
-    def write_site(code: str, settings: str = SETTINGS) -> Path:
+    def write_site(code: str, settings: str = SETTINGS, end: str = END) -> Path:
         system = tmp_path / "site" / "config" / "system"
         system.mkdir(parents=True, exist_ok=True)
         server = pair.master
         values = {"host": ADDRESS, "port": server.port, "password": server.password}
         (system / "settings.php").write_text(settings)
-        (system / "additional.php").write_text(BEGIN % values + code)
+        (system / "additional.php").write_text(BEGIN % values + code + end)
         return tmp_path / "site"
 
     return write_site
@@ -162,6 +169,24 @@ $system['session']['FE'] = ['backend' => $session,
 $system['locking']['redis'] = ['database' => 4] + $server;
 """)
     assert wrong(findings(folder)) == {"sessions FE: password", "locks: password"}
+
+
+def test_assignment_of_a_whole_entry_loses_its_groups(write: Write) -> None:
+    assert wrong(findings(write(PAGES % 3, end=""))) == {"pages: groups"}
+    assert not wrong(findings(write(PAGES % 3 + "$caches['pages']['groups'] = ['pages'];", end="")))
+
+
+@pytest.mark.parametrize("extension", ["packages/shop", "vendor/acme/shop", "typo3conf/ext/shop"])
+def test_redis_in_an_extension_is_reported_as_not_checked(extension: str, write: Write) -> None:
+    folder = write("")
+    path = folder / extension / "ext_localconf.php"
+    path.parent.mkdir(parents=True)
+    path.write_text("<?php // Redis\n$GLOBALS['TYPO3_CONF_VARS']['FE']['debug'] = false;")
+    assert not read(folder).unread
+    path.write_text(BEGIN + PAGES)
+    report = findings(folder)
+    assert report[f"{extension}/ext_localconf.php"].now == "names Redis, not checked"
+    assert "Redis" not in report
 
 
 def test_missing_database_is_wrong(write: Write) -> None:

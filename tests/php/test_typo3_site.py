@@ -45,10 +45,13 @@ def test_report_has_values_and_types_but_no_passwords(typo3: Path, pair: Pair) -
 
 
 def test_report_has_properties_of_the_server(typo3: Path, pair: Pair) -> None:
-    with pair.master.configured(maxmemory_policy="allkeys-lru"):
+    with pair.master.configured(maxmemory_policy="allkeys-lru", maxmemory="1gb"):
+        with pair.master.client as client:
+            client.set("expires", "", ex=600)
         (server,) = create_report(typo3)["servers"].values()
     expected = {"policy": "allkeys-lru", "role": "master", "replicas": 1, "direct": True}
-    assert server | expected == server
+    assert server | expected | {"has_expiring_keys": True} == server
+    assert 0 < server["used_memory"] < server["maxmemory"] == 1 << 30
 
 
 @pytest.mark.parametrize("stage", ["password", "connect"])
@@ -72,7 +75,7 @@ def test_failed_connection_is_reported_without_the_password(
 def test_findings_of_a_site_with_wrong_settings(typo3: Path) -> None:
     findings = check_typo3(php.local_php(typo3))
     wrong = {finding.setting for finding in findings if finding.is_wrong}
-    assert wrong == {"pages: database", "pages: secretive"}
+    assert wrong == {"pages: database", "pages: secretive", "pages: groups"}
     others = {finding.setting for finding in findings if not finding.is_wrong}
     assert {"pages: connectionTimeout", "scheduler: garbage of caches", "settings.php"} <= others
 

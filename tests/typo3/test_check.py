@@ -37,10 +37,17 @@ foreach (['cache_pages', 'cache_hash'] as $index => $name) {
 class_exists('ReadTimeoutBackend', false)
     || eval('class ReadTimeoutBackend extends ' . RedisBackend::class
         . '{ protected function setReadTimeout(int $seconds): void {} }');
-$caches['pages'] = ['backend' => 'ReadTimeoutBackend',
+$caches['pages'] = ['backend' => 'ReadTimeoutBackend', 'groups' => ['pages'],
     'options' => ['readTimeout' => 2, 'connectionTimeout' => 1, 'database' => 1] + $server];
 """,
         set(),
+    ),
+    "a whole entry, as TYPO3's manual assigns it": (
+        """
+$caches['pages'] = ['backend' => RedisBackend::class,
+    'options' => ['connectionTimeout' => 1, 'database' => 1] + $server];
+""",
+        {"pages: groups"},
     ),
     "sessions with the defaults of core": (
         """
@@ -68,7 +75,7 @@ def test_common_settings_have_no_other_findings(
     folder = site("13.4")
     write_site(folder, BEGIN % (ADDRESS, redis.port, redis.password) + code)
     with redis.client as client:
-        client.config_set("maxmemory-policy", "volatile-ttl")
+        client.config_set("maxmemory-policy", "volatile-ttl", "maxmemory", "1gb")
     findings = typo3_site.check_typo3(php.local_php(folder))
     assert {finding.setting for finding in findings} - EXPECTED == settings
 
@@ -109,7 +116,7 @@ def test_printed_settings_have_no_other_findings(
     folder = site(version.name)
     write_site(folder, write_settings(version, redis, tmp_path).read_text())
     with redis.client as client:
-        client.config_set("maxmemory-policy", "volatile-ttl")
+        client.config_set("maxmemory-policy", "volatile-ttl", "maxmemory", "1gb")
     report = php.local_php(folder)
     assert report.version is version
     assert {cache.name for cache in report.caches} == set(version.caches)

@@ -8,7 +8,7 @@ use TYPO3\CMS\Core\Core\Bootstrap;
 use TYPO3\CMS\Core\Session\Backend\Exception\SessionNotFoundException;
 use TYPO3\CMS\Core\Session\SessionManager;
 
-/** Tests each part of a site: first its server with php-redis, then the part with TYPO3's own classes. */
+/** Tests each part of a site: first its server, then the part with TYPO3's own classes. */
 final class ConnectionTest
 {
     private const KEY = 'redis-ha';
@@ -18,8 +18,6 @@ final class ConnectionTest
     private array $unreachable = [];
     /** @var array<string, array<string, mixed>> the properties of the other servers, by address */
     private array $servers = [];
-    /** @var array<string, string> what identifies each server, also if it has several addresses */
-    private array $ids = [];
 
     public function __construct(private readonly Site $site)
     {
@@ -40,16 +38,19 @@ final class ConnectionTest
     public function run(string $name, Part $part): array
     {
         $server = new Server($part->serverOptions($this->site->version), $part->write(self::KEY));
-        $failure = $part->isDirect() || isset($part->options['hostname']) ? $this->testServer($server) : null;
-        if (!$part->isDirect()) {
-            $failure = null; // it uses Sentinel, which names another server
+        if ($part->client !== null) {
+            $master = new ExtensionServer($part->client, (int)($part->options['database'] ?? 0), $part->write(self::KEY));
+            $failure = $this->testServer($server->address, $master);
+            $isTested = $failure === null && $this->site->isComplete();
+        } else {
+            $failure = $this->testWithPhpRedis($part, $server);
+            $isTested = ($failure['stage'] ?? '') !== 'connect' && $this->site->isComplete();
         }
-        $isTested = $this->site->isComplete() && ($failure['stage'] ?? '') !== 'connect';
         $error = $isTested ? $this->testTypo3($name, $part, $server) : null;
         // TYPO3's classes are not asked to write. Those of core fail if they cannot.
         $isReadable = !in_array($failure['stage'] ?? '', ['rights', 'write', 'cluster'], true);
         return [
-            'server' => $this->ids[$server->address] ?? '',
+            'server' => $this->servers[$server->address]['id'] ?? '',
             'failure' => $failure ?? $error,
             'tolerant' => $isTested && $failure !== null && $error === null
                 && ($isReadable || $part->origin() !== 'core'),
@@ -57,21 +58,29 @@ final class ConnectionTest
     }
 
     /** @return ?array{stage: string, why: string} */
-    private function testServer(Server $server): ?array
+    private function testWithPhpRedis(Part $part, Server $server): ?array
     {
-        if (!class_exists(\Redis::class)) {
-            return ['stage' => 'extension', 'why' => 'this PHP has no extension `redis`'];
+        if (!$part->isDirect() && !isset($part->options['hostname'])) {
+            return null;
         }
-        if (isset($this->unreachable[$server->address])) {
-            return $this->unreachable[$server->address];
+        $failure = class_exists(\Redis::class)
+            ? $this->testServer($server->address, $server)
+            : ['stage' => 'extension', 'why' => 'this PHP has no extension `redis`'];
+        return $part->isDirect() ? $failure : null; // otherwise it uses Sentinel, which names another server
+    }
+
+    /** @return ?array{stage: string, why: string} */
+    private function testServer(string $address, Server|ExtensionServer $server): ?array
+    {
+        if (isset($this->unreachable[$address])) {
+            return $this->unreachable[$address];
         }
         [$failure, $properties] = $server->test();
-        if (($failure['stage'] ?? '') === 'connect') {
-            $this->unreachable[$server->address] = $failure;
+        if (in_array($failure['stage'] ?? '', ['connect', 'sentinels'], true)) {
+            $this->unreachable[$address] = $failure;
         }
         if ($properties !== null) {
-            $this->ids[$server->address] = $server->id();
-            $this->servers[$server->address] ??= $properties;
+            $this->servers[$address] ??= $properties;
         }
         return $failure;
     }

@@ -19,6 +19,7 @@ final class Folder
     /** These versions of TYPO3 move the old files to the new folder at the next request. */
     private const MOVING_VERSIONS = [12, 13];
     private const VERSION_FILES = ['vendor/typo3/cms-core', 'typo3/sysext/core', '*/typo3/sysext/core'];
+    private const KNOWN_EXTENSIONS = '#(/typo3/cms-[\w-]+|distributed[-_]locks|redis[-_]sentinel)/[^/]+$#';
     private const SUBFOLDERS = ['*', '*/*', '*/*/*'];
     private const MOST_SUGGESTIONS = 3;
 
@@ -85,6 +86,18 @@ final class Folder
             }
         }
         return null;
+    }
+
+    /** @return list<string> the file `ext_localconf.php` of each extension whose settings the check does not know */
+    public function extensionFiles(): array
+    {
+        $vendor = dirname($this->autoloader() ?? "$this->root/vendor/autoload.php");
+        $paths = [];
+        foreach (["$this->root/packages/*", "{$this->web()}/typo3conf/ext/*", "$vendor/*/*"] as $folder) {
+            array_push($paths, ...(glob("$folder/ext_localconf.php") ?: []));
+        }
+        $unknown = preg_grep(self::KNOWN_EXTENSIONS, $paths, PREG_GREP_INVERT);
+        return array_values(array_unique(array_map(realpath(...), $unknown)));
     }
 
     /** Return the document root of the web server. */

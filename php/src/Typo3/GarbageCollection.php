@@ -17,11 +17,14 @@ final class GarbageCollection
     public static function report(#[\SensitiveParameter] array $connection, array $classes): array
     {
         try {
-            $tasks = Database::open($connection)
-                ->query('SELECT * FROM tx_scheduler_task WHERE disable = 0 AND deleted = 0')
-                ->fetchAll(\PDO::FETCH_ASSOC);
-        } catch (\Throwable) {
-            return ['trouble' => "the site's database does not answer"];
+            $database = Database::open($connection);
+            $tasks = $database->rows('SELECT * FROM tx_scheduler_task WHERE disable = 0 AND deleted = 0');
+        } catch (\Throwable $error) {
+            return ['trouble' => match (true) {
+                isset($database) => "the site's database has no tasks of the scheduler",
+                $error->getMessage() === 'could not find driver' => "this PHP has no driver for the site's database",
+                default => "the site's database does not answer",
+            }];
         }
         $times = [];
         foreach ($classes as $class) {

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3;
 
+use RedisHa\Sentinel\Client;
+use RedisHa\Typo3Sentinel\Clients;
 use TYPO3\CMS\Core\Cache\Backend\RedisBackend;
 use TYPO3\CMS\Core\Session\Backend\RedisSessionBackend;
 
@@ -11,6 +13,12 @@ use TYPO3\CMS\Core\Session\Backend\RedisSessionBackend;
 final class Part
 {
     public const LOCKS = 'B13\DistributedLocks\RedisLockingStrategy';
+    /** The classes of the extension `redis_sentinel`. */
+    public const EXTENSION_CLASSES = [
+        'cache' => 'RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend',
+        'session' => 'RedisHa\Typo3Sentinel\Session\RedisSentinelSessions',
+        'lock' => 'RedisHa\Typo3Sentinel\Locking\RedisSentinelLock',
+    ];
     private const CORE_CLASSES = [
         'cache' => RedisBackend::class,
         'session' => RedisSessionBackend::class,
@@ -28,6 +36,10 @@ final class Part
     ];
 
     public readonly string $backend;
+    /** @var array<string, mixed> */
+    public readonly array $options;
+    /** The connection of the extension `redis_sentinel`; null for other classes. */
+    public readonly ?Client $client;
 
     /**
      * @param array<string, mixed> $options
@@ -35,17 +47,34 @@ final class Part
      */
     public function __construct(
         public readonly string $kind,
+        string $name,
         string $backend,
-        #[\SensitiveParameter] public readonly array $options,
+        #[\SensitiveParameter] array $options,
         #[\SensitiveParameter] private readonly array $beside = [],
     ) {
         $this->backend = ltrim($backend, '\\');
+        // Sessions of backend and frontend have the same servers.
+        $part = $kind === 'cache' ? $name : "{$kind}s";
+        $this->client = $this->origin() === 'extension' ? Clients::fromOptions($options, $part) : null;
+        $this->options = ($this->client === null ? [] : self::servers($this->client)) + $options;
+    }
+
+    /** @return array<string, mixed> the servers of the extension as options, which `Setup::apply()` keeps out of them */
+    private static function servers(Client $client): array
+    {
+        $settings = $client->settings;
+        return [
+            'hostname' => (string)($settings->server ?? "$settings->master at {$settings->sentinels[0]}"),
+            'port' => 0,
+            'password' => $settings->login->password->reveal(),
+            'sentinels' => [...array_map('strval', $settings->sentinels), $settings->sentinelLogin->password->reveal()],
+        ];
     }
 
     /** Return whether it uses Redis, as its class, its parent class or its options show. */
     public function isRedis(): bool
     {
-        if (in_array($this->origin(), ['core', 'extends'], true)) {
+        if (in_array($this->origin(), ['core', 'extends', 'extension'], true)) {
             return true;
         }
         $isOfCore = str_starts_with($this->backend, 'TYPO3\CMS\\') && !str_contains($this->backend, 'Redis');
@@ -55,7 +84,7 @@ final class Part
         return preg_match(self::NAMES, $this->backend) || preg_grep(self::OPTIONS, array_keys($this->options)) !== [];
     }
 
-    /** Return `core`, `extends` for a subclass of core's class, `other`, or `unknown` for a missing class. */
+    /** Return `core`, `extends` for a subclass, `extension` for `redis_sentinel`, `other`, or `unknown` if it is missing. */
     public function origin(): string
     {
         $core = self::CORE_CLASSES[$this->kind];
@@ -71,6 +100,7 @@ final class Part
         return match (true) {
             !$exists => 'unknown',
             is_subclass_of($this->backend, $core) => 'extends',
+            is_a($this->backend, self::EXTENSION_CLASSES[$this->kind], true) => 'extension',
             default => 'other',
         };
     }

@@ -54,6 +54,7 @@ final class Report
         $report = [
             'typo3' => $site->version,
             'php' => PHP_VERSION,
+            'apcu' => extension_loaded('apcu') && filter_var(ini_get('apc.enabled'), FILTER_VALIDATE_BOOL),
             'socket_timeout_s' => (int)ini_get('default_socket_timeout'),
         ];
         $test = $variables->hasMarks() ? null : new ConnectionTest($site);
@@ -67,11 +68,15 @@ final class Report
         if ($test === null) {
             return $report;
         }
+        foreach (array_keys($caches) as $name) {
+            $report['caches'][$name]['lost_groups'] = $site->lostGroups((string)$name);
+        }
         $classes = array_map(static fn(Part $part): string => $part->backend, $caches);
         return $report + [
             'servers' => $test->servers(),
             'garbage' => GarbageCollection::report($site->database(), array_values(array_unique($classes))),
             'variables' => $variables->missing($site->folder),
+            'unread' => Variables::unreadFiles($site->folder),
             'modes' => $site->modes(),
         ];
     }

@@ -14,7 +14,6 @@ final class Server
     public readonly string $address;
     private readonly string $host;
     private readonly int $port;
-    private string $id = '';
 
     /**
      * @param array<string, mixed> $options
@@ -56,22 +55,39 @@ final class Server
                 $error = $exception->getMessage();
             }
             if ($error !== null) {
-                $stage = match (1) {
-                    preg_match('/^(NOAUTH|WRONGPASS|DENIED)/', $error) => 'password',
-                    preg_match('/^NOPERM/', $error) => 'rights',
-                    default => $stage,
-                };
+                $stage = self::stage($error, $stage);
                 // Some versions of php-redis return the line end as well.
                 return [['stage' => $stage, 'why' => rtrim($this->mask($error), "\0..\x20")], null];
             }
         }
-        return [null, $this->properties($redis)];
+        return [null, $this->ask($redis)];
     }
 
-    /** Return the ID of the running server; empty before the test, or if the user may not ask. */
-    public function id(): string
+    /** Return the stage that an error belongs to: any step may be the first that needs a login or a right. */
+    public static function stage(string $error, string $step): string
     {
-        return $this->id;
+        return match (1) {
+            preg_match('/(^|answers )(NOAUTH|WRONGPASS|DENIED|ERR AUTH)/', $error) => 'password',
+            preg_match('/(^|answers )NOPERM/', $error) => 'rights',
+            default => $step,
+        };
+    }
+
+    /**
+     * @param array<string, int|float|string> $info the fields of INFO
+     * @return array<string, mixed>
+     */
+    public static function properties(array $info): array
+    {
+        return [
+            'id' => (string)($info['run_id'] ?? ''),
+            'policy' => $info['maxmemory_policy'] ?? null,
+            'maxmemory' => (int)($info['maxmemory'] ?? 0),
+            'used_memory' => (int)($info['used_memory'] ?? 0) - (int)($info['mem_not_counted_for_evict'] ?? 0),
+            'has_expiring_keys' => preg_grep('/^keys=\d+,expires=[1-9]/', $info) !== [],
+            'role' => $info['role'] ?? null,
+            'replicas' => (int)($info['connected_slaves'] ?? 0),
+        ];
     }
 
     /** Return whether it is no node of a Redis Cluster; true if the user may not ask. */
@@ -116,7 +132,7 @@ final class Server
     }
 
     /** @return array<string, mixed> */
-    private function properties(\Redis $redis): array
+    private function ask(\Redis $redis): array
     {
         try {
             $info = $redis->info();
@@ -126,14 +142,7 @@ final class Server
         if (!is_array($info)) {
             return ['trouble' => 'the user may not run INFO'];
         }
-        $this->id = (string)($info['run_id'] ?? '');
-        return [
-            'policy' => $info['maxmemory_policy'] ?? null,
-            'maxmemory' => (int)($info['maxmemory'] ?? 0),
-            'role' => $info['role'] ?? null,
-            'replicas' => (int)($info['connected_slaves'] ?? 0),
-            'direct' => $this->isDirect($redis),
-        ];
+        return self::properties($info) + ['direct' => $this->isDirect($redis)];
     }
 
     /** Return whether the address belongs to the server itself, not to a proxy; null if unknown. */

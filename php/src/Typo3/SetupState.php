@@ -52,8 +52,8 @@ enum SetupState: string
         }
         $database = Database::open($connection);
         try {
-            return (int)$database->query("SELECT COUNT(*) FROM $table")->fetchColumn();
-        } catch (\PDOException) {
+            return $database->count($table);
+        } catch (\RuntimeException) {
             return null;
         }
     }

@@ -4,8 +4,12 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3;
 
+use Composer\Autoload\ClassLoader;
 use Composer\InstalledVersions;
+use RedisHa\Typo3Sentinel\Setup;
 use TYPO3\CMS\Core\Configuration\ConfigurationManager;
+use TYPO3\CMS\Core\Core\ClassLoadingInformation;
+use TYPO3\CMS\Core\Core\Environment;
 use TYPO3\CMS\Core\Core\SystemEnvironmentBuilder;
 use TYPO3\CMS\Core\Information\Typo3Version;
 use TYPO3\CMS\Core\Utility\ArrayUtility;
@@ -16,12 +20,16 @@ final class Site
     /** Keys with secret values, at any level of the settings. */
     private const SECRETS = ['password', 'encryptionKey', 'installToolPassword'];
 
-    /** @param array<string, mixed> $settings */
+    /** @var array<string, mixed> */
+    private readonly array $settings;
+
+    /** @param array<string, mixed> $defaults */
     private function __construct(
         public readonly Folder $folder,
         public readonly ?string $version,
-        #[\SensitiveParameter] private readonly array $settings,
+        private readonly array $defaults,
     ) {
+        $this->settings = self::readFiles($folder, $defaults);
     }
 
     /** @throws \RuntimeException there is no site, or its settings need packages that are not installed */
@@ -29,15 +37,12 @@ final class Site
     {
         $folder = Folder::find($path);
         $autoloader = $folder->autoloader();
-        if ($autoloader !== null) {
-            require $autoloader;
-        }
+        $loader = $autoloader === null ? null : require $autoloader;
         if (class_exists(SystemEnvironmentBuilder::class)) {
-            return self::loadWithTypo3($folder);
+            return self::loadWithTypo3($folder, $loader);
         }
         try {
-            $defaults = Defaults::of($folder->version());
-            return new self($folder, $folder->version(), self::readFiles($folder, $defaults));
+            return new self($folder, $folder->version(), Defaults::of($folder->version()));
         } catch (\Error $error) {
             if (!preg_match('/not found|undefined|\bnull\b/i', $error->getMessage())) {
                 throw $error;
@@ -47,14 +52,19 @@ final class Site
         }
     }
 
-    private static function loadWithTypo3(Folder $folder): self
+    private static function loadWithTypo3(Folder $folder, mixed $loader): self
     {
         foreach (['TYPO3_PATH_APP' => $folder->root, 'TYPO3_PATH_ROOT' => $folder->web()] as $name => $path) {
             getenv($name) || putenv("$name=$path");
         }
         SystemEnvironmentBuilder::run(0, SystemEnvironmentBuilder::REQUESTTYPE_CLI);
+        if (!Environment::isComposerMode() && $loader instanceof ClassLoader) {
+            // In classic mode TYPO3 has its own list of the classes of extensions.
+            ClassLoadingInformation::setClassLoader($loader);
+            ClassLoadingInformation::registerClassLoadingInformation();
+        }
         $defaults = (new ConfigurationManager())->getDefaultConfiguration();
-        return new self($folder, (new Typo3Version())->getVersion(), self::readFiles($folder, $defaults));
+        return new self($folder, (new Typo3Version())->getVersion(), $defaults);
     }
 
     /**
@@ -100,6 +110,14 @@ final class Site
         return $this->parts('cache', $this->settings['SYS']['caching']['cacheConfigurations'] ?? []);
     }
 
+    /** @return list<string> the groups that a cache has by default, but not in the settings */
+    public function lostGroups(string $cache): array
+    {
+        $groups = static fn(array $settings): array
+            => (array)($settings['SYS']['caching']['cacheConfigurations'][$cache]['groups'] ?? []);
+        return array_values(array_diff($groups($this->defaults), $groups($this->settings), ['all']));
+    }
+
     /** @return array<string, Part> the sessions in Redis: `BE` and `FE` */
     public function sessions(): array
     {
@@ -120,7 +138,11 @@ final class Site
                 $strategies[$class] = $strategy + ['backend' => $class, 'options' => $strategy];
             }
         }
-        $locks = $isUsed ? ['redis' => new Part('lock', Part::LOCKS, $options)] : [];
+        if (class_exists(Setup::class, false) && Setup::lockDatabase() !== null) {
+            $class = Part::EXTENSION_CLASSES['lock'];
+            $strategies[$class] = ['backend' => $class, 'options' => ['database' => Setup::lockDatabase()]];
+        }
+        $locks = $isUsed ? ['redis' => new Part('lock', 'redis', Part::LOCKS, $options)] : [];
         return $locks + $this->parts('lock', $strategies);
     }
 
@@ -161,7 +183,7 @@ final class Site
         foreach (array_filter($configurations, is_array(...)) as $name => $configuration) {
             $options = (array)($configuration['options'] ?? []);
             $beside = $kind === 'lock' ? [] : array_diff_key($configuration, ['options' => true]);
-            $part = new Part($kind, (string)($configuration['backend'] ?? ''), $options, $beside);
+            $part = new Part($kind, (string)$name, (string)($configuration['backend'] ?? ''), $options, $beside);
             if ($part->isRedis()) {
                 $parts[(string)$name] = $part;
             }

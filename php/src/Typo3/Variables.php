@@ -15,6 +15,8 @@ final class Variables
     /** Folders with code of packages. */
     public const PACKAGES = '#/(vendor|typo3|typo3_src)/#';
     private const REDIS = '/redis|valkey|keydb/i';
+    /** Words of code that changes caches, sessions or locks, or runs another file. */
+    private const SETTINGS = '/^(TYPO3_CONF_VARS|apply|(require|include)(_once)?)$/';
     private const NAME = '/^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/';
     /** Names of variables with a URL, of which settings use the parts. */
     private const URL = '/(^|_)(URL|URI|DSN)$/';
@@ -96,6 +98,19 @@ final class Variables
             static fn(string $name): bool => getenv($name) === false && !isset($_ENV[$name]) && !isset($_SERVER[$name]),
         );
         return ['missing' => array_values($missing), 'redis' => $isRedisNamed];
+    }
+
+    /** @return list<string> the files of extensions that may set Redis after the settings. Only TYPO3 can run them. */
+    public static function unreadFiles(Folder $folder): array
+    {
+        $paths = [];
+        foreach ($folder->extensionFiles() as $path) {
+            [$words] = self::parsePhp((string)file_get_contents($path, length: self::MOST_BYTES));
+            if (preg_grep(self::REDIS, $words) !== [] && preg_grep(self::SETTINGS, $words) !== []) {
+                $paths[] = str_replace("$folder->root/", '', $path);
+            }
+        }
+        return $paths;
     }
 
     /** @return list<string> the files that PHP has read, and others in the same folders */

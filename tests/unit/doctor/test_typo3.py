@@ -97,6 +97,7 @@ def with_server(**changed: Any) -> Site:
     return site(servers={"127.0.0.1:6379": replace(REDIS, **changed)})
 
 
+WITH_EXTENSION = changed_cache(origin=Origin.EXTENSION)
 REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
     "port as text": (typo3_options.option_values, with_cache(port="6379"), WRONG),
     "port as text, TYPO3 12": (
@@ -358,6 +359,17 @@ REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
         site(modes={"settings.php": 0o664}),
         RISKY,
     ),
+    "lost group pages": (typo3_options.lost_groups, changed_cache(lost_groups=("pages",)), WRONG),
+    "lost group system": (typo3_options.lost_groups, changed_cache(lost_groups=("system",)), RISKY),
+    "caches without a limit": (typo3_servers.memory, with_server(maxmemory=0), NOTE),
+    "full, and no key expires": (typo3_servers.memory, with_server(used_memory=1 << 28), RISKY),
+    "extension without APCu": (typo3_servers.apcu, replace(WITH_EXTENSION, has_apcu=False), RISKY),
+    "Redis in an extension": (typo3_site.unread_files, site(unread=("ext_localconf.php",)), RISKY),
+    "missing database of the extension": (
+        typo3_servers.usable_server,
+        changed_cache(origin=Origin.EXTENSION, failure=Failure(Stage.DATABASE, "no")),
+        WRONG,
+    ),
     "site without Redis": (typo3_site.uses_redis, site(caches=(), sessions=(), locks=()), NOTE),
 }
 ACCEPTED: dict[str, tuple[Rule, Site]] = {
@@ -503,6 +515,18 @@ ACCEPTED: dict[str, tuple[Rule, Site]] = {
         typo3_site.readable_settings,
         site(modes={"settings.php": 0o660}),
     ),
+    "all groups": (typo3_options.lost_groups, GOOD),
+    "full of keys that expire": (
+        typo3_servers.memory,
+        with_server(used_memory=1 << 28, has_expiring_keys=True),
+    ),
+    "no eviction of sessions": (
+        typo3_servers.eviction_policy,
+        replace(with_server(policy="noeviction"), caches=()),
+    ),
+    "extension with APCu": (typo3_servers.apcu, WITH_EXTENSION),
+    "core without APCu": (typo3_servers.apcu, site(has_apcu=False)),
+    "no Redis in extensions": (typo3_site.unread_files, GOOD),
     "site uses Redis": (typo3_site.uses_redis, GOOD),
 }
 
