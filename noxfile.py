@@ -295,11 +295,9 @@ SUITES = {
     "killed": Suite(
         "Test that `up` reverts the changes of killed commands.", EVERYWHERE, nodes=WITHOUT_WEB
     ),
-    "guard": Suite(
-        "Test that only a replica with all data is promoted, and no master starts without its "
-        "data.",
-        EVERYWHERE,
-        _own("guard"),
+    "guard": Suite("Test that crashes and boots in an unlucky order lose no write.", LOCAL),
+    "power_cut": Suite(
+        "Test that machines that boot in an unlucky order lose no write.", DOCKER, _own("power-cut")
     ),
     "newest_data": Suite(
         "Test that newer data are never replaced by older data or by none.",

@@ -1,159 +1,263 @@
-"""Only a replica with all data is promoted, and no master starts without its data."""
+"""Crashes, boots and restarts in an unlucky order lose no confirmed write.
 
-from collections.abc import Iterator
+The tests share three local nodes. Unless a test runs a command, the guards repair the set alone.
+"""
+
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from dataclasses import dataclass, replace
+from signal import SIGCONT, SIGSTOP
 
 import pytest
 
-from redis_ha.cluster import data, processes, query, wait
-from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import NotStarted
-from redis_ha.nodes import Node
-from redis_ha.nodes.environment import Environment
-from redis_ha.provision.apply import provision_required
-from redis_ha.roles.redis import NOTES
 from redis_ha.wait import now_s, pause_until, poll, wait_until
+from tests.soak.disk import Disk
+from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, Nodes, Setup, started
+from tests.soak.writer import RETURNS_S, Writer, in_memory
+from tests.suites.local_set import succeeded
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.usefixtures("quick_sentinels")]
+pytestmark = pytest.mark.timeout(600)
 
-KEYS = 1000
-FAILOVER_S = 40
-DATA = "/var/lib/redis/appendonlydir"
+HEAD_START_S = 5
+"""The time in which Sentinel would promote a server that returns before the others."""
+TimeLimit = Callable[[float, float], None]
 
 
-def are_notes_current(environment: Environment) -> bool:
-    """Say whether the guards, which save notes every second, know that all nodes are in sync."""
-    paths = [(node, node.path(NOTES)) for node in environment.redis_nodes]
-    notes = [data.ReplicationNote.read(node.read(path)[path] or "") for node, path in paths]
-    states = {(note.history, note.is_synced, note.keys) for note in notes if note}
-    return all(notes) and {state[1:] for state in states} == {(True, KEYS)} and len(states) == 1
+@dataclass(frozen=True)
+class Case:
+    """A healthy set at the beginning of a test."""
+
+    nodes: Nodes
+    writer: Writer
+    master: str
+    replicas: list[str]
+
+    def write(self) -> None:
+        assert self.writer.write(), "no master confirms a write"
+
+    def give_head_start(self, *names: str, timeout_s: float = HEAD_START_S) -> None:
+        """Wait until one of these nodes is the master, if it ever will be."""
+        poll(lambda: self.nodes.master() in names, timeout_s=timeout_s, interval_s=0.3)
+
+    def fail_over(self, *roles: str) -> str:
+        """Kill processes of the master, and return the master that takes the next write."""
+        self.nodes.kill([self.master], *roles)
+        self.write()
+        return wait_until(self.nodes.master, what="a master", timeout_s=RETURNS_S)
+
+    def assert_nothing_lost(self) -> None:
+        """Start all processes, wait until the set is whole, and look for every confirmed write."""
+        nodes = self.nodes
+        nodes.start(nodes.names, *MACHINE)
+        self.write()
+        wait_until(
+            lambda: sum(map(nodes.is_linked, nodes.names)) == 2,
+            what="both replicas have a link",
+            timeout_s=RETURNS_S,
+        )
+        lost = poll(self._count_lost, accept=lambda lost: not any(lost.values()), timeout_s=10)
+        assert lost == dict.fromkeys(nodes.names, 0)
+        wait_until(
+            lambda: nodes.run("status", "--json").record["problems"],
+            accept=lambda problems: not problems,
+            what="status is healthy",
+            timeout_s=RETURNS_S,
+            interval_s=0.5,
+        )
+
+    def _count_lost(self) -> dict[str, int]:
+        confirmed = self.writer.confirmed.copy()
+        return {name: len(confirmed - in_memory(self.nodes, name)) for name in self.nodes.names}
+
+
+@pytest.fixture(scope="module")
+def shared() -> Iterator[tuple[ExitStack, list[Writer]]]:
+    """Return the running nodes with their writer, if there are any."""
+    with ExitStack() as stack:
+        yield stack, []
 
 
 @pytest.fixture
-def nodes(environment: Environment) -> Iterator[tuple[Node, Node, Node]]:
-    """Return the master and both replicas, filled with data; all are started again afterwards."""
-    master = str(wait.wait_settled(environment).master)
-    with redis_client(environment, environment.node(master)) as client:
-        client.flushall()
-        client.mset({f"guard:{number}": number for number in range(KEYS)})
-        client.wait(2, 900)
+def case(shared: tuple[ExitStack, list[Writer]], request: pytest.FixtureRequest) -> Iterator[Case]:
+    """Return the nodes of the last test, or new ones if it has failed."""
+    stack, writers = shared
+    writer = writers.pop() if writers else Writer(stack.enter_context(started(Setup())))
+    nodes, failures = writer.nodes, request.session.testsfailed
+    assert writer.write()
+    master = wait_until(nodes.master, what="a master", timeout_s=RETURNS_S)
+    yield Case(nodes, writer, master, [name for name in nodes.names if name != master])
+    if request.session.testsfailed > failures:
+        print(f"The logs are in {nodes.save_logs(request.node.name)}")
+        stack.close()
+    else:
+        writers.append(writer)
+
+
+def test_earlier_master_boots_before_the_last_one(case: Case) -> None:
+    last = case.fail_over(*MACHINE)
+    case.nodes.kill(case.nodes.names, *MACHINE)
+    case.nodes.start([name for name in case.nodes.names if name != last], *MACHINE)
+    case.writer.write(timeout_s=10)
+    case.assert_nothing_lost()
+
+
+def test_emptied_replica_starts_first(case: Case) -> None:
+    emptied = case.replicas[0]
+    case.nodes.kill(case.nodes.names, REDIS)
+    Disk(case.nodes, emptied).replace_data({})
+    case.nodes.start([emptied], REDIS)
+    case.give_head_start(emptied)
+    case.assert_nothing_lost()
+
+
+def test_replica_that_has_not_saved_its_full_copy_starts_first(case: Case) -> None:
+    nodes, replica = case.nodes, case.replicas[0]
+    assert nodes.ask(replica, "CONFIG", "SET", "rdb-key-save-delay", "100000")
+    assert nodes.ask(case.master, "CONFIG", "SET", "repl-backlog-size", "16384")
+    copies = nodes.info(case.master)["sync_full"]
+    nodes.signal(SIGSTOP, [replica], REDIS)
+    assert nodes.ask(case.master, "CLIENT", "KILL", "TYPE", "replica")
+    case.writer.pad()
+    case.write()
+    nodes.signal(SIGCONT, [replica], REDIS)
     wait_until(
-        lambda: are_notes_current(environment),
-        what="the notes of all guards",
-        timeout_s=30,
+        lambda: nodes.is_linked(replica) and nodes.info(replica).get("aof_rewrite_in_progress"),
+        what="the replica saves its copy",
+        timeout_s=RETURNS_S,
     )
-    first, second = (node for node in environment.redis_nodes if node.name != master)
-    try:
-        yield environment.node(master), first, second
-    finally:
-        for node in environment.redis_nodes:
-            node.units.start("redis")
-        wait.wait_healthy(environment)
+    assert nodes.info(case.master)["sync_full"] > copies
+    pause_until(now_s() + 1.5)  # its guard sees the link
+    nodes.kill(nodes.names, REDIS)
+    nodes.start([replica], REDIS)
+    case.give_head_start(replica)
+    case.assert_nothing_lost()
 
 
-def kill(*nodes: Node) -> None:
-    """Kill Redis on nodes; it stays down until the test starts it."""
-    for node in nodes:
-        node.units.hold("redis")
-    for node in nodes:
-        node.units.kill("redis")
+def test_master_restarts_at_once_without_the_end_of_its_file(case: Case) -> None:
+    since_s = now_s()
+    case.write()
+    case.nodes.kill([case.master], REDIS)
+    Disk(case.nodes, case.master).cut(case.writer.sent_since(since_s))
+    case.assert_nothing_lost()
 
 
-def wait_for_new_master(environment: Environment, old: Node) -> Snapshot:
-    return poll(
-        lambda: query.read_snapshot(environment),
-        accept=lambda snapshot: snapshot.master not in (None, old.name),
-        timeout_s=FAILOVER_S,
-    )
+def test_master_restarts_at_once_without_data_and_note(case: Case) -> None:
+    case.nodes.kill([case.master], REDIS, GUARD)
+    Disk(case.nodes, case.master).replace_data({})
+    Disk(case.nodes, case.master).replace_notes({})
+    case.assert_nothing_lost()
 
 
-def key_count(environment: Environment, name: str | None) -> int:
-    assert name
-    with redis_client(environment, environment.node(name)) as client:
-        return client.dbsize()
-
-
-def test_a_replica_without_data_is_not_promoted(
-    environment: Environment, nodes: tuple[Node, Node, Node]
-) -> None:
-    master, empty, synced = nodes
+def test_down_and_up_after_a_failover_that_no_file_records(case: Case) -> None:
     with ExitStack() as stack:
-        with redis_client(environment, empty) as client:
-            client.config_set("masterauth", "not-the-password")
-            client.config_rewrite()
-
-        def restore_password() -> None:
-            with redis_client(environment, empty) as client:
-                client.config_set(
-                    "masterauth", environment.accounts.of("redis", "replica").password
-                )
-                client.config_rewrite()
-
-        stack.callback(restore_password)
-        empty.run("rm", "-rf", empty.path(DATA), sudo=True)
-        empty.units.restart("redis")
-        pause_until(now_s() + 3)
-        kill(master)
-        assert wait_for_new_master(environment, master).master == synced.name
-        assert key_count(environment, synced.name) == KEYS
+        for name in case.nodes.names:
+            stack.enter_context(Disk(case.nodes, name).read_only_configuration())
+        case.fail_over(REDIS)
+        case.nodes.run("down")  # it may refuse
+    succeeded(case.nodes.run("up"))
+    case.assert_nothing_lost()
 
 
-def test_after_a_short_outage_of_all_nodes_a_replica_replaces_the_lost_master(
-    environment: Environment, nodes: tuple[Node, Node, Node]
-) -> None:
-    master, *replicas = nodes
-    kill(*nodes)
-    for node in replicas:
-        node.units.start("redis")
-    snapshot = wait_for_new_master(environment, master)
-    assert snapshot.master in {node.name for node in replicas}
-    assert key_count(environment, snapshot.master) == KEYS
+@pytest.mark.parametrize("command", ["restart", "down"])
+def test_planned_stop_of_a_master_without_append_only_file(case: Case, command: str) -> None:
+    assert case.nodes.ask(case.master, "CONFIG", "SET", "appendonly", "no")
+    case.write()
+    case.nodes.run(command)  # it may refuse
+    succeeded(case.nodes.run("up"))
+    case.assert_nothing_lost()
 
 
-def test_after_a_long_outage_no_replica_is_promoted_until_up_allows_it(
-    environment: Environment, nodes: tuple[Node, Node, Node]
-) -> None:
-    master, *replicas = nodes
-    kill(*nodes)
-    for node in replicas:
-        node.units.kill("guard")
-        node.run("sed", "-i", "s/^time=[0-9]*/time=1766100000/", node.path(NOTES), sudo=True)
-        node.units.start("redis")
-        node.units.start("guard")
-    pause_until(now_s() + environment.topology.sentinel.down_after_s + 6)
-    snapshot = query.read_snapshot(environment)
-    assert snapshot.masters == []
-    (problem,) = processes.promotion_problems(environment, snapshot)
-    assert f"{master.name} has the newest data: `./inv up`" in problem
-    after = provision_required(environment, lambda step: None)
-    assert key_count(environment, after.master) == KEYS
+def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
+    case.nodes.terminate(case.nodes.names, GUARD)
+    with case.writer.running():
+        case.fail_over(REDIS)
+    succeeded(case.nodes.run("down"))
+    succeeded(case.nodes.run("up"))
+    case.assert_nothing_lost()
 
 
-def test_a_master_without_its_data_does_not_start_and_becomes_a_replica(
-    environment: Environment, nodes: tuple[Node, Node, Node]
-) -> None:
-    master = nodes[0]
-    kill(master)
-    master.run("rm", "-rf", master.path(DATA), sudo=True)
-    with pytest.raises(NotStarted, match=f"had {KEYS} keys on .* is its disk mounted"):
-        master.units.start("redis")
-    snapshot = wait_for_new_master(environment, master)
-    assert key_count(environment, snapshot.master) == KEYS
-    provision_required(environment, lambda step: None)
-    assert key_count(environment, master.name) == KEYS
+@pytest.mark.parametrize("fault", ["restarts", "hangs"])
+def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, fault: str) -> None:
+    nodes, (complete, stale) = case.nodes, case.replicas
+    nodes.signal(SIGSTOP, [stale], REDIS)
+    case.writer.pad()
+    case.write()
+    nodes.signal(SIGSTOP, [complete], REDIS)
+    nodes.kill([case.master], REDIS)
+    if fault == "restarts":
+        nodes.kill([complete], REDIS)
+        nodes.start([complete], REDIS)
+    nodes.signal(SIGCONT, [stale], REDIS)
+    case.give_head_start(stale, complete)
+    nodes.signal(SIGCONT, [complete], REDIS)
+    case.write()
+    case.assert_nothing_lost()
 
 
-def test_replicas_can_be_promoted_again_after_their_guards_were_killed(
-    environment: Environment, nodes: tuple[Node, Node, Node]
-) -> None:
-    _, *replicas = nodes
-    for node in replicas:
-        node.run("kill", "-KILL", str(node.units.pid("guard")), sudo=True)
-        node.units.restart("redis")
-    priorities = poll(
-        lambda: [view.running_priority for view in query.read_snapshot(environment).replicas],
-        accept=[100, 100].__eq__,
-        timeout_s=30,
-    )
-    assert priorities == [100, 100]
+def test_stale_replica_boots_first(case: Case) -> None:
+    nodes, stale = case.nodes, case.replicas[0]
+    nodes.kill([stale], *MACHINE)
+    case.write()
+    nodes.kill(nodes.names, REDIS)
+    nodes.start([stale], *MACHINE)
+    case.give_head_start(stale)
+    case.assert_nothing_lost()
+
+
+def test_set_returns_without_the_last_two_seconds_of_every_file(case: Case) -> None:
+    nodes, writer = case.nodes, case.writer
+    with writer.running():
+        pause_until(now_s() + 4)
+        nodes.kill(nodes.names, *MACHINE)
+        end_s = now_s()
+    for name, lost_s in zip([case.master, *case.replicas], (2, 1, 1.5), strict=True):
+        Disk(nodes, name).cut(writer.sent_since(end_s - lost_s))
+    writer.confirmed -= writer.sent_since(end_s - 2)
+    case.assert_nothing_lost()
+
+
+@pytest.mark.parametrize("absent", ["master", "replica"])
+def test_any_two_return_after_a_power_cut(case: Case, absent: str, time_limit: TimeLimit) -> None:
+    nodes = case.nodes
+    with case.writer.running():
+        pause_until(now_s() + 1)
+        nodes.kill(nodes.names, *MACHINE)
+    start_s = now_s()
+    nodes.start(case.replicas if absent == "master" else [case.master, case.replicas[0]], *MACHINE)
+    case.write()
+    outage_s = now_s() - start_s
+    case.assert_nothing_lost()
+    time_limit(outage_s, 15)
+
+
+def test_crashed_master_restarts_at_once(case: Case, time_limit: TimeLimit) -> None:
+    with case.writer.running():
+        pause_until(now_s() + 1)
+        start_s = now_s()
+        case.nodes.kill([case.master], REDIS)
+        case.nodes.start([case.master], REDIS)
+        case.write()
+        outage_s = now_s() - start_s
+    case.assert_nothing_lost()
+    time_limit(outage_s, DOWN_AFTER_S + 2)
+
+
+def test_replicas_can_be_promoted_after_they_and_their_guards_crashed(case: Case) -> None:
+    case.nodes.kill(case.replicas, REDIS, GUARD)
+    case.assert_nothing_lost()
+    case.fail_over(REDIS)
+    case.assert_nothing_lost()
+
+
+def test_replaced_master_restarts_alone_in_a_set_that_needs_no_replica(case: Case) -> None:
+    """This test changes the inventory, so it is the last one."""
+    nodes = case.nodes
+    nodes.setup = replace(nodes.setup, min_replicas=0)
+    succeeded(nodes.run("up"))
+    case.fail_over(REDIS)
+    nodes.kill(nodes.names, REDIS)
+    nodes.start([case.master], REDIS)
+    has_written = poll(lambda: case.writer.write_to(case.master, 100), timeout_s=HEAD_START_S)
+    assert not has_written, "both masters have writes that the other lacks"
+    succeeded(nodes.run("up"))
+    case.assert_nothing_lost()

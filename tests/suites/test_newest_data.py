@@ -10,7 +10,6 @@ import pytest
 from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.environment import Environment, opened
-from redis_ha.roles.redis import NOTES
 from tests.contract.inv import Inv
 
 pytestmark = pytest.mark.timeout(600)
@@ -117,22 +116,6 @@ def test_up_with_a_restored_snapshot_needs_a_choice(inv: Inv) -> None:
     assert values(inv) == on_all_nodes(None)
     others = {"redis1", "redis2", "redis3"} - {master}
     assert all(list(data_folder(inv, name).glob("*.replaced-*")) for name in others)
-
-
-def test_up_with_an_empty_master_keeps_the_data_of_the_replicas(inv: Inv) -> None:
-    master = write(inv)
-    inv.supervisor("stop", "all")
-    delete_data(inv, master)
-    (inv.folder / master / NOTES.lstrip("/")).unlink()  # with these notes it would refuse to start
-    inv.supervisor("start", f"{master}:redis")
-
-    refused = inv("up")
-    assert refused.status == 2
-    assert UNCLEAR in refused.error
-
-    (other,) = {"redis1", "redis2"} - {master}
-    up(inv, "--data-from", other)
-    assert values(inv) == on_all_nodes()
 
 
 def test_data_remain_if_appenddirname_changes(inv: Inv) -> None:

@@ -1,0 +1,279 @@
+"""Local nodes from outside: by the command line, supervisord, signals and the Redis protocol.
+
+Nothing here knows how the guard works, so the nodes may belong to a checkout of any version.
+"""
+
+import configparser
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import xmlrpc.client
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+
+import redis
+from supervisor.xmlrpc import SupervisorTransport
+
+from redis_ha.cluster.client import connect, send
+from redis_ha.errors import TimedOut
+from redis_ha.nodes import is_stopped
+from redis_ha.nodes.tls import client_context
+from redis_ha.places import PROJECT
+from redis_ha.wait import wait_until
+from tests.contract.inv import TIMEOUT_S, Result, environment
+from tests.suites.local_set import succeeded
+
+RECORDS = PROJECT / "reports" / "soak"
+REDIS, SENTINEL, GUARD = "redis", "sentinel", "guard"
+MACHINE = (REDIS, SENTINEL, GUARD)
+REDIS_PORT, SENTINEL_PORT = 6379, 26379
+MASTER_NAME = "mymaster"
+DOWN_AFTER_S = 1
+NETWORKS = 250
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The contents of an inventory.
+
+    Args:
+        size: the number of Redis nodes. Further nodes make at least three Sentinels.
+        min_replicas: the number of replicas that confirm a write.
+    """
+
+    size: int = 3
+    min_replicas: int = 1
+    users: bool = True
+    tls: bool = False
+
+    @property
+    def machines(self) -> list[str]:
+        return [f"redis{number}" for number in range(1, max(self.size, 3) + 1)]
+
+    @property
+    def names(self) -> list[str]:
+        """Return the nodes that have a Redis."""
+        return self.machines[: self.size]
+
+    def inventory(self, network: str) -> str:
+        tables = {
+            "local": {"network": f"{network}.0/24"},
+            "access": {"users": self.users, "tls": self.tls},
+            "redis": {"min_replicas_to_write": self.min_replicas},
+            "sentinel": {
+                "quorum": len(self.machines) // 2 + 1,
+                "down_after_ms": DOWN_AFTER_S * 1000,
+                "failover_timeout_ms": 3000,
+            },
+        }
+        nodes = [
+            {"name": name, "host": host, "sentinels": [SENTINEL_PORT]}
+            | ({"roles": [REDIS], "priority": host} if name in self.names else {"roles": []})
+            for host, name in enumerate(self.machines, 11)
+        ]
+        sections = [*tables.items(), *(("[nodes]", node) for node in nodes)]
+        return "".join(
+            f"[{title}]\n" + "".join(f"{key} = {json.dumps(table[key])}\n" for key in table)
+            for title, table in sections
+        )
+
+
+@dataclass
+class Nodes:
+    """One environment.
+
+    Args:
+        network: the first three bytes of its addresses.
+        checkout: the folder whose `./inv` manages it.
+        variables: more environment variables of every command.
+    """
+
+    setup: Setup
+    network: str
+    checkout: Path = PROJECT
+    variables: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def inventory(self) -> Path:
+        return RECORDS / f"soak-{self.network.rpartition('.')[2]}.toml"
+
+    @property
+    def folder(self) -> Path:
+        return self.checkout / ".state" / self.inventory.stem / "local"
+
+    @property
+    def names(self) -> list[str]:
+        return self.setup.names
+
+    def address(self, name: str) -> str:
+        return f"{self.network}.{11 + self.setup.machines.index(name)}"
+
+    def run(self, task: str, *words: str) -> Result:
+        """Run a command with the inventory of the present setup."""
+        self.inventory.write_text(self.setup.inventory(self.network))
+        options = ("--provider", "local", "--inventory", str(self.inventory))
+        process = subprocess.run(
+            [self.checkout / "inv", task, *options, *words],
+            cwd=self.checkout,
+            env=environment(**self.variables),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+            text=True,
+            timeout=TIMEOUT_S,
+        )
+        return Result(process.returncode, process.stdout, process.stderr)
+
+    def save_logs(self, title: str) -> Path:
+        """Copy the logs of all nodes to a folder that outlives them, and return it."""
+        folder = RECORDS / title
+        folder.mkdir(exist_ok=True)
+        for log in self.folder.glob("*/var/log/*.log"):
+            shutil.copy(log, folder / f"{log.parents[2].name}-{log.name}")
+        return folder
+
+    def client(
+        self, name: str, role: str = REDIS, user: str = "operator", timeout_s: float = 1
+    ) -> redis.Redis:
+        """Return a client. It also works while the set changes its passwords, users or TLS."""
+        secrets = json.loads((self.folder / "secrets.json").read_text())
+        has_users = (self.folder / "users").exists()
+        authority = self.folder / "certificates" / "ca.crt"
+        return connect(
+            self.address(name),
+            REDIS_PORT if role == REDIS else SENTINEL_PORT,
+            secrets[f"user_{user}" if has_users else role],
+            timeout_s,
+            name=None,
+            user=user if has_users else None,
+            tls=client_context(authority.read_text()) if authority.exists() else None,
+            may_be_plain=True,
+        )
+
+    def ask(self, name: str, *words: str, role: str = REDIS, user: str = "operator") -> Any:
+        """Return the reply to a command; None for an error, or if the server does not answer."""
+        with suppress(redis.RedisError, OSError), self.client(name, role, user) as client:
+            return send(client, *words)
+        return None
+
+    def info(self, name: str) -> dict[str, Any]:
+        return self.ask(name, "INFO") or {}
+
+    def master(self) -> str | None:
+        """Return the master as applications find it: a Sentinel names it, and it has that role."""
+        by_address = {self.address(name): name for name in self.names}
+        question = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)
+        for machine in self.answering(SENTINEL):
+            address, _ = self.ask(machine, *question, role=SENTINEL) or (None, None)
+            name = by_address.get(address)
+            if name in self.answering(REDIS) and self.info(name).get("role") == "master":
+                return name
+        return None
+
+    def is_linked(self, name: str) -> bool:
+        return self.info(name).get("master_link_status") == "up"
+
+    def answering(self, role: str) -> list[str]:
+        """Return the nodes on which a process runs and does not hang."""
+        pids = self._pids(self.setup.machines, (role,))
+        return [process.partition(":")[0] for process, pid in pids.items() if not _hangs(pid)]
+
+    def signal(self, number: signal.Signals, names: list[str], *roles: str) -> None:
+        for pid in self._pids(names, roles).values():
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def kill(self, names: list[str], *roles: str) -> None:
+        """Kill processes at the same moment. They stay down until `start`."""
+        self.signal(signal.SIGSTOP, names, *roles)
+        for process in self._pids(names, roles):
+            self._supervisor("stopProcess", process, False)
+        self._wait_ended(names, roles)
+
+    def terminate(self, names: list[str], *roles: str) -> None:
+        """Stop processes as `systemctl stop` does."""
+        self.signal(signal.SIGTERM, names, *roles)
+        self.signal(signal.SIGCONT, names, *roles)
+        with suppress(TimedOut):
+            self._wait_ended(names, roles)
+        self.kill(names, *roles)
+
+    def start(self, names: list[str], *roles: str) -> None:
+        """Start the processes that do not run, without waiting for them."""
+        for name in names:
+            for role in roles:
+                self._supervisor("startProcess", f"{name}:{role}", False)
+
+    def _wait_ended(self, names: list[str], roles: tuple[str, ...]) -> None:
+        wait_until(
+            lambda: self._pids(names, roles),
+            accept=lambda pids: not pids,
+            what="the processes end",
+            timeout_s=10,
+            interval_s=0.02,
+        )
+
+    def _pids(self, names: list[str], roles: tuple[str, ...]) -> dict[str, int]:
+        return {
+            f"{process['group']}:{process['name']}": process["pid"]
+            for process in self._supervisor("getAllProcessInfo") or ()
+            if process["pid"] and process["group"] in names and process["name"] in roles
+        }
+
+    def _supervisor(self, method: str, *arguments: object) -> Any:
+        """Call supervisord. Return None after `down`, or if the process is in another state."""
+        config = configparser.RawConfigParser()
+        if not config.read(self.folder / "supervisord.conf"):
+            return None
+        transport = SupervisorTransport(serverurl=config["supervisorctl"]["serverurl"])
+        with (
+            suppress(xmlrpc.client.Fault, OSError, HTTPException),
+            xmlrpc.client.ServerProxy("http://127.0.0.1", transport=transport) as proxy,
+        ):
+            return getattr(proxy.supervisor, method)(*arguments)
+        return None
+
+
+def _hangs(pid: int) -> bool:
+    with suppress(OSError):
+        return is_stopped(Path(f"/proc/{pid}/stat").read_text())
+    return True
+
+
+@contextmanager
+def free_network() -> Iterator[str]:
+    """Reserve addresses, and with them the name of an environment, against other runs."""
+    for number in range(os.getpid(), os.getpid() + NETWORKS):
+        network = f"127.60.{number % NETWORKS}"
+        with socket.socket() as reservation:
+            try:
+                reservation.bind((f"{network}.1", REDIS_PORT))
+            except OSError:
+                continue
+            yield network
+            return
+    raise AssertionError("other runs have all addresses")
+
+
+@contextmanager
+def started(setup: Setup, **options: Any) -> Iterator[Nodes]:
+    """Start new nodes, and remove them after the block. The options are those of `Nodes`."""
+    RECORDS.mkdir(parents=True, exist_ok=True)
+    with free_network() as network:
+        nodes = Nodes(setup, network, **options)
+        if nodes.folder.exists():  # of a run that was killed
+            nodes.run("down", "--purge")
+        try:
+            succeeded(nodes.run("up"))
+            yield nodes
+        finally:
+            nodes.kill(setup.machines, *MACHINE)
+            nodes.run("down", "--purge")
+            nodes.inventory.unlink()

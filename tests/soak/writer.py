@@ -1,0 +1,112 @@
+"""An application that writes numbered keys, and remembers those that `WAIT` has confirmed."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from itertools import count, islice
+from threading import Event, Lock, Thread
+
+import redis
+
+from redis_ha.cluster.client import send
+from redis_ha.wait import now_s, poll
+from tests.soak.nodes import Nodes
+
+KEY = re.compile(rb"soak:(\d+)\.")
+"""A key, also in the files of Redis: it is too short for their compression."""
+PADDING_MB = 20
+"""More than the buffers between a master and a replica that hangs."""
+INTERVAL_S = 0.05
+WRITES_OF_A_CONNECTION = 20
+PATIENCE_S = 5
+"""The writer waits so long for a reply, so that it still writes to a master that has stalled."""
+RETURNS_S = 90
+"""The longest time for a failover or a take-over on a busy machine, also after TILT."""
+
+
+def numbers_in(data: bytes) -> set[int]:
+    return set(map(int, KEY.findall(data)))
+
+
+def in_memory(nodes: Nodes, name: str) -> set[int]:
+    """Return the numbers of the keys of a Redis; none if it does not answer."""
+    return numbers_in(" ".join(nodes.ask(name, "KEYS", "soak:*") or ()).encode())
+
+
+class Writer:
+    """Writes as the user of applications.
+
+    Attributes:
+        sent: the time of each write, by its number.
+        confirmed: the numbers of the confirmed writes.
+    """
+
+    def __init__(self, nodes: Nodes) -> None:
+        self.nodes = nodes
+        self.sent: dict[int, float] = {}
+        self.confirmed: set[int] = set()
+        self._numbers = count()
+        self.pause = Lock()
+
+    def write(self, keys: int = 1000, timeout_s: float = RETURNS_S) -> bool:
+        """Write to the master until it confirms; say whether it has in time."""
+        return poll(lambda: self.write_to(self.nodes.master(), keys), timeout_s=timeout_s)
+
+    def write_to(self, name: str | None, keys: int) -> bool:
+        """Write to a node once; say whether it has confirmed."""
+        if name:
+            with suppress(redis.RedisError, OSError), self._client(name) as client:
+                return self._send(client, keys)
+        return False
+
+    def pad(self) -> None:
+        """Write so much that a replica that hangs gets none of the later writes."""
+        if master := self.nodes.master():
+            with suppress(redis.RedisError, OSError), self._client(master) as client:
+                for _ in range(PADDING_MB):
+                    client.set("padding", bytes(2**20))
+                client.delete("padding")
+
+    def sent_since(self, moment_s: float) -> set[int]:
+        return {number for number, at_s in self.sent.copy().items() if at_s >= moment_s}
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Write single keys during the block, except while `pause` is locked."""
+        ended = Event()
+        thread = Thread(target=self._write_until, args=(ended,))
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()
+
+    def _write_until(self, ended: Event) -> None:
+        while not ended.wait(2 * INTERVAL_S):
+            with suppress(redis.RedisError, OSError):
+                if master := self.nodes.master():
+                    self._write_some(master, ended)
+
+    def _write_some(self, master: str, ended: Event) -> None:
+        with self._client(master) as client:
+            for _ in range(WRITES_OF_A_CONNECTION):
+                with self.pause:
+                    self._send(client, 1)
+                if ended.wait(INTERVAL_S):
+                    return
+
+    def _client(self, name: str) -> redis.Redis:
+        return self.nodes.client(name, user="app", timeout_s=PATIENCE_S)
+
+    def _send(self, client: redis.Redis, keys: int) -> bool:
+        numbers = list(islice(self._numbers, keys))
+        self.sent.update(dict.fromkeys(numbers, now_s()))
+        wanted = self.nodes.setup.min_replicas
+        pipeline = client.pipeline(transaction=False)  # WAIT counts for its own connection
+        pipeline.mset({f"soak:{number}.": "x" for number in numbers})
+        send(pipeline, "WAIT", str(wanted), "500")
+        is_confirmed = pipeline.execute()[1] >= wanted
+        if is_confirmed:
+            self.confirmed.update(numbers)
+        return is_confirmed
