@@ -21,7 +21,7 @@ RUN set -eu; \
 	apt-get update; \
 	DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
 		ca-certificates curl dbus iproute2 iputils-ping less nftables openssh-server procps \
-		python3-minimal sudo systemd-sysv; \
+		python3 sudo systemd-sysv; \
 	mkdir -p /run/sshd; \
 	/usr/sbin/sshd -t || sed -i '/^PerSourcePenalties/d' /etc/ssh/sshd_config.d/10-node.conf; \
 	/usr/sbin/sshd -t; \

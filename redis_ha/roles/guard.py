@@ -1,25 +1,37 @@
-"""The guard: a service on each Redis node. Sentinel can only promote a Redis that has all data."""
+"""The guard: a service on each Redis node. It decides whether that Redis may copy or take over."""
 
+import os
+import sys
+from pathlib import Path
+
+from redis_ha import guard
+from redis_ha.guard import disk, rules
 from redis_ha.roles import redis
 from redis_ha.roles.adopted import is_adopted
-from redis_ha.roles.file import File, Then, unit
+from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.role import Role, Spec, Topology
 
 NAME = "guard"
 CONFIG = f"{redis.FOLDER}/guard.conf"
 ADOPTED_CONFIG = "/etc/redis-ha/guard.conf"
-CANDIDATE = 100
+CANDIDATE = rules.CANDIDATE
 """The `replica-priority` of all replicas that Sentinel may promote. They have the same one, so that
 Sentinel selects the replica with the newest data."""
-SCRIPT = "/usr/local/lib/redis-ha/guard.sh"
+PROGRAM = "/usr/local/lib/redis-ha/redis-guard"
+PACKAGE = "/usr/local/lib/redis-ha/redis_guard"
+STATE = "/var/lib/redis-ha/guard"
+NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the guard of a node."""
     del spec
     config = ADOPTED_CONFIG if is_adopted(topology) else CONFIG
-    program = Program((f"{{root}}{SCRIPT}", f"{{root}}{CONFIG}"))
+    program = Program(
+        (f"{{root}}{PROGRAM}", f"{{root}}{CONFIG}"),
+        wrapper=(os.path.realpath(sys.executable), "-ES"),
+    )
     return (
         Process(
             role=NAME, name=NAME, units=("redis-guard.service",), config=config, program=program
@@ -41,7 +53,9 @@ ROLE = Role(
             group=redis.ACCOUNT,
             then=Then.RESTART,
         ),
-        File("guard/guard.sh", SCRIPT, mode=0o755, then=Then.RESTART),
+        *copies(Path(guard.__file__).parent, ["*.py"], PACKAGE, then=Then.RESTART),
+        File("guard/redis-guard", PROGRAM, mode=0o755, then=Then.RESTART),
         unit("guard/redis-guard.service.j2"),
     ),
+    prepare=("provision/guard/1-provision.sh",),
 )

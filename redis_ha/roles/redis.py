@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
+from redis_ha.guard.view import HELD, NO_MASTER
 from redis_ha.places import CMD
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
@@ -122,8 +123,8 @@ FOLDER = "/etc/redis"
 CONFIG = f"{FOLDER}/{{process}}.conf"
 NOTES = "/var/lib/redis-ha/replication"
 """The file in which the guard records the state of the data every second."""
-CHECK = "/usr/local/lib/redis-ha/check-data.sh"
-"""The script that refuses to start a master without its data."""
+STARTS_HELD = ("--replica-priority", "0", "--masteruser", HELD, "--replicaof", *NO_MASTER)
+"""With these options a server is no master and no candidate, and cannot copy."""
 DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
 UNITS = ("redis.service", "redis-server.service")
 """Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
@@ -246,10 +247,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
             port=topology.table(Redis).port,
             port_key="redis.port",
             config=config,
-            program=Program(
-                ("redis-server", f"{{root}}{config}", "--replica-priority", "0"),
-                wrapper=(f"{{root}}{CHECK}", f"{{root}}{config}", f"{{root}}{NOTES}"),
-            ),
+            program=Program(("redis-server", f"{{root}}{config}", *STARTS_HELD)),
             troubles=DAMAGED_DATA,
             adopted=adopted if adopted.redis_unit else None,
             logfile=adopted.redis_log,
@@ -283,19 +281,13 @@ ROLE = Role(
     files=(
         configuration("redis/redis.conf.j2"),
         configuration("adopted/redis.conf.j2", is_adopted),
-        File("redis/check-data.sh", CHECK, mode=0o755),
         File(
             "redis/mend-aof.sh",
             "/usr/local/lib/redis-ha/mend-aof.sh",
             mode=0o755,
             only_machines=True,
         ),
-        File(
-            "adopted/block-promotion.sh",
-            "/usr/local/lib/redis-ha/block-promotion.sh",
-            mode=0o755,
-            needed=is_adopted,
-        ),
+        File("adopted/hold.sh", "/usr/local/lib/redis-ha/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf", DROP_IN, only_machines=True, needed=is_own),
         File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),
     ),

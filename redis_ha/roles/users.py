@@ -23,7 +23,7 @@ USERS = {
     CONSOLE: "the console",
     MONITOR: "the proxy's health checks, and your monitoring: state without data",
     BACKUP: "`redis-cli --rdb`",
-    GUARD: "the service that sets the priority of a node",
+    GUARD: "the service that lets a server copy or take over",
 }
 """The purpose of each user, by name."""
 

@@ -1,0 +1,156 @@
+"""Compare the data of servers: which one has all confirmed writes, and which one takes over."""
+
+from __future__ import annotations
+
+from .mark import Mark, reaches
+from .view import Report, Server, View
+
+NO_REPORT = Report()
+
+
+def covers(one: Server, other: Server) -> bool:
+    """Say whether a server has all writes of another one, or is of a later reign."""
+    if one.address == other.address or (other.is_linked and other.follows == one.address):
+        return True
+    mark, other_mark = one.mark, other.mark
+    if mark is None or other_mark is None:
+        by_offsets = _covers_by_offsets(one, other)
+        if by_offsets is not None:
+            return by_offsets
+        return other.is_empty or (mark is other_mark and one.has_keys)
+    if mark.order != other_mark.order or mark.set_id != other_mark.set_id:
+        return reaches(mark, other_mark)
+    return _covers_tail(one, other)
+
+
+def _covers_by_offsets(one: Server, other: Server) -> bool | None:
+    """Compare within a common replication history; None without one, as after a restart."""
+    offsets = dict(one.offsets)
+    for history, offset in other.offsets:
+        if history in offsets:
+            return offsets[history] >= offset
+    return None
+
+
+def _covers_tail(one: Server, other: Server) -> bool:
+    """Compare the writes after the same mark. Offsets also count pings, and tails do not."""
+    by_offsets = _covers_by_offsets(one, other)
+    own, theirs = one.report or NO_REPORT, other.report or NO_REPORT
+    if by_offsets or (own.is_exact and theirs.is_exact):
+        return by_offsets or own.tail >= theirs.tail
+    if by_offsets is False or (own.is_exact and own.tail < theirs.tail):
+        return False
+    return theirs.tail >= 0 or one.is_running or not other.is_running
+
+
+def enough(size: int, min_replicas: int) -> int:
+    """Return how many intact servers have every confirmed write between them.
+
+    If fewer than half the servers confirm a write, there is no guarantee, and a majority counts.
+    """
+    return min(size - min_replicas, size // 2 + 1) if min_replicas else size
+
+
+def is_backed(view: View, server: Server) -> bool:
+    """Say whether a server has every confirmed write that still exists."""
+    if server.is_loading:
+        return False
+    if any(other.is_chosen for other in view.servers):
+        return server.is_chosen
+    covered = [other for other in view.servers if not other.is_loading and covers(server, other)]
+    if sum(other.is_intact for other in covered) >= enough(view.size, view.min_replicas):
+        return True
+    if sum(other.report is not None or other.is_running for other in covered) < view.size:
+        return False
+    # If all data have vanished, the disks may only not be mounted.
+    return not (view.is_durable and server.is_empty and any(other.note for other in covered))
+
+
+def is_proven(view: View, server: Server) -> bool:
+    """Say whether servers without a restart back a server: a power cut loses the last second."""
+    running = [other for other in view.servers if other.is_running and other.is_intact]
+    needed = enough(view.size, view.min_replicas)
+    return not server.is_chosen and sum(covers(server, other) for other in running) >= needed
+
+
+def has_newer(view: View, server: Server) -> bool:
+    """Say whether another server has a newer mark, or has had one."""
+    mark = server.mark
+    return mark is not None and any(
+        other.set_id == mark.set_id and other.order > mark.order
+        for other in _marks(view, without=server.address)
+    )
+
+
+def _marks(view: View, without: str = "") -> list[Mark]:
+    """Return the marks and notes of all servers but the linked replicas of one."""
+    servers = [one for one in view.servers if not (one.is_linked and one.follows == without)]
+    return [mark for server in servers for mark in (server.mark, server.note) if mark]
+
+
+def successor(view: View) -> Server | None:
+    """Return the server that takes over if there is no master; None if the set has to wait."""
+    named = view.named
+    candidates = [
+        server
+        for server in view.servers
+        if server.report
+        and (server.report.is_eligible or server.is_chosen or server.address == named)
+        and is_backed(view, server)
+    ]
+    if any(is_proven(view, server) for server in candidates) and not is_patient(view):
+        # The replicas of a restarted master need a full copy, which takes long with many data.
+        candidates = [server for server in candidates if server.is_running or not server.is_large]
+
+    def rank(server: Server) -> tuple[int, bool, bool, int]:
+        covered = sum(covers(server, other) for other in view.servers if not other.is_loading)
+        tail = (server.report or NO_REPORT).tail
+        return covered, server.address == named, server.is_running, tail
+
+    return max(candidates, key=rank, default=None)
+
+
+def is_patient(view: View) -> bool:
+    """Say whether the master restarts in place."""
+    return any(sentinel.is_patient for sentinel in view.sentinels)
+
+
+def next_mark(view: View, master: Server) -> Mark:
+    """Return the mark that follows a master's, without a new time. A new master begins a reign."""
+    old = master.mark
+    epoch = view.epoch if view.named == master.address else 0
+    if old and old.author == master.author and not master.note:
+        return old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
+    base = old or master.note or Mark(master.author, 0, 0, 0, "")
+    known = [base, *(mark for mark in _marks(view) if mark.set_id == base.set_id)]
+    return Mark(
+        set_id=base.set_id,
+        epoch=max(epoch, *(mark.epoch for mark in known)),
+        reign=max(mark.reign for mark in known) + 1,
+        time_ms=base.time_ms + 1,
+        author=master.author,
+        parent_reign=old.reign if old else 0,
+        parent_ms=old.time_ms if old else 0,
+        parent_tail=max(0, (master.report or NO_REPORT).tail),
+        is_sure=int(is_proven(view, master)),
+    )
+
+
+def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, bool]:
+    """Say whether a copy of a master may replace writes that it lacks, and confirmed ones."""
+    mark, own = master.mark, server.mark
+    if server.is_empty or _covers_by_offsets(master, server):
+        return False, False
+    if mark is None or own is None:
+        return not covers(master, server), False
+    if mark.set_id != own.set_id:
+        return True, True
+    is_promised = view.min_replicas >= max(1, view.size // 2)
+    if mark.author != master.author or (mark.reign, mark.author) == (own.reign, own.author):
+        is_lacking = not covers(master, server)
+        return is_lacking, is_lacking and is_promised and not is_proven(view, master)
+    position = own.reign, own.time_ms, (server.report or NO_REPORT).tail
+    is_lacking = position > (mark.parent_reign, mark.parent_ms, mark.parent_tail)
+    # A mark does not tell where earlier reigns ended.
+    may_lack = is_lacking or own.reign < mark.parent_reign
+    return may_lack, is_lacking and is_promised and not mark.is_sure

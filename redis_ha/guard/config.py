@@ -1,0 +1,63 @@
+"""The configuration of a guard: files/guard/guard.conf.j2."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import NamedTuple
+
+
+class Login(NamedTuple):
+    """An empty user stands for `default`."""
+
+    user: str
+    password: str
+
+
+class Config(NamedTuple):
+    """The settings of a guard.
+
+    Args:
+        servers: the addresses of all servers, in the order in which they are preferred as master.
+        sentinels: each Sentinel as `ADDRESS:PORT`.
+        replica_user: the `masteruser` of a released server.
+        ca: the file with the CAs; empty without TLS.
+        may_be_plain: servers may lack TLS, because it is being turned on or off.
+        state: the guard's folder.
+    """
+
+    address: str
+    port: int
+    servers: tuple[str, ...]
+    sentinels: tuple[str, ...]
+    master_name: str
+    down_after_ms: int
+    redis: Login
+    sentinel: Login
+    replica_user: str
+    is_eligible: bool
+    is_durable: bool
+    ca: str
+    may_be_plain: bool
+    state: Path
+
+    @classmethod
+    def read(cls, path: Path) -> Config:
+        """Read a file with a name and a value in each line."""
+        lines = (line.partition(" ") for line in path.read_text(encoding="utf-8").split("\n"))
+        values = {name: value for name, _, value in lines}
+        return cls(
+            address=values["address"],
+            port=int(values["port"]),
+            servers=tuple(values["servers"].split()),
+            sentinels=tuple(values["sentinels"].split()),
+            master_name=values["master_name"],
+            down_after_ms=int(values["down_after_ms"]),
+            redis=Login(values.get("user", ""), values["password"]),
+            sentinel=Login(values.get("sentinel_user", ""), values["sentinel_password"]),
+            replica_user=values.get("replica_user", ""),
+            is_eligible=values["priority"] != "0",
+            is_durable=values["appendonly"] == "yes",
+            ca=values.get("ca", ""),
+            may_be_plain=values.get("tls") != "only",
+            state=Path(values["state"]),
+        )

@@ -1,0 +1,142 @@
+"""The files of a guard, and what it reads and keeps of the files of Redis."""
+
+from __future__ import annotations
+
+import mmap
+import os
+import re
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from .mark import Mark
+
+NOTE, CHOSEN, NEVER, REPLACED = "note", "chosen", "never", "replaced"
+"""The names in the guard's folder."""
+ALARM = ".alarm"
+"""The suffix of a record in `REPLACED` until an operator acknowledges it."""
+PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
+"""The settings that tell where the data are."""
+KEPT_COUNT, KEPT_S = 3, 7 * 24 * 3600
+SELECT = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n")
+"""Each server adds this command to its file at other places."""
+Settings = Mapping[str, str]
+
+
+def read(path: Path) -> str | None:
+    """Return the text of a file, None if it cannot be read."""
+    try:
+        return path.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return None
+
+
+def write(path: Path, text: str) -> None:
+    """Replace a file, so that a power cut leaves the old text or the new one."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    new = path.with_name(f".{path.name}")
+    with new.open("w", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        os.fdatasync(file.fileno())
+    new.replace(path)
+
+
+def measure_tail(settings: Settings, mark: Mark | None) -> tuple[int, bool]:
+    """Return the bytes of writes after a mark, and whether the append-only file has the mark.
+
+    A rewrite moves the mark to the base file. Then there are at least the bytes since the rewrite.
+    """
+    if mark is None or settings["appendonly"] != "yes":
+        return -1, False
+    folder = Path(settings["dir"], settings["appenddirname"])
+    manifest = read(folder / f"{settings['appendfilename']}.manifest") or ""
+    names = re.findall(r"^file (\S+) seq \d+ type i", manifest, re.MULTILINE)
+    end, tail = f"{mark.command[-1]}\r\n".encode(), 0
+    try:
+        for name in reversed(names):
+            size, has_mark = _bytes_after(folder / name, end)
+            tail += size
+            if has_mark:
+                return tail, True
+    except OSError:
+        return -1, False
+    return tail, False
+
+
+def _bytes_after(path: Path, text: bytes) -> tuple[int, bool]:
+    with path.open("rb") as file:
+        if not path.stat().st_size:
+            return 0, False
+        with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+            found = data.rfind(text)
+            start = found + len(text) if found >= 0 else 0
+            return len(data) - start - sum(map(len, SELECT.findall(data, start))), found >= 0
+
+
+class Replaced:
+    """Data that copies have replaced. Each has a record with its path."""
+
+    def __init__(self, state: Path) -> None:
+        self._folder = state / REPLACED
+
+    def counts(self) -> tuple[int, int]:
+        """Return the number of data sets, and of those with an alarm."""
+        records = self._records()
+        return len(records), sum(map(_has_alarm, records))
+
+    def keep(self, settings: Settings, *, alarms: bool) -> Path | None:
+        """Give the files of Redis a second name; return it, None if there are no files."""
+        is_append_only = settings["appendonly"] == "yes"
+        source = Path(
+            settings["dir"], settings["appenddirname" if is_append_only else "dbfilename"]
+        )
+        if not source.exists():
+            return None
+        target = source.with_name(f"{source.name}.replaced-{time.strftime('%Y-%m-%d-%H%M%S')}")
+        if alarms:
+            write(self._folder / f"{target.name}{ALARM}", "")
+        write(self._folder / target.name, str(target))
+        if is_append_only:
+            target.mkdir(mode=0o700, exist_ok=True)
+        for file in _files(source):
+            with suppress(FileExistsError):
+                os.link(file, target / file.name if is_append_only else target)
+        return target
+
+    def prune(self) -> Iterator[Path]:
+        """Remove data without an alarm that are too old, too many or too large; yield them."""
+        size = 0
+        records = [record for record in self._records() if not _has_alarm(record)]
+        for number, record in enumerate(records):
+            path = Path(read(record) or "")
+            if path.name == record.name and path.exists():
+                size += sum(file.stat().st_size for file in _files(path))
+                space = os.statvfs(path)
+                is_recent = time.time() - record.stat().st_mtime < KEPT_S
+                if number < KEPT_COUNT and is_recent and size < space.f_bavail * space.f_frsize:
+                    continue
+                _remove(path)
+                yield path
+            record.unlink()
+
+    def _records(self) -> list[Path]:
+        """Return them, the newest first."""
+        records = (path for path in self._folder.glob("[!.]*") if path.suffix != ALARM)
+        return sorted(records, reverse=True)
+
+
+def _has_alarm(record: Path) -> bool:
+    return record.with_name(f"{record.name}{ALARM}").exists()
+
+
+def _files(path: Path) -> list[Path]:
+    return list(path.iterdir()) if path.is_dir() else [path]
+
+
+def _remove(path: Path) -> None:
+    for file in _files(path):
+        file.unlink()
+    if path.is_dir():
+        path.rmdir()

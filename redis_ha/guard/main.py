@@ -1,0 +1,303 @@
+"""The loop of a guard: look, decide, act."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from . import disk, watchdog
+from .config import Config
+from .connection import Refused
+from .mark import Mark
+from .memory import Memory
+from .rules import NEVER, Action, Step, decide
+from .server import CHANGES, DROP_REPLICAS, OwnServer
+from .survey import Survey
+from .view import Report, Server, View
+
+TICK_S = 0.1
+"""The time between two looks at the own server, and between two marks."""
+SLOW_S = 1.0
+"""The time between two notes, and between two surveys in a state that lasts."""
+LASTING_S = 60
+ANSWER_S = (0.03, 0.4)
+"""How long a survey waits: the first time for a decision to join, the second for any other."""
+ATTACH_MS = 200
+"""How long the first mark of a reign waits for the replicas."""
+STATES = {
+    Step.LEAD: "master",
+    Step.FOLLOW: "replica",
+    Step.JOIN: "joining",
+    Step.COPY: "joining",
+    Step.RESUME: "taking-over",
+    Step.ASK: "taking-over",
+}
+
+
+def log(message: str) -> None:
+    """Write a line to the journal."""
+    sys.stdout.write(f"{message}\n")
+    sys.stdout.flush()
+
+
+class Guard:
+    """The guard of one server."""
+
+    def __init__(self, config: Config) -> None:
+        self.config = config
+        self.own, self.survey = OwnServer(config), Survey(config)
+        self.replaced = disk.Replaced(config.state)
+        self.saved_note = Mark.parse(disk.read(config.state / disk.NOTE))
+        self.memory = Memory(self.saved_note)
+        self.is_barred = (config.state / disk.NEVER).exists()
+        self.counts = (0, 0)
+        self.action = Action(Step.WAIT, target="it starts")
+        self.error = ""
+        self.situation: tuple[object, ...] = ()
+        self.is_named = False
+        self.since_s = self.surveyed_s = self.saved_s = 0.0
+        self.author = ""
+        self.wanted = self.priority = -1
+        self.tail: tuple[object, tuple[int, bool]] = None, (-1, False)
+        self.kept: object = None
+
+    def tick(self) -> None:
+        """Look, decide and act once; log an error if it is new."""
+        try:
+            self._tick()
+            self.error = ""
+        except OSError as error:
+            if str(error) != self.error:
+                log(f"cannot go on: {error}")
+            self.error = str(error)
+            if isinstance(error, Refused) and self.action.step is Step.LEAD:
+                time.sleep(SLOW_S)  # such as at the memory limit
+
+    def end(self) -> None:
+        """Release a server that is part of the set: then it fails over as with Sentinel alone."""
+        with suppress(OSError):
+            server = self.own.read()
+            if server.is_linked or (server.is_master and self.action.step is Step.LEAD):
+                self.own.release()
+                log("ends, and has released its server")
+
+    def _tick(self) -> None:
+        server = self.own.read()
+        self.own.hold()
+        self._observe(server)
+        report = self._report(server)
+        self.own.publish(report)
+        action = self._decide(server._replace(report=report))
+        if (action.step, action.target) != (self.action.step, self.action.target):
+            separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
+            log(separator.join(filter(None, (action.step.value, action.target))))
+        self.action = action
+        self._set_priority(action.priority if report.is_eligible or report.is_chosen else NEVER)
+        self._act(action, server, report)
+
+    def _observe(self, server: Server) -> None:
+        now_s, info = time.monotonic(), self.own.info
+        situation = server.author, server.is_master, server.is_linked, server.is_loading
+        if situation != self.situation:
+            self.situation, self.since_s, self.is_named = situation, now_s, False
+        self._observe_priority(server)
+        if not server.is_loading:
+            is_rewriting = self.own.is_rewriting or info["aof_enabled"] == "0"
+            self.memory.observe(server, now_s, is_rewriting=is_rewriting)
+        if now_s - self.saved_s >= SLOW_S or now_s == self.since_s:
+            self.saved_s = now_s
+            with suppress(OSError):  # a full disk must not stop the guard
+                self._save()
+
+    def _save(self) -> None:
+        for path in self.replaced.prune():
+            log(f"removes {path}")
+        self.counts = self.replaced.counts()
+        if (note := self.memory.note) != self.saved_note:
+            disk.write(self.config.state / disk.NOTE, f"{note}\n")
+            self.saved_note = note
+
+    def _observe_priority(self, server: Server) -> None:
+        """Remember a priority of 0 that an operator has set, also after a restart."""
+        priority = int(self.own.settings["replica-priority"])
+        if server.author != self.author:
+            self.author, self.wanted = server.author, -1
+        elif priority != self.priority and self.is_barred != (priority == NEVER):
+            self.is_barred, path = priority == NEVER, self.config.state / disk.NEVER
+            with suppress(OSError):
+                disk.write(path, "") if self.is_barred else path.unlink()
+        self.priority = priority
+
+    def _set_priority(self, priority: int) -> None:
+        """Set it only if the decision is new: a switchover sets it in between."""
+        if priority != self.wanted:
+            self.priority, before = priority, self.priority
+            try:
+                self.own.connection.call("CONFIG", "SET", "replica-priority", priority)
+            except OSError:
+                self.author, self.priority = "", before
+                raise
+            self.wanted = priority
+
+    def _report(self, server: Server) -> Report:
+        had = self.memory.had(server)
+        is_moving = server.is_linked or server.is_loading or self._takes_writes(server)
+        return Report(
+            STATES.get(self.action.step, "waiting"),
+            self.memory.lost(server),
+            had,
+            *((-1, False) if is_moving else self._measure_tail(had or server.loaded)),
+            is_eligible=self.config.is_eligible and not self.is_barred,
+            is_chosen=self._is_chosen(server),
+            kept=self.counts[0],
+            alarms=self.counts[1],
+        )
+
+    def _takes_writes(self, server: Server) -> bool:
+        return server.is_master and server.replicas >= self.own.min_replicas
+
+    def _measure_tail(self, mark: Mark | None) -> tuple[int, bool]:
+        info = self.own.info
+        if int(info.get("aof_buffer_length", 0)):
+            return -1, False
+        state = mark, self.author, info[CHANGES], info.get("aof_current_size")
+        if state != self.tail[0]:
+            self.tail = state, disk.measure_tail(self.own.settings, mark)
+        return self.tail[1]
+
+    def _is_chosen(self, server: Server) -> bool:
+        """An operator's choice holds for one Redis process, until it is master or replica."""
+        path = self.config.state / disk.CHOSEN
+        author = disk.read(path)
+        if author is None:
+            return False
+        is_leading = self.action.step is Step.LEAD and self._takes_writes(server)
+        if server.is_linked or is_leading or author.strip() not in ("", server.author):
+            path.unlink()
+            return False
+        if not author.strip():
+            with suppress(OSError):
+                disk.write(path, server.author)
+        return True
+
+    def _decide(self, own: Server) -> Action:
+        """Ask the others only if the own server alone does not tell that all is well."""
+        now_s = time.monotonic()
+        view = View(
+            servers=(own,),
+            size=len(self.config.servers),
+            min_replicas=self.own.min_replicas,
+            sentinel_count=len(self.config.sentinels),
+            address=own.address,
+            waited_s=now_s - self.since_s,
+            down_after_s=self.config.down_after_ms / 1000,
+            now_ms=int(time.time() * 1000),
+            is_durable=self.config.is_durable,
+        )
+        action = decide(view)
+        if self._is_settled(own, action):
+            return action
+        if now_s - self.surveyed_s < SLOW_S and (view.waited_s > LASTING_S or self.is_named):
+            if action.step is Step.LEAD:
+                return action
+            if self.action.step is Step.WAIT:
+                return self.action
+        self.surveyed_s = now_s
+        return self._survey(view, own)
+
+    def _is_settled(self, own: Server, action: Action) -> bool:
+        if own.is_loading or action.step is Step.FOLLOW:
+            return True
+        has_replicas = own.replicas > 0 or len(self.config.servers) == 1
+        return action.step is Step.LEAD and self.is_named and has_replicas
+
+    def _survey(self, view: View, own: Server) -> Action:
+        self.survey.begin()
+        order = self.config.servers.index
+        for timeout_s in ANSWER_S:
+            servers, sentinels = self.survey.collect(timeout_s)
+            servers = sorted((own, *servers), key=lambda server: order(server.address))
+            view = view._replace(servers=tuple(servers), sentinels=tuple(sentinels))
+            action = decide(view)
+            if action.step is Step.JOIN and view.has_majority:
+                break
+        mark = own.mark
+        is_marked = mark is not None and mark.author == own.author and mark.epoch >= view.epoch
+        self.is_named = own.is_master and view.named == own.address and is_marked
+        return action
+
+    def _act(self, action: Action, server: Server, report: Report) -> None:
+        if action.step is Step.LEAD:
+            self._lead(action.mark, server)
+        elif action.step in (Step.JOIN, Step.COPY):
+            self._join(action, server, report)
+        elif action.step is Step.RESUME:
+            self.own.connection.call("REPLICAOF", "NO", "ONE")
+        elif action.step is Step.STEP_DOWN:
+            self.own.step_down()
+        elif action.step is Step.ASK:
+            self._ask(action.target)
+        elif server.replicas and not (server.is_master or server.is_linked):
+            self.own.connection.call(*DROP_REPLICAS)  # their guards see only a link that is up
+
+    def _lead(self, mark: Mark | None, server: Server) -> None:
+        loaded = server.loaded
+        if mark is None:
+            return
+        is_new = not loaded or loaded._replace(time_ms=mark.time_ms) != mark
+        if is_new or self.own.has_changed or self.memory.had(server):
+            self.own.write_mark(mark)
+
+    def _join(self, action: Action, server: Server, report: Report) -> None:
+        if action.keeps and self.kept != (server.author, server.loaded, report.tail):
+            self._keep(alarms=action.alarms)
+            self.kept = server.author, server.loaded, report.tail
+        master = self.survey.connection(action.target)
+        if action.mark:  # it follows the first acknowledgement of a replica
+            master.send(("WAIT", self.own.min_replicas, ATTACH_MS), action.mark.command)
+        try:
+            if action.step is Step.JOIN:
+                self.memory.join()
+                self.own.publish(report._replace(state=STATES[Step.JOIN], tail=-1, is_exact=False))
+                self.own.join(action.target)
+        finally:
+            if action.mark:
+                master.receive(2)
+
+    def _keep(self, *, alarms: bool) -> None:
+        """Without an alarm, the copy is more important than the old files."""
+        try:
+            path = self.replaced.keep(self.own.settings, alarms=alarms)
+        except OSError as error:
+            if alarms:
+                raise
+            log(f"cannot keep its data: {error}")
+            return
+        if path:
+            log(f"keeps its data as {path}" + ": confirmed writes may be among them" * alarms)
+        self._save()
+
+    def _ask(self, sentinel: str) -> None:
+        command = ("SENTINEL", "FAILOVER", self.config.master_name)
+        (reply,) = self.survey.connection(sentinel).pipeline(command)
+        down_s = int(self.own.info.get("master_link_down_since_seconds", 0))
+        if str(reply).startswith("NOGOODSLAVE") and down_s * 1000 > 5 * self.config.down_after_ms:
+            self.own.forget_downtime()
+
+
+def main(path: str) -> None:
+    """Run a guard until SIGTERM, or until its supervisor has ended."""
+    guard, parent = Guard(Config.read(Path(path))), os.getppid()
+    signals: list[int] = []
+    is_alive = watchdog.start()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda number, _: signals.append(number))
+    while not signals and os.getppid() == parent:
+        guard.tick()
+        is_alive()
+        guard.own.connection.wait_closed(TICK_S)
+    guard.end()

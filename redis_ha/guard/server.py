@@ -1,0 +1,102 @@
+"""The Redis of a guard's own node: read it, hold it, release it."""
+
+from __future__ import annotations
+
+import time
+
+from . import disk, mark
+from .config import Config
+from .connection import Command, Connection, checked, pairs
+from .survey import INFO, parse_info, parse_server
+from .view import HELD, NO_MASTER, Report, Server, released_user
+
+SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
+CHANGES = "rdb_changes_since_last_save"
+HANDSHAKE_S = 1.0
+"""The longest time for which a server is released."""
+DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
+
+
+class OwnServer:
+    """Commands for the guard's own Redis. All raise `OSError` if it does not answer or refuses."""
+
+    def __init__(self, config: Config) -> None:
+        self.connection = Connection(config, config.address, config.port, config.redis)
+        self.info: dict[str, str] = {}
+        self.settings: dict[str, str] = {}
+        self._config = config
+        self._marked_changes = ""
+
+    def read(self) -> Server:
+        """Read its state and settings."""
+        commands = (INFO, ("CONFIG", "GET", *SETTINGS), mark.READ)
+        info, settings, reply = self.connection.pipeline(*commands)
+        checked([info, settings])
+        self.info, self.settings = parse_info(info), pairs(settings)
+        return parse_server(self._config.address, self.info, reply)
+
+    def publish(self, report: Report) -> None:
+        """Tell the other guards a report, if it is new."""
+        if (name := str(report)) != self.connection.name:
+            self.connection.call("CLIENT", "SETNAME", name)
+            self.connection.name = name
+
+    def hold(self) -> None:
+        """Let its logins to a master fail. A link that is up continues."""
+        user, password = self.settings["masteruser"], self.settings["masterauth"]
+        if user.partition(":")[0] != HELD:
+            self.connection.call("CONFIG", "SET", "masteruser", f"{HELD}:{user}")
+        if not password:  # without one it would not log in at all
+            self.connection.call("CONFIG", "SET", "masterauth", HELD)
+
+    def release(self, *then: Command) -> None:
+        """Let it log in to a master."""
+        user = released_user(self.settings["masteruser"], self._config.replica_user)
+        password = ("masterauth", "") if self.settings["masterauth"] == HELD else ()
+        self.transaction(("CONFIG", "SET", "masteruser", user, *password), *then)
+
+    def join(self, address: str) -> None:
+        """Release it for one handshake with a master.
+
+        Only a change of master makes it connect at once. It keeps its replication history.
+        """
+        self.release(("REPLICAOF", *NO_MASTER), ("REPLICAOF", address, self._config.port))
+        deadline_s = time.monotonic() + HANDSHAKE_S
+        while not self.connection.wait_closed(0.005) and time.monotonic() < deadline_s:
+            server = self.read()
+            if server.is_linked or server.is_copying or server.follows != address:
+                break
+        self.read()
+        self.hold()
+
+    def step_down(self) -> None:
+        """Make it a replica without a master, unless it has got its replicas meanwhile."""
+        if self.read().replicas < max(1, self.min_replicas):
+            never = ("CONFIG", "SET", "replica-priority", 0)
+            self.transaction(("REPLICAOF", *NO_MASTER), never, DROP_REPLICAS)
+
+    def forget_downtime(self) -> None:
+        """Reset the time without a master: Sentinel does not promote a replica with a long one."""
+        self.transaction(("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER))
+
+    @property
+    def min_replicas(self) -> int:
+        return int(self.settings["min-replicas-to-write"])
+
+    @property
+    def has_changed(self) -> bool:
+        """Say whether data have changed since the last mark. A snapshot resets the count."""
+        return self.info[CHANGES] not in ("0", self._marked_changes)
+
+    @property
+    def is_rewriting(self) -> bool:
+        return "1" in (self.info["aof_rewrite_in_progress"], self.info["aof_rewrite_scheduled"])
+
+    def write_mark(self, new: mark.Mark) -> None:
+        """Write a mark."""
+        _, info = checked(self.connection.pipeline(new.command, ("INFO", "persistence")))
+        self._marked_changes = parse_info(info)[CHANGES]
+
+    def transaction(self, *commands: Command) -> None:
+        """Run commands without others in between."""
+        checked(checked(self.connection.pipeline(("MULTI",), *commands, ("EXEC",)))[-1])
