@@ -115,6 +115,21 @@ def servers(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def soak(session: nox.Session) -> None:
+    """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""
+    if not session.posargs:
+        _pytest(session, "tests/soak")
+    session.run(PYTHON, "-m", "tests.soak", *(session.posargs or ["--shrink-minutes=0"]))
+
+
+@nox.session(tags=[NIGHTLY])
+def long_soak(session: nox.Session) -> None:
+    """The same for half an hour, with other steps every day. Nightly."""
+    seed = f"--seed={datetime.now(UTC).toordinal()}"
+    session.run(PYTHON, "-m", "tests.soak", seed, "--minutes=30")
+
+
+@nox.session(tags=[REST])
 def php(session: nox.Session) -> None:
     """Test the PHP code with a real php-fpm and Redis."""
     _pytest(session, "tests/php")

@@ -20,7 +20,6 @@ class Disk:
         self.data = root / "var/lib/redis"
         self._append_only = self.data / "appendonlydir"
         self._notes = [root / "var/lib/redis-ha" / note for note in NOTES]
-        self._configuration = root / "etc/redis"
 
     def numbers(self) -> set[int]:
         """Return the numbers of the keys that Redis would load."""
@@ -52,15 +51,17 @@ class Disk:
             if first := next((key for key in keys if int(key[1]) in numbers), None):
                 os.truncate(newest, first.start())
 
-    @contextmanager
-    def read_only_configuration(self) -> Iterator[None]:
-        """Make `/etc/redis` unwritable during the block. Root ignores permissions."""
-        lock, unlock = ("chattr +i", "chattr -i") if os.getuid() == 0 else ("chmod -w", "chmod u+w")
-        subprocess.run([*lock.split(), self._configuration], check=True)
-        try:
-            yield
-        finally:
-            subprocess.run([*unlock.split(), self._configuration], check=True)
+
+@contextmanager
+def read_only_configuration(nodes: Nodes) -> Iterator[None]:
+    """Make `/etc/redis` of all nodes unwritable during the block. Root ignores permissions."""
+    folders = list(nodes.folder.glob("*/etc/redis"))
+    lock, unlock = ("chattr +i", "chattr -i") if os.getuid() == 0 else ("chmod a-w", "chmod u+w")
+    try:
+        subprocess.run([*lock.split(), *folders], check=True)
+        yield
+    finally:
+        subprocess.run([*unlock.split(), *folders], check=True)
 
 
 def _read(paths: Iterable[Path]) -> dict[Path, bytes]:

@@ -10,10 +10,12 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import xmlrpc.client
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from http.client import HTTPException
 from pathlib import Path
 from typing import Any
@@ -75,7 +77,11 @@ class Setup:
         }
         nodes = [
             {"name": name, "host": host, "sentinels": [SENTINEL_PORT]}
-            | ({"roles": [REDIS], "priority": host} if name in self.names else {"roles": []})
+            | (
+                {"roles": [REDIS], "priority": host}
+                if name in self.names
+                else {"roles": [SENTINEL]}
+            )
             for host, name in enumerate(self.machines, 11)
         ]
         sections = [*tables.items(), *(("[nodes]", node) for node in nodes)]
@@ -99,6 +105,7 @@ class Nodes:
     network: str
     checkout: Path = PROJECT
     variables: Mapping[str, str] = field(default_factory=dict)
+    _log: list[str] = field(default_factory=list)
 
     @property
     def inventory(self) -> Path:
@@ -129,7 +136,11 @@ class Nodes:
             text=True,
             timeout=TIMEOUT_S,
         )
+        self.log(f"{task} ended with {process.returncode}\n{process.stderr}{process.stdout}")
         return Result(process.returncode, process.stdout, process.stderr)
+
+    def log(self, text: str) -> None:
+        self._log.append(f"{datetime.now():%H:%M:%S.%f} {text}")
 
     def save_logs(self, title: str) -> Path:
         """Copy the logs of all nodes to a folder that outlives them, and return it."""
@@ -137,6 +148,7 @@ class Nodes:
         folder.mkdir(exist_ok=True)
         for log in self.folder.glob("*/var/log/*.log"):
             shutil.copy(log, folder / f"{log.parents[2].name}-{log.name}")
+        (folder / "steps.log").write_text("\n".join(self._log))
         return folder
 
     def client(
@@ -210,6 +222,15 @@ class Nodes:
         for name in names:
             for role in roles:
                 self._supervisor("startProcess", f"{name}:{role}", False)
+
+    def boot_all(self) -> None:
+        """Start all processes after `down`, as machines do before `up` reaches them."""
+        if not self._supervisor("getState"):
+            config = self.folder / "supervisord.conf"
+            program = (sys.executable, "-m", "supervisor.supervisord", "-c", config)
+            subprocess.run(program, env=environment(**self.variables), check=True)
+            wait_until(lambda: self._supervisor("getState"), what="supervisord", timeout_s=30)
+        self.start(self.setup.machines, *MACHINE)
 
     def _wait_ended(self, names: list[str], roles: tuple[str, ...]) -> None:
         wait_until(

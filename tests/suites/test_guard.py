@@ -1,6 +1,7 @@
 """Crashes, boots and restarts in an unlucky order lose no confirmed write.
 
 The tests share three local nodes. Unless a test runs a command, the guards repair the set alone.
+A failed test leaves the logs of its nodes in `reports/soak`.
 """
 
 from collections.abc import Callable, Iterator
@@ -11,7 +12,7 @@ from signal import SIGCONT, SIGSTOP
 import pytest
 
 from redis_ha.wait import now_s, pause_until, poll, wait_until
-from tests.soak.disk import Disk
+from tests.soak.disk import Disk, read_only_configuration
 from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 from tests.suites.local_set import succeeded
@@ -20,6 +21,8 @@ pytestmark = pytest.mark.timeout(600)
 
 HEAD_START_S = 5
 """The time in which Sentinel would promote a server that returns before the others."""
+NOTICES_S = 2
+"""The time in which a guard notices that its server is in sync."""
 TimeLimit = Callable[[float, float], None]
 
 
@@ -87,7 +90,7 @@ def case(shared: tuple[ExitStack, list[Writer]], request: pytest.FixtureRequest)
     master = wait_until(nodes.master, what="a master", timeout_s=RETURNS_S)
     yield Case(nodes, writer, master, [name for name in nodes.names if name != master])
     if request.session.testsfailed > failures:
-        print(f"The logs are in {nodes.save_logs(request.node.name)}")
+        nodes.save_logs(request.node.name)
         stack.close()
     else:
         writers.append(writer)
@@ -103,6 +106,7 @@ def test_earlier_master_boots_before_the_last_one(case: Case) -> None:
 
 def test_emptied_replica_starts_first(case: Case) -> None:
     emptied = case.replicas[0]
+    pause_until(now_s() + NOTICES_S)
     case.nodes.kill(case.nodes.names, REDIS)
     Disk(case.nodes, emptied).replace_data({})
     case.nodes.start([emptied], REDIS)
@@ -121,12 +125,13 @@ def test_replica_that_has_not_saved_its_full_copy_starts_first(case: Case) -> No
     case.write()
     nodes.signal(SIGCONT, [replica], REDIS)
     wait_until(
-        lambda: nodes.is_linked(replica) and nodes.info(replica).get("aof_rewrite_in_progress"),
-        what="the replica saves its copy",
+        lambda: nodes.info(case.master).get("sync_full", 0) > copies and nodes.is_linked(replica),
+        what="the replica has a full copy",
         timeout_s=RETURNS_S,
     )
-    assert nodes.info(case.master)["sync_full"] > copies
-    pause_until(now_s() + 1.5)  # its guard sees the link
+    pause_until(now_s() + NOTICES_S)
+    info = nodes.info(replica)
+    assert info["aof_rewrite_in_progress"] or "valkey_version" in info  # Valkey keeps the copy
     nodes.kill(nodes.names, REDIS)
     nodes.start([replica], REDIS)
     case.give_head_start(replica)
@@ -149,11 +154,11 @@ def test_master_restarts_at_once_without_data_and_note(case: Case) -> None:
 
 
 def test_down_and_up_after_a_failover_that_no_file_records(case: Case) -> None:
-    with ExitStack() as stack:
-        for name in case.nodes.names:
-            stack.enter_context(Disk(case.nodes, name).read_only_configuration())
+    with read_only_configuration(case.nodes):
         case.fail_over(REDIS)
         case.nodes.run("down")  # it may refuse
+    case.nodes.boot_all()
+    case.writer.write(timeout_s=HEAD_START_S)
     succeeded(case.nodes.run("up"))
     case.assert_nothing_lost()
 
@@ -168,7 +173,10 @@ def test_planned_stop_of_a_master_without_append_only_file(case: Case, command: 
 
 
 def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
-    case.nodes.terminate(case.nodes.names, GUARD)
+    pause_until(now_s() + NOTICES_S)
+    case.nodes.terminate(case.replicas, GUARD)
+    case.write()
+    case.nodes.terminate([case.master], GUARD)
     with case.writer.running():
         case.fail_over(REDIS)
     succeeded(case.nodes.run("down"))
@@ -196,6 +204,7 @@ def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, faul
 
 def test_stale_replica_boots_first(case: Case) -> None:
     nodes, stale = case.nodes, case.replicas[0]
+    pause_until(now_s() + NOTICES_S)
     nodes.kill([stale], *MACHINE)
     case.write()
     nodes.kill(nodes.names, REDIS)

@@ -1,0 +1,286 @@
+"""The steps of a sequence. Each one works in every state, if only by doing nothing."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from signal import SIGCONT, SIGSTOP
+from tempfile import TemporaryDirectory
+
+from redis_ha.wait import now_s, pause_until, poll
+from tests.soak.disk import Disk, read_only_configuration
+from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, MASTER_NAME, REDIS, SENTINEL
+from tests.soak.trial import Trial
+
+Action = Callable[[Trial, list[str]], object]
+"""Gets the nodes that the target of the step names."""
+MASTER, ONE, ALL = "master", "one", "all"
+"""Targets. A sequence has the name of a node in place of `ONE`."""
+SINGLE, ANY = (MASTER, ONE), (MASTER, ONE, ONE, ALL)
+REACTS_S = DOWN_AFTER_S + 2
+"""The time in which Sentinels and guards usually react."""
+
+
+@dataclass(frozen=True)
+class Step:
+    """A kind of step.
+
+    Args:
+        targets: those that it draws from; none if it concerns the whole set.
+        weight: how often it is drawn, compared with the others.
+    """
+
+    action: Action
+    targets: tuple[str, ...] = ()
+    weight: int = 1
+
+
+def command(*words: str) -> Action:
+    return lambda trial, names: trial.run(*words, *names)
+
+
+def change(switch: str) -> Action:
+    """Turn a switch of the inventory on or off."""
+
+    def action(trial: Trial, _: list[str]) -> None:
+        setup = trial.nodes.setup
+        trial.nodes.setup = replace(setup, **{switch: not getattr(setup, switch)})
+        trial.apply_inventory("provision")
+
+    return action
+
+
+def up(trial: Trial, _: list[str]) -> None:
+    trial.check_up()
+
+
+def boot_all(trial: Trial, _: list[str]) -> None:
+    trial.nodes.boot_all()
+
+
+def backup_and_restore(trial: Trial, _: list[str]) -> None:
+    """A restore destroys all copies of the writes that came after its backup."""
+    since_s = now_s() - 1  # the lag that a replica may have
+    with TemporaryDirectory() as folder:
+        backup = trial.run("backup", "--to", folder, "--json")
+        if backup.status == 0 and trial.run("restore", backup.record["path"], "--yes").status != 2:
+            trial.excused |= trial.writer.sent_since(since_s)
+
+
+def write(trial: Trial, _: list[str]) -> None:
+    trial.remember_disks()
+    trial.writer.write(timeout_s=REACTS_S)
+
+
+def wait(*_: object) -> None:
+    pause_until(now_s() + REACTS_S)
+
+
+def stop(*roles: str) -> Action:
+    """Kill processes, which stay down."""
+
+    def action(trial: Trial, names: list[str]) -> None:
+        with trial.destroying():
+            trial.nodes.kill(names, *roles)
+
+    return action
+
+
+def start(*roles: str) -> Action:
+    return lambda trial, names: trial.nodes.start(names, *roles)
+
+
+def terminate(*roles: str) -> Action:
+    def action(trial: Trial, names: list[str]) -> None:
+        with trial.destroying():
+            trial.nodes.terminate(names, *roles)
+
+    return action
+
+
+def hang(*roles: str) -> Action:
+    return lambda trial, names: trial.nodes.signal(SIGSTOP, names, *roles)
+
+
+def resume(trial: Trial, names: list[str]) -> None:
+    trial.nodes.signal(SIGCONT, names, *MACHINE)
+
+
+def in_turn(*actions: Action) -> Action:
+    return lambda trial, names: [action(trial, names) for action in actions]
+
+
+def stall(trial: Trial, names: list[str]) -> None:
+    """Hang until Sentinel promotes another server."""
+    nodes = trial.nodes
+    nodes.signal(SIGSTOP, names, REDIS)
+    others = [name for name in nodes.answering(REDIS) if name not in names]
+    poll(
+        lambda: any(nodes.info(name).get("role") == "master" for name in others),
+        timeout_s=REACTS_S,
+        interval_s=0.05,
+    )
+    nodes.signal(SIGCONT, names, REDIS)
+
+
+def pad(trial: Trial, _: list[str]) -> None:
+    trial.writer.pad()
+
+
+def start_first(trial: Trial, names: list[str]) -> None:
+    """Kill all Redis servers, and give these a head start."""
+    stop(REDIS)(trial, trial.nodes.names)
+    trial.nodes.start(names, *MACHINE)
+    wait()
+    trial.nodes.start(trial.nodes.setup.machines, *MACHINE)
+
+
+def power_cut(trial: Trial, names: list[str]) -> None:
+    """Stop all machines, which lose the last second of their data, and boot these."""
+    since_s = now_s() - 1
+    stop(*MACHINE)(trial, trial.nodes.setup.machines)
+    last_second = trial.writer.sent_since(since_s)
+    trial.excused |= last_second
+    for disk in trial.disks.values():
+        disk.cut(last_second)
+    trial.nodes.start(names, *MACHINE)
+
+
+def damage(fault: Callable[[Trial, str, Disk], object], *, with_note: bool = False) -> Action:
+    """Kill Redis, change its files, and start it again.
+
+    Args:
+        with_note: the fault sets the note back as well, so the guard must not run.
+    """
+    roles = (REDIS, GUARD) if with_note else (REDIS,)
+
+    def action(trial: Trial, names: list[str]) -> None:
+        with trial.destroying(with_note=with_note):
+            trial.nodes.kill(names, *roles)
+            for name in trial.disks.keys() & names:
+                fault(trial, name, trial.disks[name])
+        trial.nodes.start(names, *roles)
+
+    return action
+
+
+def empty(trial: Trial, name: str, disk: Disk) -> None:
+    disk.replace_data({})
+
+
+def new_disk(trial: Trial, name: str, disk: Disk) -> None:
+    trial.nodes.kill([name], GUARD)
+    disk.replace_data({})
+    disk.replace_notes({})
+
+
+def older_data(trial: Trial, name: str, disk: Disk) -> None:
+    disk.replace_data(trial.older[name][1])
+
+
+def older_disk(trial: Trial, name: str, disk: Disk) -> None:
+    disk.replace_notes(trial.older[name][0])
+    older_data(trial, name, disk)
+
+
+def cut(trial: Trial, name: str, disk: Disk) -> None:
+    disk.cut(trial.writer.sent_since(now_s() - 10))
+
+
+def unwritable(action: Action) -> Action:
+    """Take a step while no server can write its configuration."""
+
+    def without_files(trial: Trial, names: list[str]) -> None:
+        with read_only_configuration(trial.nodes):
+            action(trial, names)
+
+    return without_files
+
+
+def by_hand(*words: str, role: str = REDIS, user: str = "operator") -> Action:
+    def action(trial: Trial, names: list[str]) -> None:
+        for name in set(names) & set(trial.nodes.answering(role)):
+            trial.nodes.ask(name, *words, role=role, user=user)
+
+    return action
+
+
+def without_writer(action: Action) -> Action:
+    """Pause the application, for a step that cuts off a master that still takes writes."""
+
+    def paused(trial: Trial, names: list[str]) -> None:
+        with trial.writer.pause:
+            action(trial, names)
+
+    return paused
+
+
+COMMANDS = {
+    "up": Step(up, weight=2),
+    "status": Step(lambda trial, _: trial.check_healthy(), weight=3),
+    "down-up": Step(in_turn(command("down"), up)),
+    "down-boot": Step(in_turn(command("down"), boot_all)),
+    "provision": Step(lambda trial, _: trial.apply_inventory("provision")),
+    "restart": Step(command("restart"), weight=2),
+    "rolling-restart": Step(command("restart", "--rolling")),
+    "switchover": Step(command("switchover"), (ONE,), weight=2),
+    "reset-master": Step(command("reset-master")),
+    "heal": Step(command("heal")),
+    "failover": Step(command("failover", "--load", "0.02")),
+    "backup-restore": Step(backup_and_restore),
+    "rotate": Step(command("secrets.rotate")),
+    "renew": Step(command("certificates.renew", "--yes")),
+    "change-users": Step(change("users")),
+    "change-tls": Step(change("tls")),
+}
+PROCESSES = {
+    "write": Step(write, weight=12),
+    "wait": Step(wait, weight=4),
+    "crash": Step(in_turn(stop(REDIS), start(REDIS)), ANY, weight=5),
+    "stop": Step(stop(REDIS), SINGLE, weight=4),
+    "stop-machine": Step(stop(*MACHINE), SINGLE, weight=4),
+    "boot": Step(in_turn(resume, start(*MACHINE)), (ONE, ALL, ALL), weight=12),
+    "start-first": Step(start_first, SINGLE, weight=3),
+    "power-cut": Step(power_cut, (ONE, ALL), weight=3),
+    "hang": Step(hang(REDIS), SINGLE, weight=2),
+    "hang-machine": Step(hang(*MACHINE), SINGLE),
+    "lag": Step(in_turn(hang(REDIS), pad, write), (ONE,), weight=2),
+    "stall": Step(stall, (MASTER,), weight=2),
+    "crash-sentinel": Step(in_turn(stop(SENTINEL), start(SENTINEL)), ANY),
+    "crash-guard": Step(in_turn(stop(GUARD), start(GUARD)), ANY),
+    "hang-guard": Step(hang(GUARD), SINGLE),
+}
+FILES = {
+    "empty": Step(damage(empty), SINGLE, weight=2),
+    "new-disk": Step(in_turn(damage(new_disk), start(GUARD)), SINGLE, weight=2),
+    "older-data": Step(damage(older_data), SINGLE, weight=2),
+    "older-disk": Step(damage(older_disk, with_note=True), SINGLE),
+    "cut": Step(damage(cut), SINGLE, weight=2),
+    "unsaved-failover": Step(unwritable(in_turn(stop(REDIS), wait, write)), (MASTER,)),
+}
+BY_HAND = {
+    "stop-guard": Step(terminate(GUARD), ANY),
+    "restart-redis": Step(in_turn(terminate(REDIS), start(REDIS)), ANY, weight=2),
+    "appendonly-no": Step(by_hand("CONFIG", "SET", "appendonly", "no"), SINGLE, weight=2),
+    "config-rewrite": Step(by_hand("CONFIG", "REWRITE"), ANY),
+    "rewrite-aof": Step(by_hand("BGREWRITEAOF"), ANY),
+    "kill-links": Step(by_hand("CLIENT", "KILL", "TYPE", "replica"), (MASTER,)),
+    "kill-clients": Step(by_hand("CLIENT", "KILL", "TYPE", "normal"), ANY),
+    "replicaof-no-one": Step(by_hand("REPLICAOF", "NO", "ONE"), (ONE,)),
+    "sentinel-reset": Step(by_hand("SENTINEL", "RESET", MASTER_NAME, role=SENTINEL), (ONE,)),
+    "sentinel-failover": Step(
+        without_writer(in_turn(by_hand("SENTINEL", "FAILOVER", MASTER_NAME, role=SENTINEL), wait)),
+        (ONE,),
+    ),
+    "function-flush": Step(by_hand("FUNCTION", "FLUSH", user="app"), (MASTER,), weight=2),
+}
+STEPS = COMMANDS | PROCESSES | FILES | BY_HAND
+
+
+def take(trial: Trial, step: str) -> None:
+    """Take a step such as `restart`, `crash:master` or `boot:redis2`."""
+    name, _, target = step.partition(":")
+    nodes = trial.nodes
+    if target == MASTER:
+        names = list(filter(None, [nodes.master()]))
+    else:
+        names = [node for node in nodes.setup.machines if target in (ALL, node)]
+    STEPS[name].action(trial, names)

@@ -1,0 +1,86 @@
+"""Each check of the soak test says no where it should, on real nodes."""
+
+import json
+import socket
+from collections.abc import Iterator
+
+import pytest
+
+from redis_ha.wait import wait_until
+from tests.contract.inv import Result
+from tests.soak.nodes import MACHINE, REDIS, REDIS_PORT, Nodes, Setup, started
+from tests.soak.steps import take
+from tests.soak.trial import Trial, Violation, may_ask
+from tests.soak.writer import RETURNS_S
+
+
+@pytest.fixture(scope="module")
+def nodes() -> Iterator[Nodes]:
+    with started(Setup(size=1, min_replicas=0)) as nodes:
+        yield nodes
+
+
+@pytest.fixture
+def trial(nodes: Nodes) -> Trial:
+    nodes.start(nodes.setup.machines, *MACHINE)
+    wait_until(lambda: nodes.ask("redis1", "FLUSHALL"), what="a master", timeout_s=RETURNS_S)
+    trial = Trial(nodes)
+    assert trial.writer.write(10)
+    return trial
+
+
+def test_one_missing_write_is_a_loss(trial: Trial) -> None:
+    trial.check_writes()
+    assert trial.nodes.ask("redis1", "DEL", f"soak:{min(trial.writer.confirmed)}.")
+    with pytest.raises(Violation, match="confirmed writes are lost: 1 of 12"):
+        trial.check_writes()
+
+
+def test_only_the_destruction_of_the_last_copy_excuses_a_write(trial: Trial) -> None:
+    lost_earlier, *destroyed = sorted(trial.writer.confirmed)
+    take(trial, "crash:master")
+    assert not trial.excused & trial.writer.confirmed
+    assert trial.writer.write(1)
+    trial.writer.confirmed.add(lost_earlier - 1)
+    take(trial, "new-disk:master")
+    assert trial.excused >= set(destroyed)
+    assert trial.writer.confirmed - trial.excused == {lost_earlier - 1}
+    trial.check_up()
+
+
+def test_up_that_fails_does_not_end_the_state(trial: Trial) -> None:
+    trial.nodes.kill(["redis1"], REDIS)
+    with (
+        socket.create_server((trial.nodes.address("redis1"), REDIS_PORT)),
+        pytest.raises(Violation, match="`up` does not end the state"),
+    ):
+        trial.check_up()
+
+
+def test_up_may_not_ask_about_a_whole_set(trial: Trial, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Nodes, "run", lambda *_: Result(2, "", "redis-ha: `up --data-from NODE`"))
+    with pytest.raises(Violation, match="`up` asks without need"):
+        trial.check_up()
+
+
+def test_healthy_is_not_true_if_no_master_follows(
+    trial: Trial, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    healthy = Result(0, json.dumps({"master": "redis1"}), "")
+    monkeypatch.setattr(Nodes, "run", lambda *_: healthy)
+    monkeypatch.setattr(Nodes, "start", lambda *_: None)
+    with pytest.raises(Violation, match="`healthy` is not true"):
+        trial.check_healthy(timeout_s=1)
+
+
+@pytest.mark.parametrize(
+    ("holdings", "damaged", "expected"),
+    [
+        ([{1, 2}, {1}, set()], 1, False),
+        ([{1, 2}, {1, 3}, {1}], 0, True),
+        ([{1, 2}, set(), set()], 2, True),
+    ],
+    ids=["one is the newest", "two have writes of their own", "too few are intact"],
+)
+def test_when_up_may_ask(holdings: list[set[int]], damaged: int, expected: bool) -> None:
+    assert may_ask(Setup(), holdings, damaged) is expected

@@ -1,0 +1,146 @@
+"""A running sequence: the three checks, and the exceptions that its faults earn."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from itertools import combinations
+from signal import SIGCONT
+
+from redis_ha.wait import poll
+from tests.contract.inv import Result
+from tests.soak.disk import Disk
+from tests.soak.nodes import MACHINE, REDIS, Nodes, Setup
+from tests.soak.writer import RETURNS_S, Writer, in_memory
+
+QUESTION = "--data-from"
+
+
+class Violation(Exception):
+    """A check says no."""
+
+    def __init__(self, check: str, details: str) -> None:
+        super().__init__(f"{check}: {details}")
+        self.check = check
+
+
+def may_ask(setup: Setup, holdings: Collection[set[int]], damaged: int) -> bool:
+    """Say whether `up` may ask: two nodes each have writes of their own, or too few are intact."""
+    have_diverged = any(one - other and other - one for one, other in combinations(holdings, 2))
+    return have_diverged or damaged > setup.min_replicas
+
+
+class Trial:
+    """Nodes under a writer.
+
+    Attributes:
+        excused: the numbers of writes that may be lost.
+        damaged: the nodes that have lost data since the set was last healthy.
+        older: an earlier state of the data and the notes of each node.
+    """
+
+    def __init__(self, nodes: Nodes) -> None:
+        self.nodes, self.writer = nodes, Writer(nodes)
+        self.disks = {name: Disk(nodes, name) for name in nodes.names}
+        self.excused: set[int] = set()
+        self.damaged: set[str] = set()
+        self.remember_disks()
+
+    def remember_disks(self) -> None:
+        self.older = {
+            name: (disk.read_notes(), disk.read_data()) for name, disk in self.disks.items()
+        }
+
+    def holdings(self) -> dict[str, set[int]]:
+        """Return the writes that each node has on its disk or in memory."""
+        answering = self.nodes.answering(REDIS)
+        return {
+            name: disk.numbers() | (in_memory(self.nodes, name) if name in answering else set())
+            for name, disk in self.disks.items()
+        }
+
+    @contextmanager
+    def destroying(self, *, with_note: bool = False) -> Iterator[None]:
+        """Excuse the writes whose last copy the block destroys.
+
+        Args:
+            with_note: a disk is set back together with its note. Its node seems intact, so this
+                also excuses its writes that now have too few copies.
+        """
+        confirmed = self.writer.confirmed.copy()
+        before = self.holdings()
+        yield
+        sent = set(self.writer.sent)
+        after = self.holdings()
+        copies = Counter(number for numbers in after.values() for number in numbers)
+        lost_earlier = confirmed.difference(*before.values())
+        self.excused |= sent - copies.keys() - lost_earlier
+        for name in after:
+            if lost := before[name] - after[name]:
+                self.damaged.add(name)
+            if with_note:
+                needed = self.nodes.setup.min_replicas + 1
+                self.excused |= {number for number in lost if copies[number] < needed}
+
+    def run(self, *words: str) -> Result:
+        """Run a command. It may refuse or fail, but not crash."""
+        result = self.nodes.run(*words)
+        if "Traceback" in result.err or result.status not in (0, 1, 2):
+            raise Violation("a command crashes", f"{words[0]}: {result.err}")
+        return result
+
+    def apply_inventory(self, task: str, *words: str) -> Result:
+        return self.run(task, "--yes", "--confirm", self.nodes.inventory.stem, *words)
+
+    def check_up(self) -> None:
+        """Check that `up` ends the present state, and asks only where it may."""
+        self.nodes.signal(SIGCONT, self.nodes.setup.machines, *MACHINE)
+        result = self.apply_inventory("up")
+        if result.status and QUESTION in result.err:
+            holdings = self.holdings()
+            if not may_ask(self.nodes.setup, holdings.values(), len(self.damaged)):
+                raise Violation("`up` asks without need", _last_lines(result))
+            best = max(holdings, key=lambda name: len(holdings[name] & self._owed()))
+            result = self.apply_inventory("up", QUESTION, best)
+        if result.status:
+            raise Violation("`up` does not end the state", _last_lines(result))
+        self.damaged.clear()
+
+    def check_healthy(self, timeout_s: float = RETURNS_S) -> None:
+        """Check that a set that `status` calls healthy replaces its master."""
+        nodes, result = self.nodes, self.run("status", "--json")
+        if result.status:
+            return
+        old = result.record["master"]
+        self.damaged.clear()
+        with self.destroying():
+            nodes.kill([old], REDIS)
+        is_replaced = nodes.setup.size == 1 or poll(nodes.master, timeout_s=timeout_s)
+        if nodes.setup.size - 1 <= nodes.setup.min_replicas:  # no write without this node
+            nodes.start([old], REDIS)
+        if not (is_replaced and self.writer.write(1, timeout_s)):
+            raise Violation("`healthy` is not true", f"no master takes writes after {old}")
+        nodes.start([old], REDIS)
+
+    def check_writes(self, timeout_s: float = RETURNS_S) -> None:
+        """Check that the master has every confirmed write, with the known exceptions."""
+        nodes = self.nodes
+        if not self.writer.write(1, timeout_s):
+            raise Violation("`up` does not end the state", "no master takes writes")
+        if nodes.setup.min_replicas < nodes.setup.size // 2:
+            return
+        owed = self._owed()
+        lost = poll(
+            lambda: owed - in_memory(nodes, master) if (master := nodes.master()) else owed,
+            accept=lambda lost: not lost,
+            timeout_s=min(timeout_s, 10),  # a busy master may not answer at once
+        )
+        if lost:
+            details = f"{len(lost)} of {len(owed)}, numbers {min(lost)} to {max(lost)}"
+            raise Violation("confirmed writes are lost", details)
+
+    def _owed(self) -> set[int]:
+        return self.writer.confirmed.copy() - self.excused
+
+
+def _last_lines(result: Result) -> str:
+    return " | ".join([*result.out.splitlines()[-3:], *result.err.splitlines()[-3:]])
