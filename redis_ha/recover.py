@@ -25,6 +25,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, PowerControl
 from redis_ha.roles.guard import CANDIDATE
+from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.text import printable
 from redis_ha.wait import now_s
 
@@ -322,7 +323,7 @@ def _heal_node(environment: Environment, node: Node) -> list[str]:
             steps.callback(repair, "script", lambda: redis_replies.kill_script(environment, node))
         if has_redis and node.is_machine:
             steps.callback(repair, "disk", lambda: disk.heal(environment, node))
-        for unit in reversed(node.servers.names):
+        for unit in reversed((*node.servers.names, *node.processes.of(GUARD).names)):
             steps.callback(node.units.resume, unit)
             steps.callback(node.units.start, unit)
         if node.is_machine:

@@ -14,7 +14,7 @@ PORTS=
 UNITS=
 PROC=${PROC:-/proc}
 # This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
-OURS=${OURS:-/usr/local/lib/redis-ha/check-data.sh}
+OURS=${OURS:-/usr/local/lib/redis-ha/mend-aof.sh}
 FOLDERS=(/etc /var/lib)
 # Less is too little for packages and a configuration
 FREE_KIB=51200

@@ -16,7 +16,7 @@ from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
-from redis_ha.provision import apply, data, plan
+from redis_ha.provision import apply, data, first_master, plan
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
@@ -92,6 +92,7 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
         data.load_append_only(run, master, FOLDER, file.manifest)
     else:
         data.load_snapshot(run, master, f"{FOLDER}/{FILE}")
+    first_master.select(run, master)
     _start_all(run, master, can_start=_all_follow(before, master))
     _delete_upload(master)
     return apply.provision_required(environment, on_step, log, master.name)
@@ -113,8 +114,6 @@ def _all_follow(snapshot: Snapshot, master: Node) -> bool:
 
 def _start_all(run: ScriptRun, master: Node, *, can_start: bool) -> None:
     """Save the data of the replicas while the master loads; then start them and the Sentinels.
-
-    A replica that starts earlier waits a second for its next attempt, and is empty if promoted.
 
     Args:
         can_start: the present files name this master; otherwise `provision` starts the servers.

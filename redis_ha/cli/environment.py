@@ -81,7 +81,7 @@ def up(
 
     Safe to repeat: it changes only what differs from the inventory.
     """
-    from redis_ha.cluster import peers
+    from redis_ha.cluster import guards, peers
     from redis_ha.operations import lifecycle
 
     steps = output.Steps()
@@ -98,7 +98,7 @@ def up(
     note(steps.summary)
     for service, reason in result.missing_services.items():
         note(f"no {service}: {reason}")
-    for problem in map(str, peers.peer_problems(result.snapshot)):
+    for problem in (*map(str, peers.peer_problems(result.snapshot)), *guards.alarms(environment)):
         note(problem)
     if json:
         _print_status(environment, result.snapshot)
@@ -172,21 +172,30 @@ def down(
     say(f"{environment.topology.name} is {result} ({environment.choice.name})")
 
 
-@environment_task(TaskGroup.RECOVER, help={"json": STATUS_JSON})
-def heal(environment: Environment, json: bool = False) -> None:
+@environment_task(
+    TaskGroup.RECOVER,
+    help={
+        "json": STATUS_JSON,
+        "acknowledge": "accept that replaced data may have confirmed writes; `status` names them",
+    },
+)
+def heal(environment: Environment, json: bool = False, acknowledge: bool = False) -> None:
     """Revert the changes of an interrupted drill.
 
     Restores power, network, disks and services until the cluster is healthy.
     Sentinels forget servers that neither run nor are in the inventory.
     """
     from redis_ha import recover
-    from redis_ha.cluster import health, processes
+    from redis_ha.cluster import guards, health, processes
     from redis_ha.operations.status import healthy_text
 
     with environment.changing(), output.spinner("healing") as log:
         snapshot = recover.heal(environment, log)
         process_states = processes.follow_processes(environment, snapshot)
+        if acknowledge:
+            guards.acknowledge(environment)
     problems = [*health.problems(snapshot), *processes.process_problems(process_states)]
+    problems += guards.alarms(environment)
     if json:
         _print_status(environment, snapshot)
     else:

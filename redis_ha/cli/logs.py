@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from itertools import chain
 from typing import TYPE_CHECKING
 
@@ -42,7 +42,7 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
 def events(
     environment: Environment, lines: int = 200, follow: bool = False, json: bool = False
 ) -> None:
-    """Explain the events that the Sentinels logged.
+    """Explain the events that the Sentinels and the guards logged.
 
     With --sentinels: the servers that they do not reach, and since when.
     """
@@ -56,10 +56,12 @@ def events(
             new = sentinel_events.follow_events(servers)
     else:
         from redis_ha.cluster import logs
-        from redis_ha.roles.sentinel import NAME
+        from redis_ha.roles import guard, sentinel
 
-        sources = _running_sources(environment, NAME)
-        names = [source.name for source in sources]
+        sources = _running_sources(environment, sentinel.NAME)
+        names, running = [source.name for source in sources], environment.provider.running()
+        guards = logs.log_sources(environment, guard.NAME)
+        sources += [replace(one, is_added=True) for one in guards if one.node.name in running]
         recent = logs.read_events(environment, logs.merge_logs(sources, lines, _report_missing))
         if follow:
             new = logs.read_events(environment, logs.follow_logs(sources, _report_missing))

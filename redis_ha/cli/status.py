@@ -66,8 +66,8 @@ def _show(current: EnvironmentStatus) -> None:
         output.say(f"{line}; `{CMD} up` reverts it")
     for line in current.drift:
         output.say(f"{line}; `{CMD} provision` applies the inventory")
-    for difference in current.differences:
-        output.say(str(difference))
+    for item in (*current.differences, *(one for one in current.replaced if not one.is_alarm)):
+        output.say(str(item))
     show_cluster(current.snapshot)
     if current.processes:
         output.show(process_table(current.processes))

@@ -11,6 +11,8 @@ from redis_ha.cluster import config_file
 from redis_ha.cluster.client import SENTINELS, send
 from redis_ha.cluster.config_file import DEFAULT_USER
 from redis_ha.cluster.state import NO_FAILOVER, MissingPermission
+from redis_ha.guard.view import HELD
+from redis_ha.nodes.accounts import hashed
 
 CHANNELS = frozenset({"&*", "resetchannels"})
 """Every line of ACL LIST has one of these."""
@@ -96,6 +98,12 @@ def passwords(rules: Rules) -> Rules:
     return frozenset(rule for rule in rules if rule.startswith("#") or rule in LOGIN)
 
 
+def accepts(lines: Iterable[str], settings: Mapping[str, str]) -> bool:
+    """Say whether a server with these users accepts the login of a replica with these settings."""
+    rules = parse_users(lines).get(settings.get("masteruser") or DEFAULT_USER[1], frozenset())
+    return bool({"nopass", hashed(settings.get("masterauth", ""))} & rules)
+
+
 def user_rights(rules: Rules) -> Rules:
     """Return the rules for the commands, keys and channels of a user."""
     return rules - passwords(rules)
@@ -171,8 +179,15 @@ def read_rights(
 
 
 def refused_login_s(log: Any) -> float | None:
-    """Return the seconds since the last refused login, None if the log has none."""
-    ages = [float(entry["age-seconds"]) for entry in log_entries(log) if entry["reason"] == "auth"]
+    """Return the seconds since the last refused login, None if the log has none.
+
+    The login of a held server fails on purpose.
+    """
+    ages = [
+        float(entry["age-seconds"])
+        for entry in log_entries(log)
+        if entry["reason"] == "auth" and entry["username"].partition(":")[0] != HELD
+    ]
     return min(ages, default=None)
 
 

@@ -12,6 +12,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable, WrongPassword
+from redis_ha.guard.view import NAME as GUARDS
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Connect, Environment
@@ -426,7 +427,7 @@ ClientConnection = Mapping[str, str]
 def disconnect_clients(environment: Environment, node: Node) -> int:
     """Close the connections of clients to a Redis; return their number.
 
-    Connections of Sentinels, of the replication and of this tool stay.
+    Connections of Sentinels, of guards, of the replication and of this tool stay.
 
     Raises:
         Unreachable: it does not answer.
@@ -443,6 +444,7 @@ def client_address(entry: ClientConnection) -> str:
 
 
 def is_client(entry: ClientConnection) -> bool:
-    """Say whether a connection belongs to a client, not to this tool, Sentinel or replication."""
+    """Say whether a connection is not of this tool, a guard, Sentinel or the replication."""
     name = entry["name"]
-    return not (name == OWN_NAME or name.startswith(SENTINELS) or LINKS & set(entry["flags"]))
+    is_own = name == OWN_NAME or name.startswith((SENTINELS, GUARDS))
+    return not (is_own or LINKS & set(entry["flags"]))

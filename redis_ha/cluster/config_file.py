@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache, reduce
 from itertools import chain
 
+from redis_ha.guard.view import HELD
 from redis_ha.nodes.accounts import hashed
 from redis_ha.secrets import MASK
 
@@ -42,12 +43,15 @@ WRITTEN = frozenset(
         ("supervised",),
         ("pidfile",),
         ("replica-priority",),
+        ("replicaof",),
+        ("masteruser",),
         ("key-load-delay",),
         ("loading-process-events-interval-bytes",),
     ]
 )
 """Settings that a rewrite adds: the password as an ACL user, a default, options of the command
-line, the priority, which the guard changes, and settings of the drill `crash`."""
+line, the priority, the master and the user, which the guard sets after each start, and settings of
+the drill `crash`."""
 
 MANAGED = "# Managed by redis-ha"
 """Starts a line in every rendered file."""
@@ -59,12 +63,11 @@ UNKNOWN = "# ??? "
 """A rewrite puts this before a directive that the server ignores, such as an obsolete one."""
 SOMETIMES = frozenset(
     [
-        ("replicaof",),
         ("sentinel", "notification-script"),
         ("sentinel", "client-reconfig-script"),
     ]
 )
-"""Settings that only some nodes or inventories have."""
+"""Settings that only some inventories have."""
 LIMITS = ("client-output-buffer-limit",)
 LIMIT_DEFAULTS = {
     "normal": ("0", "0", "0"),
@@ -75,7 +78,6 @@ LIMIT_DEFAULTS = {
 KINDS = {"slave": "replica"}
 """Other names of client classes."""
 SAVE = ("save",)
-REPLICA_OF = ("replicaof",)
 LETTERS = ("notify-keyspace-events",)
 IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload"])
 SAME_RULES = {"allkeys": "~*", "allchannels": "&*", "allcommands": "+@all"}
@@ -227,7 +229,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     """Return the settings of `current` that differ from `expected`, sorted by key."""
     new, old = parse_config(expected), parse_config(current)
     if expected.startswith(PARTIAL):
-        old = _in_effect(old, {*new, REPLICA_OF})
+        old = _in_effect(old, new)
     ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
     return [
         SettingDiff(key, new.get(key), old.get(key))
@@ -375,6 +377,8 @@ def _parse_line(line: str) -> Sequence[tuple[Key, tuple[str, ...]]]:
     words = _split_words(stripped)
     name = words[0].lower()
     key: Key = (NAMES.get(name, name),)
+    if key == ("masterauth",) and words[1:] == [HELD]:  # a held server that has no password
+        return []
     if key == LIMITS and len(words) > 1:
         return [_buffer_limit(words[at : at + 4]) for at in range(1, len(words), 4)]
     if key == ("sentinel",):

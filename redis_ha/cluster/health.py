@@ -333,14 +333,18 @@ def _replica_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
         yield from _replica_problem(replica, snapshot)
     # The inventory may exclude every replica from a promotion. That is no problem.
     candidates = ", ".join(replica.name for replica in replicas if replica.priority)
-    if candidates and all(replica.running_priority == 0 for replica in replicas):
+    are_blocked = all(replica.running_priority == 0 for replica in replicas)
+    if candidates and are_blocked and any(replica.follows for replica in replicas):
         problem = f"no replica can be promoted: {candidates} must not run with `replica-priority` 0"
         yield Diagnosis(problem, kind="no_candidate")
 
 
 def _replica_problem(replica: RedisState, snapshot: Snapshot) -> Iterator[Diagnosis]:
+    if replica.follows is None and not replica.refusal:
+        yield _about(replica, "held", "has started, and waits until its guard admits it")
+        return
     master = snapshot.masters[0] if len(snapshot.masters) == 1 else None
-    if master and replica.follows != master.address:
+    if master and replica.follows and replica.follows != master.address:
         problem = f"replicates from {replica.follows}, not {master.name}"
         yield _about(replica, "other_master", problem)
     if replica.refusal:  # already a problem; it explains the link, for example while data load

@@ -98,8 +98,8 @@ def _sample_clock(read_s: Callable[[], float]) -> tuple[float, float]:
     return end_s - start_s, (start_s + end_s) / 2 - time_s
 
 
-STAMP = re.compile(r"^\d+:[XCSM] (\d\d \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}) ")
-"""`pid:role date`, the start of a log line in every version of Redis and Sentinel."""
+STAMP = re.compile(r"^\d+:[XCSMG] (\d\d \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}) ")
+"""`pid:role date`, the start of a log line of the guard, and of every Redis and Sentinel."""
 DATE = "%d %b %Y %H:%M:%S.%f"
 LOOK_S = 0.5
 
@@ -119,15 +119,21 @@ class EndOfLog:
 
 @dataclass(frozen=True)
 class LogSource:
-    """The log of one process on one node."""
+    """The log of one process on one node.
+
+    Args:
+        is_added: it is read besides the logs of another role.
+    """
 
     node: Node
     process: Process
+    is_added: bool = False
 
     @property
     def name(self) -> str:
         """Return the node's name, with a suffix if it has several processes of the role."""
-        suffix = self.process.name.removeprefix(self.process.role).removeprefix("-")
+        role = "" if self.is_added else self.process.role
+        suffix = self.process.name.removeprefix(role).removeprefix("-")
         return f"{self.node.name}:{suffix}" if suffix else self.node.name
 
     def command(self, lines: int, *, follow: bool) -> tuple[str, ...]:
@@ -237,6 +243,11 @@ EVENT = re.compile(
     r"^\d+:X (?P<at>\d\d \w{3} \d{4} [\d:.]+) [*#.-] (?P<event>[+-]\S+) ?(?P<detail>.*)$"
 )
 """A log line of a Sentinel with an event; other lines are about the process."""
+GUARD_EVENT = re.compile(
+    r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* "
+    r"(?P<detail>(?P<verb>keeps|removes|resumes|asks|steps) .*)$"
+)
+"""A log line of a guard that changes the master, or keeps or removes replaced data."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
 """Sentinel's words for servers, and those of this tool."""
 
@@ -246,12 +257,12 @@ ServerName = Callable[[str, str], str]
 
 @dataclass(frozen=True)
 class SentinelEvent:
-    """An event in a Sentinel's log.
+    """An event in the log of a Sentinel or a guard.
 
     Args:
         at: the time by the node's clock, ISO 8601 with milliseconds.
         sentinel: the Sentinel's node, with its port if the node has several.
-        event: Sentinel's name for it, such as `+odown`.
+        event: Sentinel's name for it, such as `+odown`; for a guard `guard-` and its verb.
         detail: the rest of the line.
         says: the event in plain words.
     """
@@ -317,7 +328,7 @@ TEXTS: Mapping[str, str] = {
 
 
 def read_events(environment: Environment, lines: Iterable[Line]) -> Iterator[SentinelEvent]:
-    """Yield the events in lines of Sentinels' logs."""
+    """Yield the events in log lines of Sentinels and guards."""
     names = peers.addresses_by_node(environment)
 
     def server_name(address: str, port: str) -> str:
@@ -328,6 +339,10 @@ def read_events(environment: Environment, lines: Iterable[Line]) -> Iterator[Sen
             at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
             text = event_text(match["event"], match["detail"], server_name)
             yield SentinelEvent(at, sentinel, match["event"], match["detail"], text)
+        elif match := GUARD_EVENT.match(line):
+            at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
+            name, detail = sentinel.partition(":")[0], match["detail"]
+            yield SentinelEvent(at, name, f"guard-{match['verb']}", detail, f"its guard {detail}")
 
 
 def event_text(event: str, detail: str, server_name: ServerName) -> str:

@@ -2,8 +2,8 @@
 
 ACL users and settings may exist only in memory. CONFIG REWRITE saves those of a Redis to its file,
 SENTINEL FLUSHCONFIG those of a Sentinel, and ACL SAVE the users to an ACL file. A rewrite drops
-lines that the server has not read yet, so these are restored. Every planned restart calls
-`persist` first.
+lines that the server has not read yet, so these are restored. Data may exist only in memory too, if
+an operator has turned the append-only file off. Every planned restart calls `persist` first.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -12,12 +12,12 @@ from dataclasses import dataclass, field, replace
 
 import redis
 
-from redis_ha.cluster import acl, config_file
+from redis_ha.cluster import acl, config_file, data_files
 from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.config_file import Key
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, Unwritable
+from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, Unreachable, Unwritable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
@@ -28,8 +28,8 @@ SCRIPT = "provision/redis/put-back.sh"
 PLACED = frozenset({"replicaof", "dir", "replica-priority"})
 """Settings that are not compared: Sentinel sets the master, the guard sets the priority, and a
 folder may have several names."""
-OF_UNIT = frozenset({"daemonize", "supervised"})
-"""Settings that the units of distributions override on the command line, at every start."""
+OF_UNIT = frozenset({"daemonize", "supervised", "masteruser"})
+"""Settings that units override at every start."""
 REWRITE_ERROR = "Rewriting config file: "
 """Comes before the system's error in the reply to CONFIG REWRITE."""
 NOT_SAVED = "what it has only in memory is not saved"
@@ -235,19 +235,27 @@ def persist(environment: Environment, node: Node, log: Log) -> list[str]:
 
     Raises:
         ServerRefused, Unwritable: a server cannot save it.
+        CheckFailed: a Redis cannot write its data.
         RedisHaError: a server and its ACL file have different users: saving would lose some.
     """
     return [name for process in node.servers for name in _persist(environment, node, process, log)]
 
 
 def persist_all(environment: Environment, log: Log) -> None:
-    """Save the configuration of all nodes in parallel; log errors and continue."""
+    """Prepare all nodes in parallel for a stop; log configuration that cannot be saved.
+
+    Raises:
+        CheckFailed: a Redis cannot write its data.
+    """
 
     def save(node: Node) -> None:
         try:
             persist(environment, node, log)
+        except CheckFailed:
+            raise
         except RedisHaError as error:
             log(f"{error}; {NOT_SAVED}")
+        data_files.prepare_stop(environment, node, log)
 
     for_each(environment.server_nodes, save)
 
@@ -306,6 +314,7 @@ def _report_deleted(server: ServerConfig, log: Log) -> None:
 def _save_redis(server: ServerConfig, log: Log) -> Iterator[str]:
     if config_file.MANAGED not in server.file.text and not server.process.adopted:
         return  # the file of a distribution, which is replaced as a whole
+    server = _with_append_only(server, log)
     acl_path = config_file.parse_config(server.file.text).get(("aclfile",), (("",),))[-1]
     if " ".join(acl_path) != server.settings.get("aclfile", ""):
         _require_users(server)
@@ -317,6 +326,19 @@ def _save_redis(server: ServerConfig, log: Log) -> Iterator[str]:
     _report_deleted(server, log)
     if changes := "; ".join(_runtime_changes(differing)):
         log(f"{server.name}: {changes}, as its file says")
+
+
+def _with_append_only(server: ServerConfig, log: Log) -> ServerConfig:
+    """Turn the append-only file on again if the server needs it for its next start."""
+    key = (data_files.APPEND_ONLY,)
+    is_needed = not server.process.adopted or server.file.settings.get(key, ((),))[-1] == ("yes",)
+    if not is_needed or server.settings.get(key[0]) != "no":
+        return server
+    data_files.restore_append_only(server.client, server.node, log)
+    lines = server.file.text.splitlines(keepends=True)
+    text = "".join(line for line in lines if config_file.parse_config(line) != {key: (("no",),)})
+    file = replace(server.file, text=text)
+    return replace(server, file=file, settings={**server.settings, key[0]: "yes"})
 
 
 def _runtime_changes(differing: ConfigDrift) -> Iterator[str]:
@@ -370,7 +392,7 @@ def _is_automatic(key: Key) -> bool:
     return (
         key in config_file.WRITTEN | config_file.SOMETIMES
         or key[:2] in config_file.LEARNED
-        or key[0] in (config_file.USER, *PLACED)
+        or key[0] in (config_file.USER, data_files.APPEND_ONLY, *PLACED)
     )
 
 

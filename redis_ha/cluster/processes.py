@@ -7,7 +7,7 @@ from itertools import chain
 from typing import Any
 
 from redis_ha import roles, version
-from redis_ha.cluster.data import newest_node
+from redis_ha.cluster import acl
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError, UnsupportedVersion
@@ -250,10 +250,6 @@ class CopyCause:
 
 CAUSES = (
     CopyCause(
-        r"Unable to AUTH to |error: -?(NOAUTH|WRONGPASS)",
-        f"its master refuses its `masterauth`; `{CMD} provision` sets it",
-    ),
-    CopyCause(
         NEWER_DUMP,
         "its server is older than its master and cannot read its data; install the master's "
         "version there",
@@ -265,17 +261,25 @@ CAUSES = (
         f"it may not write its data folder; `{CMD} provision` repairs that",
     ),
 )
+REFUSED = f"its master refuses its `masterauth`; `{CMD} provision` sets it"
+"""The log cannot show this: the login of a held server fails as well."""
 
 
 def copy_problems(environment: Environment, snapshot: Snapshot) -> dict[str, str]:
-    """Return by name why replicas have no link to their master, if their log has the reason."""
-    names = {node.name for node in snapshot.replicas if node.link != "up" and not node.is_syncing}
+    """Return by name why replicas have no link to their master, if the reason is known."""
+    unlinked = {
+        one.name: one for one in snapshot.replicas if one.link != "up" and not one.is_syncing
+    }
+    users = snapshot.masters[0].users if snapshot.master else ()
 
     def read_cause(node: Node) -> str | None:
+        settings = unlinked[node.name].settings
+        if users and settings and not acl.accepts(users, settings):
+            return REFUSED
         command = node.units.log_command(NAME, LINES, follow=False)
         return copy_cause(node.run(*command, check=False).stdout.splitlines())
 
-    causes = run_each([environment.nodes[name] for name in sorted(names)], read_cause)
+    causes = run_each([environment.nodes[name] for name in sorted(unlinked)], read_cause)
     return {name: cause for name, cause in causes.items() if isinstance(cause, str)}
 
 
@@ -293,19 +297,6 @@ def copy_cause(lines: Iterable[str]) -> str | None:
             newest = None
         newest = next((cause.text for cause in CAUSES if re.search(cause.pattern, line)), newest)
     return newest
-
-
-def promotion_problems(environment: Environment, snapshot: Snapshot) -> list[str]:
-    """Return why no replica can replace a master that is gone, in one line or none.
-
-    The guards block replicas that were down for longer than the grace period.
-    """
-    blocked = [node.name for node in snapshot.replicas if node.running_priority == 0]
-    if snapshot.masters or not blocked or len(blocked) < len(snapshot.replicas):
-        return []
-    newest = newest_node(environment, snapshot)
-    newest_data = f"{newest} has the newest data" if newest else "which has the newest is unknown"
-    return [f"no replica may take over without a sync; {newest_data}: `{CMD} up` ends the wait"]
 
 
 OWNER_FIX = f"`{CMD} provision` gives them back to Redis"

@@ -1,6 +1,6 @@
 """Query every Redis and every Sentinel of an environment in parallel."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -8,14 +8,16 @@ from redis_ha import version
 from redis_ha.cluster import acl, peers, redis_replies
 from redis_ha.cluster import client as cluster_client
 from redis_ha.cluster.client import redis_client, with_address
+from redis_ha.cluster.config_file import NAMES
 from redis_ha.cluster.redis_replies import RedisReplies
 from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import SHARED_SETTINGS, KnownServer, RedisState, SentinelState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import Diagnosis, ServerRefused, SeveralFailed, Unreachable, WrongPassword
+from redis_ha.guard.view import HELD
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.users import DEFAULT, SENTINEL
+from redis_ha.roles.users import DEFAULT, REPLICA, SENTINEL
 
 
 @dataclass(frozen=True)
@@ -152,7 +154,7 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         offset=info["slave_repl_offset"] if is_replica else info["master_repl_offset"],
         version=server.number,
         server=server.product,
-        follows=info["master_host"] if is_replica else None,
+        follows=info["master_host"] if is_replica and info["master_port"] else None,
         is_syncing=bool(is_replica and info["master_sync_in_progress"]),
         running_priority=replies.number("replica-priority"),
         refusal=replace(error, server=down.name, node=down.name) if error else None,
@@ -163,11 +165,23 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         ),
         refused_login_s=replies.refused_login_s,
         serves=replies.replicas,
-        settings=replies.settings,
+        settings=_released(environment, replies.settings),
         users=replies.users,
         clock_s=replies.clock_s,
         info=info,
     )
+
+
+def _released(environment: Environment, settings: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the settings of a held server with the login that its guard sets for a copy."""
+    held, has_user, user = settings.get("masteruser", "").partition(":")
+    if held != HELD:
+        return settings
+    if not has_user:
+        user = environment.accounts.of("redis", REPLICA).user
+    password = "" if settings["masterauth"] == HELD else settings["masterauth"]
+    login = {"masteruser": user, "masterauth": password}
+    return {name: login.get(NAMES.get(name, name), value) for name, value in settings.items()}
 
 
 def _with_lag(nodes: list[RedisState]) -> tuple[RedisState, ...]:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 
-from redis_ha.cluster import config_file, health, peers, persist, switchover, wait
+from redis_ha.cluster import config_file, data_files, health, peers, persist, switchover, wait
 from redis_ha.cluster.sentinel import send_to_all, sentinel_client, shorten_info_period
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.concurrency import for_each, run_each
@@ -120,9 +120,11 @@ def restart_all(environment: Environment, log: Log = no_log) -> None:
     """Restart all nodes in parallel; writes fail meanwhile.
 
     Raises:
-        ServerRefused: a server cannot save its runtime configuration; it was not restarted.
+        ServerRefused, CheckFailed: a server cannot save its runtime configuration or its data; no
+            server was restarted.
         TimedOut: the cluster did not get healthy again.
     """
+    for_each(environment.server_nodes, lambda node: _prepare(environment, node, log))
     with reboot_period(environment):
         for_each(environment.server_nodes, lambda node: _restart(environment, node, log))
         wait.wait_healthy(environment)
@@ -135,13 +137,21 @@ def restart_rolling(environment: Environment, log: Log) -> None:
     Raises:
         CheckFailed: as for `change_rolling`.
     """
-    nodes = environment.server_nodes
-    change_rolling(environment, nodes, lambda node: _restart(environment, node, log), log)
+
+    def restart(node: Node) -> None:
+        persist.persist(environment, node, log)
+        _restart(environment, node, log)
+
+    change_rolling(environment, environment.server_nodes, restart, log)
     shorten_info_period(environment)
 
 
-def _restart(environment: Environment, node: Node, log: Log) -> None:
+def _prepare(environment: Environment, node: Node, log: Log) -> None:
     persist.persist(environment, node, log)
+    data_files.prepare_stop(environment, node, log)
+
+
+def _restart(environment: Environment, node: Node, log: Log) -> None:
     for process in node.servers.names:
         with environment.journal.during("restart", node.name, process):
             if node.units.restart(process):

@@ -69,7 +69,7 @@ class RedisState:
         priority: the `replica-priority` of the inventory.
         link: the state of a replica's link to its master.
         server: the product, Redis or Valkey.
-        follows: the address of a replica's master.
+        follows: the address of a replica's master; None until its guard has admitted it.
         running_priority: the current `replica-priority`, None if unknown.
         refusal: the commands that it refuses and why.
         stays_refused: the refusal does not end by itself.
@@ -78,7 +78,8 @@ class RedisState:
         denials: the permissions that Sentinels lack.
         refused_login_s: the seconds since the last refused login, None without one.
         serves: the addresses of its replicas, with ports.
-        settings: CONFIG GET, with passwords; empty if it is not permitted.
+        settings: CONFIG GET, with passwords; empty if it is not permitted. They have the login with
+            which the guard lets it copy.
         users: ACL LIST, with password hashes.
         clock_s: its time of day when this machine's clock (`wait.now_s`) was 0, None if unknown.
             The difference between two nodes is that of their clocks.
@@ -114,6 +115,12 @@ class RedisState:
     def uptime_s(self) -> float | None:
         """Return the seconds since its start, None if unknown."""
         return self.info.get("uptime_in_seconds")
+
+    @property
+    def login(self) -> tuple[str, ...]:
+        """Return the arguments of CONFIG SET that let a held server log in to a master."""
+        user, password = (self.settings.get(name, "") for name in ("masteruser", "masterauth"))
+        return "masteruser", user, "masterauth", password
 
     @property
     def is_down(self) -> bool:

@@ -25,7 +25,6 @@ from redis_ha.cluster.failover_time import NONE_AGREES, FailoverSentinel
 from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import CheckFailed, Unreachable
-from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, wait_until
@@ -248,7 +247,7 @@ def _hand_over(
         ask_sentinel(environment, before)
         _wait_for_promotion(new_client, new.name)
         was_asked_early = leader.has_asked_since(request_s)
-        _replicate_from(environment, before.masters[0], new)
+        _replicate_from(environment, before, new)
     finally:
         for _ in range(2):  # Sentinel may have closed the connection; the client opens a new one
             with suppress(redis.ConnectionError):
@@ -304,19 +303,25 @@ def _ask_one(environment: Environment, state: SentinelState) -> None:
             raise CheckFailed(f"Sentinel {state.name} refuses: {error}") from None
 
 
-def _replicate_from(environment: Environment, old: RedisState, new: RedisState) -> None:
+def _replicate_from(environment: Environment, before: Snapshot, new: RedisState) -> None:
     """Make all others replicas of the new master, the old one first; Sentinel takes longer."""
-    others = [node for node in environment.redis_nodes if node.name != new.name]
-    for node in sorted(others, key=lambda node: node.name != old.name):
-        _make_replica(environment, node, new)
+    for state in (*before.masters, *before.replicas):
+        if state.name != new.name:
+            _make_replica(environment, state, new)
 
 
-def _make_replica(environment: Environment, node: Node, master: RedisState) -> None:
-    """Send REPLICAOF; retry, for Sentinel does the same and closes every connection."""
+def _make_replica(environment: Environment, state: RedisState, master: RedisState) -> None:
+    """Release a server and send REPLICAOF: its guard would wait until Sentinels name the master.
+
+    Retry, for Sentinel does the same and closes every connection.
+    """
     for attempts_left in reversed(range(ATTEMPTS)):
         try:
-            with redis_client(environment, node) as client:
-                send(client, "REPLICAOF", master.address, str(master.port))
+            with _connected(environment, state) as client:
+                pipeline = client.pipeline()
+                send(pipeline, "CONFIG", "SET", *state.login)
+                send(pipeline, "REPLICAOF", master.address, str(master.port))
+                pipeline.execute()
         except Unreachable:
             if not attempts_left:
                 raise

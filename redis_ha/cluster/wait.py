@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
-from redis_ha.cluster import health, processes, query
+from redis_ha.cluster import guards, health, processes, query
 from redis_ha.cluster.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
@@ -133,7 +133,17 @@ def wait_for(
 
 def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
     """Return the state once no failover runs. During one, servers rewrite their files."""
-    return wait_for(environment, _no_failover, FAILOVER_END_S, snapshot=snapshot)
+
+    def is_calm(snapshot: Snapshot) -> bool:
+        is_held = not snapshot.masters and not any(one.follows for one in snapshot.replicas)
+        return _no_failover(snapshot) or (is_held and _stays_held(environment, snapshot))
+
+    return wait_for(environment, is_calm, FAILOVER_END_S, snapshot=snapshot)
+
+
+def _stays_held(environment: Environment, snapshot: Snapshot) -> bool:
+    guarded = guards.read_guarded(environment, snapshot)
+    return guarded.is_stuck or (guarded.is_waiting and any(one.is_down for one in snapshot.nodes))
 
 
 def _no_failover(snapshot: Snapshot) -> bool:
@@ -161,7 +171,10 @@ def _wait_for_goal(
     if goal.accept(snapshot):
         return snapshot
     problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
-    missing = "; ".join([*problems, *processes.stop_reasons(environment, snapshot)])
+    problems += processes.stop_reasons(environment, snapshot)
+    missing = "; ".join(
+        [*problems, *guards.wait_reasons(guards.read_guarded(environment, snapshot))]
+    )
     if goal.is_stuck(snapshot):
         raise CheckFailed(f"the cluster does not get {goal.name} by itself: {missing}")
     raise TimedOut(f"the cluster is {goal.name}: not within {timeout_s:g} s, last seen: {missing}")

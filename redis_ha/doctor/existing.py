@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from hashlib import sha256
 
 from redis_ha.cluster import acl, existing, health
 from redis_ha.cluster.existing import ExistingSet
@@ -159,12 +158,11 @@ def replication_passwords(snapshot: Snapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
         user = node.settings.get("masteruser") or DEFAULT
         password = node.settings.get("masterauth", "")
-        hashed = f"#{sha256(password.encode()).hexdigest()}"
         refusing = [
             other.name
             for other in snapshot.nodes
             if other is not node and node.settings and other.users
-            if not {"nopass", hashed} & acl.parse_users(other.users).get(user, frozenset())
+            if not acl.accepts(other.users, node.settings)
         ]
         if refusing:
             yield Finding(

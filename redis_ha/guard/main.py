@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
 
 from . import disk, watchdog
@@ -39,8 +40,9 @@ STATES = {
 
 
 def log(message: str) -> None:
-    """Write a line to the journal."""
-    sys.stdout.write(f"{message}\n")
+    """Write a line in the format of Redis, so that logs can be merged by time."""
+    stamp = datetime.now().strftime("%d %b %Y %H:%M:%S.%f")[:-3]
+    sys.stdout.write(f"{os.getpid()}:G {stamp} * {message}\n")
     sys.stdout.flush()
 
 

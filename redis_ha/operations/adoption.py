@@ -11,12 +11,13 @@ from typing import Any, TypeVar
 from redis_ha import inventory, providers, secrets, state, version
 from redis_ha.backup import rdb
 from redis_ha.backup.rdb import BackupFile
-from redis_ha.cluster import acl, config_file, existing, persist, processes, wait
+from redis_ha.cluster import acl, config_file, existing, health, persist, processes, wait
 from redis_ha.cluster.client import Server, redis_client, send, server_connection
 from redis_ha.cluster.existing import ExistingSet
-from redis_ha.cluster.state import Snapshot
+from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, InvalidValues, NotApplicable, RedisHaError
+from redis_ha.guard import mark
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -354,7 +355,7 @@ def _save(environment: Environment, text: str, passwords: Mapping[str, str]) -> 
 
 
 def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bool) -> None:
-    """Remove the guard, scripts and drop-ins from the machines. No server restarts.
+    """Remove the guard with its mark, the scripts and the drop-ins. No server restarts.
 
     The next run continues an interrupted one.
 
@@ -364,9 +365,10 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
 
     Raises:
         CheckFailed, TimedOut: the set is not healthy; nothing was changed. A Redis that is down
-            would keep priority 0.
+            would stay held.
     """
-    saved = persist.read_saved(environment, wait.wait_healthy(environment, wait.STUCK_S))
+    snapshot = wait.wait_healthy(environment, wait.STUCK_S)
+    saved = persist.read_saved(environment, snapshot)
     if opens_ports:
         access = replace(environment.topology.table(Access), allow_from=())
         firewall.apply(environment.with_tables(access), lambda _: None, log, is_check=is_check)
@@ -374,21 +376,30 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
         with node.upload(scripts(LEAVE)) as folder:
             flags = ("--check",) if is_check else ()
             run_script(node, f"{folder}/{LEAVE}", flags, lambda _: None, log)
+    log(f"removes the function library {mark.LIBRARY} from the data")
     if is_check:
         return
-    for_each(environment.redis_nodes, lambda node: _restore_priority(environment, node))
+    for_each(snapshot.nodes, lambda state: _release(environment, state))
     persist.save_role(environment, saved)
+    _remove_mark(environment)
     (environment.folder / state.APPLIED).unlink(missing_ok=True)
     state.forget(environment.topology.name, HOSTS)
 
 
-def _restore_priority(environment: Environment, node: Node) -> None:
-    """Set the priority that a Redis keeps without its guard; an adopted one gets its own back."""
-    priority = node.spec.priority
+def _release(environment: Environment, state: RedisState) -> None:
+    """Set what a Redis keeps without its guard; an adopted one gets its own priority back."""
+    node, priority = environment.node(state.name), state.priority
     if priority and not node.servers.adopted:
         priority = CANDIDATE
     with redis_client(environment, node) as client:
-        send(client, "CONFIG", "SET", "replica-priority", str(priority))
+        send(client, "CONFIG", "SET", "replica-priority", str(priority), *state.login)
+
+
+def _remove_mark(environment: Environment) -> None:
+    master = environment.node(health.require_master(wait.wait_healthy(environment)))
+    with redis_client(environment, master) as client:
+        if send(client, "FUNCTION", "LIST", "LIBRARYNAME", mark.LIBRARY):
+            send(client, "FUNCTION", "DELETE", mark.LIBRARY)
 
 
 def remaining(environment: Environment) -> Iterator[str]:

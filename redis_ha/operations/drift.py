@@ -10,10 +10,11 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed, plan
+from redis_ha.provision import guard, observed, plan
 from redis_ha.provision.access import users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.observed import RuntimeDrift, UserSource, current_master
+from redis_ha.roles.guard import PROGRAM
 
 STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -106,13 +107,15 @@ def _compare_files(
         process = file.target.process
         owner = process.name if process and file.path == process.config else None
         vendor = vendor_texts.get(vendor_paths.get(file.path, ""))
+        differences = [*file.differences, *_unwritable_paths(file, unwritable)]
+        if file.path == PROGRAM and node.servers.adopted:
+            differences += guard.requirements(environment) if file.current is None else ()
+            differences += guard.missing_rights(environment, node)
         drifts.append(
             FileDrift(
                 node=node.name,
                 path=file.path,
-                differences=tuple(
-                    map(masked, [*file.differences, *_unwritable_paths(file, unwritable)])
-                ),
+                differences=tuple(map(masked, differences)),
                 running=tuple(
                     masked(str(drift.difference))
                     for drift in runtime

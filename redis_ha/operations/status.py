@@ -6,13 +6,20 @@ from dataclasses import dataclass
 from typing import Any
 
 from redis_ha import recover
-from redis_ha.cluster import existing, health, persist, processes, query
-from redis_ha.cluster.processes import ProcessState
+from redis_ha.cluster import existing, guards, health, persist, processes, query
+from redis_ha.cluster.guards import GuardedSet, ReplacedData
+from redis_ha.cluster.processes import RUNNING, ProcessState
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor.differences import node_differences
 from redis_ha.doctor.finding import Finding
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.provision import observed
+from redis_ha.roles.guard import NAME as GUARD
+from redis_ha.wait import poll
+
+REPORT_S = 2.0
+"""The time that a guard needs to connect to its Redis, after a start or a failover."""
 
 
 @dataclass(frozen=True)
@@ -26,6 +33,7 @@ class EnvironmentStatus:
         drift: settings of running servers that differ from the inventory, without harm.
         differences: what a failover would change for clients.
         is_up: whether all nodes run.
+        replaced: data that copies have replaced.
     """
 
     snapshot: Snapshot
@@ -35,6 +43,7 @@ class EnvironmentStatus:
     drift: Sequence[str] = ()
     differences: Sequence[Finding] = ()
     is_up: bool = True
+    replaced: Sequence[ReplacedData] = ()
 
     @property
     def verdict(self) -> str:
@@ -55,6 +64,7 @@ class EnvironmentStatus:
             "left": list(self.unfinished),
             "changed": list(self.drift),
             "differences": [str(difference) for difference in self.differences],
+            "replaced": [data.as_json() for data in self.replaced],
         }
 
 
@@ -77,7 +87,8 @@ def read_status(environment: Environment) -> EnvironmentStatus:
     if running >= environment.nodes.keys():
         return status_of(environment, read_snapshot)
     snapshot = read_snapshot()
-    return EnvironmentStatus(snapshot, health.problems(snapshot), is_up=False)
+    reasons = guards.wait_reasons(guards.read_guarded(environment, snapshot))
+    return EnvironmentStatus(snapshot, [*health.problems(snapshot), *reasons], is_up=False)
 
 
 def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> EnvironmentStatus:
@@ -86,16 +97,20 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
         # A login on a node takes longer than a query of its servers.
         unfinished = pool.submit(recover.find_unfinished, environment)
         write_problems = pool.submit(processes.write_problems, environment)
+        replaced = pool.submit(guards.read_replaced, environment)
         snapshot = read_snapshot()
+        guarded = pool.submit(guards.read_guarded, environment, snapshot)
         process_states = pool.submit(processes.read_processes, environment, snapshot)
         deletions = pool.submit(persist.deletion_notes, environment, snapshot)
         drift = observed.runtime_drift(environment, snapshot)
+        others = process_states.result()
         reasons = [
             *processes.stop_reasons(environment, snapshot),
-            *processes.promotion_problems(environment, snapshot),
+            *_unguarded(environment, guarded.result(), others),
+            *guards.wait_reasons(guarded.result()),
             *write_problems.result(),
+            *(str(data) for data in replaced.result() if data.is_alarm),
         ]
-        others = process_states.result()
         return EnvironmentStatus(
             snapshot,
             [*health.problems(snapshot), *processes.process_problems(others), *reasons],
@@ -103,4 +118,23 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
             [str(change) for change in unfinished.result()],
             [*observed.drift_notes(environment, snapshot, drift), *deletions.result()],
             node_differences(snapshot, {setting.name for setting in drift}),
+            replaced=replaced.result(),
         )
+
+
+def _unguarded(
+    environment: Environment, guarded: GuardedSet, states: Sequence[ProcessState]
+) -> list[str]:
+    """Return in words the guards that run and are not connected to a Redis that answers."""
+    running = {state.node for state in states if (state.role, state.state) == (GUARD, RUNNING)}
+
+    def silent(guarded: GuardedSet) -> list[str]:
+        return [name for name, one in guarded.servers.items() if name in running and not one.report]
+
+    names = silent(guarded) and poll(
+        lambda: silent(guards.read_guarded(environment, guarded.snapshot)),
+        accept=lambda names: not names,
+        timeout_s=REPORT_S,
+    )
+    fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` gives it its files and rights"
+    return [f"{name}: guard runs and does not watch its Redis; {fix}" for name in names]

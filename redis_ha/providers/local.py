@@ -41,7 +41,6 @@ from redis_ha.providers.supervisor import (
     Supervisor,
     supervised_programs,
 )
-from redis_ha.roles import guard
 from redis_ha.roles.process import STOPS_S, killed_message
 from redis_ha.templates import render
 from redis_ha.version import Version
@@ -238,14 +237,7 @@ class LocalProvider:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def _shutdown(self, log: Log) -> None:
-        """Stop all processes, then supervisord, which kills the remaining ones.
-
-        The guards stop first: they record the last state of Redis.
-        """
-        states = self._supervisor.processes()
-        guards = [name for name in states if name.endswith(f":{guard.NAME}")]
-        self._supervisor.terminate(guards)
-        self._supervisor.wait_stopped(guards)
+        """Stop all processes, then supervisord, which kills the remaining ones."""
         self._supervisor.terminate_all()
         for process in self._supervisor.wait_stopped(self._supervisor.processes()):
             log(killed_message(process))

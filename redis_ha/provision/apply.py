@@ -2,8 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from redis_ha.cluster import (
+    health,
     persist,
     processes,
     query,
@@ -19,7 +21,17 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, no_log
-from redis_ha.provision import data, inventory_changes, live_settings, machines, plan, stages, trial
+from redis_ha.provision import (
+    data,
+    first_master,
+    guard,
+    inventory_changes,
+    live_settings,
+    machines,
+    plan,
+    stages,
+    trial,
+)
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.access import certificates, firewall, tls, users
 from redis_ha.provision.files import NodeFile
@@ -68,7 +80,7 @@ def provision(
     Raises:
         NotApplicable: an optional role is not available here.
         ConfirmationNeeded: the change was not confirmed; nothing was changed.
-        DataUnclear: the node with the newest data is unknown; no server was changed.
+        DataUnclear: the node with the newest data is unknown; no data were changed.
         WrongPassword: a server refuses this environment's password; no server was changed.
         UnsupportedVersion: a node's server is too old; no running server was changed.
         CommandFailed: a script failed; the next run continues from there.
@@ -95,6 +107,8 @@ def provision(
     # Above are the steps that may refuse, below are those that change data and servers.
 
     _make_change(run, change)
+    if run.has_servers and not is_check:
+        _admit_servers(run, change)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
     return None if run.has_changed else snapshot
@@ -153,23 +167,24 @@ class CheckedChange:
     """
 
     snapshot: Snapshot
-    choice: data.DataChoice
+    choice: first_master.DataChoice
     files: LiveFiles
 
 
 def _check_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     """Choose the data to keep, render all files, and refuse a change that would do harm.
 
-    Only `require_databases` may change something: it starts a stopped Redis to find its keys.
+    Only `require_databases` may change something: it starts stopped servers to find their keys.
     """
-    choice = data.choose_data(run, snapshot)
+    choice = first_master.choose(run, snapshot)
     files = for_each(run.nodes, lambda node: _read_files(run, node, choice.master))
     trial.test_configs(run, files)
     data.check_renames(files)
     if run.has_servers:
         users.check(run.environment, snapshot, files)
+        for_each(run.environment.redis_nodes, partial(guard.require_rights, run.environment))
     live_settings.check_persistence(snapshot, files, stops_all=choice.stops_all(snapshot))
-    snapshot = inventory_changes.require_databases(run, snapshot, files, choice.master)
+    snapshot = inventory_changes.require_databases(run, snapshot, files)
     return CheckedChange(snapshot, choice, files)
 
 
@@ -178,7 +193,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
     data.follow_renames(run, files)
-    snapshot = data.move_replaced_data(run, change.snapshot, change.choice)
+    snapshot = first_master.prepare(run, change.snapshot, change.choice)
     snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
     files = _persist_settings(run, snapshot, files, master)
     if run.has_servers:
@@ -186,6 +201,16 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     files = live_settings.apply_live_changes(run, snapshot, files, master)
     files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
     stages.install(run, snapshot, files, master)
+
+
+def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
+    """Wait until the guards have a master, and remove what an earlier guard has left."""
+    if not health.all_servers_up(change.snapshot) and first_master.wait_for_guards(
+        run, change.choice
+    ):
+        _make_change(run, _check_change(run, query.read_snapshot(run.environment)))
+    if run.has_changed:
+        for_each(run.environment.redis_nodes, guard.remove_old_files)
 
 
 def _logged(log: Log) -> Confirm:

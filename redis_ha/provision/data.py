@@ -1,20 +1,11 @@
-"""Choose the node whose data to keep, before servers start or get another master.
-
-A replica replaces all its data by a copy of its master's.
-"""
+"""Change the data files of nodes: follow a new name, save them, load a backup."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
-from redis_ha.cluster import config_file, query
-from redis_ha.cluster import data as cluster_data
-from redis_ha.cluster.data import ClusterData, NodeData
-from redis_ha.cluster.state import Snapshot
+from redis_ha.cluster import config_file
 from redis_ha.concurrency import for_each
-from redis_ha.errors import DataUnclear, RedisHaError
+from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.places import CMD
-from redis_ha.provision import observed
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.files import DATA, NodeFile
 from redis_ha.provision.scripts import ScriptRun
@@ -77,93 +68,6 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
     if node.run("ln", "-sT", old, f"{folder}/{new}", sudo=True, check=False).ok:
         run.log(f"{node.name}: {folder}/{new} is a link to the data in {old}")
         run.has_changed = True
-
-
-@dataclass(frozen=True)
-class DataChoice:
-    """The data to keep.
-
-    Args:
-        master: the node that has them.
-        snapshot: the RDB file to load first, None for the files that Redis loads by default.
-        replaced: the stopped nodes with data that the master does not have.
-    """
-
-    master: str
-    snapshot: str | None = None
-    replaced: tuple[str, ...] = ()
-
-    def stops_all(self, snapshot: Snapshot) -> bool:
-        """Say whether all servers have to stop, because a node with other data is master."""
-        return _running_master(snapshot, self.master) not in (None, self.master)
-
-
-def choose_data(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
-    """Return the data to keep; nothing is changed.
-
-    Raises:
-        DataUnclear: the newest data cannot be determined, and `run.data_from` names no node.
-    """
-    if not run.has_servers:  # no Redis is started
-        return DataChoice(observed.current_master(run.environment, snapshot))
-    named = observed.named_master(run.environment, snapshot)
-    default = named or run.environment.topology.first_master.name
-    if snapshot.master and not any(server.is_down for server in snapshot.nodes):
-        return DataChoice(default)
-    running = _running_master(snapshot, default)
-    candidates = ClusterData(_candidates(run, snapshot, running), named)
-    if not candidates.with_data:
-        return DataChoice(default)
-    master = run.data_from or candidates.newest
-    if master is None or (not run.data_from and running not in (None, master)):
-        raise DataUnclear(
-            "cannot determine which node has the newest data, so no server was started or "
-            f"changed; {_data_options(candidates.with_data)}"
-        )
-    snapshots = {data.node: data.snapshot for data in candidates.with_data}
-    if master not in snapshots:
-        raise RedisHaError(f"{master} has no data; {_data_options(candidates.with_data)}")
-    replaced = tuple(data.node for data in candidates.replaced_by(master))
-    return DataChoice(master, snapshots[master], replaced)
-
-
-def move_replaced_data(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
-    """Save the data that will be replaced, and prepare the chosen data; return the new state.
-
-    If another master is running, all servers are stopped first, including the Sentinels.
-    """
-    if run.is_check:
-        return snapshot
-    if choice.stops_all(snapshot):
-        run.log(f"all servers stop, and start with the data of {choice.master}")
-        for_each(run.environment.server_nodes, lambda node: stop_servers(run, node))
-        snapshot = query.read_snapshot(run.environment)
-    down = {server.name for server in snapshot.nodes if server.is_down}
-    stopped = [run.environment.node(name) for name in choice.replaced if name in down]
-    for_each(stopped, lambda node: save_data(run, node))
-    if choice.snapshot:
-        load_snapshot(run, run.environment.node(choice.master), choice.snapshot)
-    return snapshot
-
-
-def _running_master(snapshot: Snapshot, preferred: str) -> str | None:
-    masters = [server.name for server in snapshot.masters]
-    return preferred if preferred in masters else next(iter(masters), None)
-
-
-def _candidates(run: ScriptRun, snapshot: Snapshot, running: str | None) -> tuple[NodeData, ...]:
-    """Return the data of the nodes, without the replicas of a running master."""
-    replicas = {server.name for server in snapshot.replicas} if running else set()
-    return tuple(
-        data
-        for data in cluster_data.read_data(run.environment, snapshot)
-        if data.node not in replicas
-    )
-
-
-def _data_options(candidates: Sequence[NodeData]) -> str:
-    commands = ", ".join(f"`{CMD} up --data-from {data.node}` ({data})" for data in candidates)
-    return f"select the node that the others copy: {commands}"
 
 
 def stop_servers(run: ScriptRun, node: Node) -> None:

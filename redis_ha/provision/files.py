@@ -22,7 +22,7 @@ from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
-from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, NOTES, UNITS, directive_lines
+from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, UNITS, directive_lines
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.users import DEFAULT, secret
@@ -369,7 +369,6 @@ def context_for(environment: Environment, node: Node, master: str) -> RenderCont
             "config_folder": node.path(FOLDER),
             "tls_certificate": node.path(NODE_CERTIFICATE),
             "tls_ca": node.path(NODE_CA),
-            "notes": node.path(NOTES),
         },
         lambda: _installed_version(node),  # type: ignore[arg-type]
     )

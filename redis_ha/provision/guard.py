@@ -1,10 +1,36 @@
-"""The template variables of the guard."""
+"""The template variables of the guard, what it needs of adopted servers, and its old files."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 
+from redis_ha.cluster.client import redis_client, send
+from redis_ha.errors import NotApplicable, ServerRefused, Unreachable
+from redis_ha.guard import mark
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.guard import STATE
+from redis_ha.roles.guard import OLD_NOTE, STATE
+from redis_ha.roles.users import DEFAULT, GUARD
+
+OLD_SCRIPTS = ("guard", "check-data", "block-promotion")
+RIGHTS = {
+    "+info": "INFO",
+    "+fcall_ro": " ".join(mark.READ),
+    "+function|load": "FUNCTION LOAD code",
+    "+wait": "WAIT 1 1",
+    "+client|setname": "CLIENT SETNAME guard",
+    "+client|list": "CLIENT LIST",
+    "+client|kill": "CLIENT KILL TYPE replica",
+    "+config|get": "CONFIG GET masteruser",
+    "+config|set": "CONFIG SET masteruser held",
+    "+multi": "MULTI",
+    "+exec": "EXEC",
+    "+replicaof": "REPLICAOF NO ONE",
+}
+"""The rights of the guard on Redis, each with a command that needs it."""
+SENTINEL_RIGHTS = (
+    "+client|setname +sentinel|get-master-addr-by-name +sentinel|master +sentinel|replicas "
+    "+sentinel|failover"
+)
 
 
 def variables(
@@ -22,3 +48,46 @@ def variables(
         ],
         "state": node.path(STATE),
     }
+
+
+def requirements(environment: Environment) -> Iterator[str]:
+    """Yield what a new guard adds to an adopted server besides files, and what it needs there."""
+    redis, sentinel = (_user(environment, role) for role in ("redis", "sentinel"))
+    yield f"the guard adds its mark to the data: the function library {mark.LIBRARY}, and no key"
+    yield "the guard needs Python 3.9 or newer; without it, the package python3 is installed"
+    yield f"the guard logs in to Redis as {redis}, and needs {' '.join(RIGHTS)}"
+    yield f"the guard logs in to the Sentinels as {sentinel}, and needs {SENTINEL_RIGHTS}"
+
+
+def _user(environment: Environment, role: str) -> str:
+    return environment.accounts.of(role, GUARD).user or DEFAULT
+
+
+def missing_rights(environment: Environment, node: Node) -> list[str]:
+    """Return in words what an adopted Redis denies its guard; nothing if it does not answer."""
+    user = _user(environment, "redis")
+    with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
+        pipeline = client.pipeline(transaction=False)
+        for command in RIGHTS.values():
+            send(pipeline, "ACL", "DRYRUN", user, *command.split())
+        replies = zip(RIGHTS, pipeline.execute(raise_on_error=False), strict=True)
+        if rules := " ".join(rule for rule, reply in replies if reply != "OK"):
+            return [f"the guard needs `ACL SETUSER {user} {rules}`, and these commands unrenamed"]
+    return []
+
+
+def require_rights(environment: Environment, node: Node) -> None:
+    """Check that an adopted Redis lets its guard work: otherwise it would stay held after a start.
+
+    Raises:
+        NotApplicable: it does not.
+    """
+    if node.servers.adopted:
+        for problem in missing_rights(environment, node):
+            raise NotApplicable(problem, node=node.name)
+
+
+def remove_old_files(node: Node) -> None:
+    """Remove the scripts and the note of the guard of earlier releases."""
+    scripts = (f"/usr/local/lib/redis-ha/{name}.sh" for name in OLD_SCRIPTS)
+    node.run("rm", "-f", *map(node.path, (*scripts, OLD_NOTE)), sudo=True)

@@ -157,12 +157,12 @@ def _existing_nodes(environment: Environment, topology: Inventory) -> Iterator[N
 
 
 def require_databases(
-    run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]], master: str
+    run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
 ) -> Snapshot:
     """Check that no database with keys is removed.
 
-    If no Redis is running, one is started with its old configuration to find out. After a refusal
-    it is stopped again.
+    If no Redis is running, all are started with their old configuration to find out. After a
+    refusal they are stopped again.
 
     Returns:
         The state of the cluster.
@@ -170,15 +170,16 @@ def require_databases(
     Raises:
         NotApplicable: a database with keys would be removed; nothing was changed.
     """
-    if not any(_removes_databases(file) for node_files in files.values() for file in node_files):
+    names = [name for name in files if any(map(_removes_databases, files[name]))]
+    if not (nodes := [*map(run.environment.node, names)]):
         return snapshot
     is_stopped = not any(server.info for server in snapshot.nodes)
     if is_stopped:
-        snapshot = _start_redis(run, snapshot, master)
+        snapshot = _start_redis(run, snapshot, nodes)
     databases = run.environment.topology.redis.databases
     if reason := database_refusal(databases, used_databases(snapshot)):
         if is_stopped and not run.is_check:
-            data.stop_servers(run, run.environment.node(master))
+            for_each(nodes, lambda node: data.stop_servers(run, node))
         raise NotApplicable(reason)
     return snapshot
 
@@ -219,17 +220,19 @@ def _configured_databases(text: str) -> int:
     return int(config_file.parse_config(text).get(("databases",), (("16",),))[-1][0])
 
 
-def _start_redis(run: ScriptRun, snapshot: Snapshot, master: str) -> Snapshot:
-    """Start the Redis with the newest data, and return the state once it has loaded them."""
+def _start_redis(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> Snapshot:
+    """Start Redis on these nodes, and return the state once they have loaded their data."""
     if run.is_check:
         run.log(f"no Redis is running: `{CMD} up` first checks whether removed databases have keys")
         return snapshot
-    run.log(f"{master}: Redis starts with its old configuration, to find databases with keys")
-    run.environment.nodes[master].units.start(REDIS)
+    run.log("Redis starts with its old configuration, to find databases with keys")
+    for_each(nodes, lambda node: node.units.start(REDIS))
     run.has_changed = True
     return poll(
         lambda: query.read_snapshot(run.environment),
-        accept=lambda snapshot: any(server.info for server in snapshot.nodes),
+        accept=lambda snapshot: (
+            sum(one.info.get("loading") == 0 for one in snapshot.nodes) >= len(nodes)
+        ),
         timeout_s=LOADING_S,
     )
 

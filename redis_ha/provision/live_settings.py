@@ -6,19 +6,18 @@ CONFIG REWRITE then saves them, so that file and server are as rendered. No clie
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
 
 import redis
 
-from redis_ha.cluster import acl, config_file, persist
+from redis_ha.cluster import acl, config_file, data_files, persist
 from redis_ha.cluster.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.config_file import Key, SettingDiff
+from redis_ha.cluster.data_files import APPEND_ONLY
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
+from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
@@ -28,7 +27,6 @@ from redis_ha.provision.observed import QUORUM
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.users import DEFAULT
-from redis_ha.wait import wait_until
 
 STEP = "settings"
 RIGHTS_STEP = "rights"
@@ -36,9 +34,6 @@ ADDRESS_SETTINGS = frozenset({"bind", "port"})
 """Other servers use these to connect, so they change with a restart."""
 SCRIPTS = frozenset({"notification-script", "client-reconfig-script"})
 """Every Sentinel is configured to refuse a change of these (`deny-scripts-reconfig`)."""
-APPEND_ONLY = "appendonly"
-REWRITE_S = 3600
-"""The longest wait for the first append-only file of a Redis."""
 LiveFiles = dict[str, list[NodeFile]]
 """The files of the selected roles, by node."""
 
@@ -163,8 +158,7 @@ def _switch_persistence(
     names = sorted(_new_persistence(settings, files), key=lambda name: name == master)
     for node in map(run.environment.node, names):
         run.log(f"{node.name}: Redis writes all data to its disk for `{APPEND_ONLY} {wanted}`")
-        write = _begin_append_only if wanted == "yes" else _write_snapshot
-        run.step(node, APPEND_ONLY, partial(write, run, node))
+        run.step(node, APPEND_ONLY, partial(_write_data, run, node))
 
 
 def _changes_persistence(file: NodeFile, settings: Mapping[str, str]) -> bool:
@@ -173,47 +167,12 @@ def _changes_persistence(file: NodeFile, settings: Mapping[str, str]) -> bool:
     return (APPEND_ONLY,) in (diff.key for diff in (*outdated, *drift))
 
 
-def _begin_append_only(run: ScriptRun, node: Node) -> None:
-    with redis_client(run.environment, node) as client, suppress(redis.ResponseError):
-        send(client, "CONFIG", "SET", APPEND_ONLY, "yes")
-        # Redis repeats a first rewrite that fails.
-        if _wait_written(client, node, "aof_last_bgrewrite_status"):
-            return
-        send(client, "CONFIG", "SET", APPEND_ONLY, "no")
-    raise _not_written(node)
-
-
-def _write_snapshot(run: ScriptRun, node: Node) -> None:
+def _write_data(run: ScriptRun, node: Node) -> None:
     with redis_client(run.environment, node) as client:
-        _wait_written(client, node, "rdb_last_bgsave_status")
-        send(client, "BGSAVE")
-        if not _wait_written(client, node, "rdb_last_bgsave_status"):
-            raise _not_written(node)
-
-
-def _wait_written(client: redis.Redis, node: Node, status: str) -> bool:
-    """Wait until a Redis has written its data; say whether this field of INFO shows success."""
-
-    def has_ended(info: Any) -> bool:
-        is_writing = info["aof_rewrite_in_progress"] or info["rdb_bgsave_in_progress"]
-        return not is_writing and (info[status] != "ok" or not info["aof_rewrite_scheduled"])
-
-    info = wait_until(
-        lambda: client.info("persistence"),
-        accept=has_ended,
-        show=lambda _: "it still writes",
-        what=f"{node.name} has written its data",
-        timeout_s=REWRITE_S,
-    )
-    return bool(info[status] == "ok")
-
-
-def _not_written(node: Node) -> CheckFailed:
-    return CheckFailed(
-        f"cannot write its data, so `{APPEND_ONLY}` stays as it was",
-        server=node.name,
-        fix=f"`{CMD} logs.redis` has the reason",
-    )
+        if run.environment.topology.redis.is_append_only:
+            data_files.begin_append_only(client, node)
+        else:
+            data_files.write_snapshot(client, node)
 
 
 def _live_change(

@@ -6,9 +6,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-from redis_ha.cluster import acl, config_file, data, persist
+from redis_ha.cluster import acl, config_file, persist
 from redis_ha.cluster.config_file import Key, SettingDiff, Values
-from redis_ha.cluster.data import ClusterData
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
@@ -162,15 +161,10 @@ def _node_drift(environment: Environment, snapshot: Snapshot, node: Node) -> Ite
 def current_master(environment: Environment, snapshot: Snapshot) -> str:
     """Return the name of the master for the nodes' configuration.
 
-    A running master stays master. If no Redis is running, it is the node with the newest data. If
-    there are no data, or the newest cannot be determined, it is the last known master, or the
-    first one of the inventory.
+    It is the last known one, or else the first one of the inventory. If its data are not the
+    newest, the guards replace it.
     """
-    named = named_master(environment, snapshot)
-    default = named or environment.topology.first_master.name
-    if any(server.name == default and server.role != "down" for server in snapshot.nodes):
-        return default
-    return ClusterData(tuple(data.read_data(environment, snapshot)), named).newest or default
+    return named_master(environment, snapshot) or environment.topology.first_master.name
 
 
 def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
@@ -181,7 +175,7 @@ def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
     """
     if master := snapshot.named_master():
         return master
-    addresses = Counter(server.follows for server in snapshot.replicas)
+    addresses = Counter(server.follows for server in snapshot.replicas if server.follows)
     for address, _ in addresses.most_common():
         if node := environment.node_at(str(address)):
             return node.name

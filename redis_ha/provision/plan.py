@@ -63,6 +63,10 @@ class Task:
     def changed_files(self) -> tuple[NodeFile, ...]:
         return tuple(file for file in self.files if file.differs)
 
+    @property
+    def changes_servers(self) -> bool:
+        return any(file.target.role.is_clustered for file in self.changed_files)
+
     def processes_to_restart(self, then: Then) -> tuple[str, ...]:
         """Return the processes that restart, or reload, for the changed files."""
         files = [file for file in self.changed_files if file.target.file.then is then]
@@ -177,11 +181,11 @@ def _cluster_stages(
     tasks: list[Task], master: str, *, running: bool, down: Collection[str], needs_sentinel: bool
 ) -> Iterator[Stage]:
     """Yield the stages of Redis and the Sentinels. A running cluster is changed node by node."""
-    if not running or not any(task.changed_files for task in tasks):
+    if not running or not any(task.changes_servers for task in tasks):
         yield from [Stage(tuple(tasks))] if tasks else []
         return
     waits = len(tasks) > 1
-    if safe := [task for task in tasks if not task.changed_files or task.node in down]:
+    if safe := [task for task in tasks if not task.changes_servers or task.node in down]:
         yield Stage(tuple(safe), waits=waits)
     others = [task for task in tasks if task not in safe]
     # Sentinels change their ports together: one that learns the new port of another rewrites its

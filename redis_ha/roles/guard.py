@@ -22,6 +22,8 @@ PROGRAM = "/usr/local/lib/redis-ha/redis-guard"
 PACKAGE = "/usr/local/lib/redis-ha/redis_guard"
 STATE = "/var/lib/redis-ha/guard"
 NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
+OLD_NOTE = "/var/lib/redis-ha/replication"
+"""The note of the guard of earlier releases."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
@@ -58,4 +60,5 @@ ROLE = Role(
         unit("guard/redis-guard.service.j2"),
     ),
     prepare=("provision/guard/1-provision.sh",),
+    configure=redis.ROLE.configure,  # a Redis that starts stays held until its guard runs
 )

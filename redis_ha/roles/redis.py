@@ -121,8 +121,6 @@ ACCOUNT = "redis"
 """The account of Redis and Sentinel."""
 FOLDER = "/etc/redis"
 CONFIG = f"{FOLDER}/{{process}}.conf"
-NOTES = "/var/lib/redis-ha/replication"
-"""The file in which the guard records the state of the data every second."""
 STARTS_HELD = ("--replica-priority", "0", "--masteruser", HELD, "--replicaof", *NO_MASTER)
 """With these options a server is no master and no candidate, and cannot copy."""
 DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
@@ -156,18 +154,11 @@ class Redis:
     min_replicas_max_lag: Annotated[int, Field(ge=1, le=3600)] = 1
     """Such a replica must have sent a message within this time, in seconds."""
     restart_grace_s: Natural = 600
-    """After a power cut of all nodes, a replica that was down for at most this time can become
-    master without a sync, in seconds. No effect if `min_replicas_to_write` is 0: then the old
-    master may have newer data."""
+    """Has no effect: the guards compare the data, however long a node was down."""
     purposes: Annotated[tuple[Purpose, ...], *Unique] = ()
     """Names for groups of keys in the table of `./inv memory`, such as `pages = 3/*`."""
     directives: Directives = Field(default_factory=dict)
     """More directives for redis.conf, such as `maxclients = 20000`."""
-
-    @property
-    def effective_restart_grace_s(self) -> int:
-        """Return the effective value: 0 if a master accepts writes without a replica."""
-        return self.restart_grace_s if self.min_replicas_to_write else 0
 
     @property
     def is_append_only(self) -> bool:

@@ -1,0 +1,224 @@
+"""Give a set without a master its first one.
+
+Servers start held, and their guards compare the data. This module does what guards cannot: it
+passes on an operator's choice, and checks data that have no mark.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from redis_ha.cluster import guards, health, query, wait
+from redis_ha.cluster.guards import GuardedSet
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.provision import data, observed
+from redis_ha.provision.files import DATA
+from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
+from redis_ha.wait import poll
+
+UNCLEAR = "cannot determine which node has the newest data"
+DECIDE_S = 30.0
+"""The longest time in which guards that all run find a master."""
+STUCK_S = 2.0
+"""A wait that lasts this long does not come from a report that is just changing."""
+
+
+@dataclass(frozen=True)
+class StoredData:
+    """What a node has on its disk.
+
+    Args:
+        written_s: the last change of the files that Redis loads, None without any.
+        snapshot: an RDB file that an operator has put in their place. Redis does not load it.
+        old_role: the role in the note of an earlier guard, as long as the data have no mark.
+    """
+
+    node: str
+    written_s: float | None = None
+    snapshot: str | None = None
+    old_role: str | None = None
+
+    @property
+    def exists(self) -> bool:
+        return self.written_s is not None or self.snapshot is not None
+
+    def __str__(self) -> str:
+        if self.written_s is None:
+            return f"{self.node} has only {self.snapshot}"
+        role = f" as {self.old_role}" if self.old_role else ""
+        return f"{self.node} has data, last written{role} {guards.utc(self.written_s)}"
+
+
+def read_stored(environment: Environment, node: Node) -> StoredData:
+    """Look at the data folder and the notes of a node."""
+    folder, notes = node.path(DATA), (node.path(NOTE), node.path(OLD_NOTE))
+    files = _changed_s(node, folder, *notes)
+    noted_s = {note: files.pop(note) for note in notes if note in files}
+    names = {path.removeprefix(f"{folder}/"): at_s for path, at_s in files.items()}
+    dump = environment.topology.redis.dump
+    loaded = [at_s for name, at_s in names.items() if _is_loaded(name, dump)]
+    # A replica keeps the snapshot of its last copy, which is older than its note.
+    added = [name for name, at_s in names.items() if at_s > max(noted_s.values(), default=0)]
+    snapshot = None if loaded or dump else max(added, key=names.__getitem__, default=None)
+    old_role = None
+    if [*noted_s] == [notes[1]]:
+        old_role = "master" if "role=master" in (node.read(notes[1])[notes[1]] or "") else "replica"
+    return StoredData(node.name, max(loaded, default=None), snapshot, old_role)
+
+
+def _is_loaded(name: str, dump: str | None) -> bool:
+    return name == dump if dump else "/" in name or name.endswith(".aof")
+
+
+def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
+    """Return when data files and notes that are not empty were last changed or moved."""
+    names = ("-name", "vendor-*", "-o", "-name", "*.replaced-*", "-o", "-name", "temp-*")
+    excluded = (*names, "-o", "-path", f"{folder}/restore")
+    paths = (word for note in notes for word in ("-o", "-path", note))
+    wanted = ("(", "-name", "*.rdb", "-o", "-name", "*.aof", *paths, ")", "-size", "+0")
+    find = ("find", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")
+    output = node.run(*find, *wanted, "-printf", r"%C@ %p\n", sudo=True, check=False).stdout
+    return {path: float(at_s) for at_s, path in (one.split(" ", 1) for one in output.splitlines())}
+
+
+@dataclass(frozen=True)
+class DataChoice:
+    """The master for the files of the nodes.
+
+    Args:
+        is_selected: an operator has selected its data. Otherwise the guards decide.
+        snapshots: the nodes that have only an RDB file, with its name.
+    """
+
+    master: str
+    is_selected: bool = False
+    snapshots: tuple[tuple[str, str], ...] = ()
+
+    def stops_all(self, snapshot: Snapshot) -> bool:
+        """Say whether all servers have to stop, because a node with other data is master."""
+        return self.is_selected and any(one.name != self.master for one in snapshot.masters)
+
+
+def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
+    """Return the master for the files; nothing is changed.
+
+    Raises:
+        DataUnclear: data without a mark may be the newest, and `run.data_from` names no node.
+    """
+    environment = run.environment
+    named = observed.current_master(environment, snapshot)
+    if not run.has_servers or (snapshot.masters and not run.data_from) or _is_whole(snapshot):
+        return DataChoice(named)
+    results = for_each(environment.redis_nodes, lambda node: read_stored(environment, node))
+    stored = [one for one in results.values() if one.exists]
+    if run.data_from:
+        return _selected(run.data_from, stored, snapshot)
+    if not _is_clear(named, list(results.values())):
+        raise DataUnclear(f"{UNCLEAR}, so no server was started or changed; {_choices(stored)}")
+    return DataChoice(_unknown_successor(guards.read_guarded(environment, snapshot)) or named)
+
+
+def _is_whole(snapshot: Snapshot) -> bool:
+    """Say whether all other nodes copy one master."""
+    linked = [one for one in snapshot.replicas if one.link == "up" or one.is_syncing]
+    return snapshot.master is not None and len(linked) == len(snapshot.nodes) - 1
+
+
+def _selected(master: str, stored: Sequence[StoredData], snapshot: Snapshot) -> DataChoice:
+    down = {server.name for server in snapshot.nodes if server.is_down}
+    if stored and master in down - {one.node for one in stored}:
+        raise RedisHaError(f"{master} has no data; {_choices(stored)}")
+    snapshots = ((one.node, one.snapshot) for one in stored if one.snapshot and one.node in down)
+    return DataChoice(master, is_selected=True, snapshots=tuple(snapshots))
+
+
+def _is_clear(named: str, stored: Sequence[StoredData]) -> bool:
+    """Say whether the guards can decide. Without marks they trust the Sentinels."""
+    if any(one.snapshot for one in stored):
+        return False
+    if not any(one.old_role and one.exists for one in stored):
+        return True
+    masters = [(one.node, one.exists) for one in stored if one.old_role == "master"]
+    return masters == [(named, True)]
+
+
+def _choices(stored: Sequence[StoredData]) -> str:
+    return guards.data_choices({one.node: str(one) for one in stored})
+
+
+def _unknown_successor(guarded: GuardedSet) -> str | None:
+    """Return the next master if no Sentinel can promote it: they do not discover a held server."""
+    sentinels = [one for one in guarded.snapshot.sentinels if not one.error]
+    known = {name for one in sentinels for name in (one.master, *dict(one.replicas))}
+    is_unknown = sentinels and not guarded.has_master and guarded.successor not in known
+    return guarded.successor if is_unknown else None
+
+
+def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
+    """Pass an operator's choice on to the guards; return the state afterwards.
+
+    If another master is running, all servers are stopped first, including the Sentinels.
+    """
+    if run.is_check or not choice.is_selected:
+        return snapshot
+    environment = run.environment
+    if choice.stops_all(snapshot):
+        run.log(f"all servers stop, and start with the data of {choice.master}")
+        for_each(environment.server_nodes, lambda node: data.stop_servers(run, node))
+        snapshot = query.read_snapshot(environment)
+    for name, file in choice.snapshots:
+        if name == choice.master:
+            data.load_snapshot(run, environment.node(name), file)
+        else:  # its first copy would overwrite the file
+            data.save_data(run, environment.node(name))
+    select(run, environment.node(choice.master))
+    return snapshot
+
+
+def select(run: ScriptRun, node: Node) -> None:
+    """Tell the guard of a node that its data count as the newest."""
+    node.run("install", "-D", "-m", "644", "/dev/null", node.path(CHOSEN), sudo=True)
+    run.has_changed = True
+
+
+def wait_for_guards(run: ScriptRun, choice: DataChoice) -> bool:
+    """Wait for the decision of the guards; say whether the Sentinels need files for another master.
+
+    Other problems than the data are left to the caller.
+
+    Raises:
+        DataUnclear: no node has all data for certain; all servers run and are held.
+        CheckFailed: another node than the selected one has become master.
+    """
+    environment = run.environment
+    guarded = _decided(environment)
+    if guarded.is_stuck and (newest := guarded.newest):
+        run.log(f"{newest} has the newest data, and becomes master although its priority is 0")
+        select(run, environment.node(newest))
+    elif guarded.is_stuck:
+        raise DataUnclear(f"{UNCLEAR}, so all servers wait with theirs; {guarded.choices}")
+    if choice.is_selected:
+        master = wait.wait_healthy(environment).master
+        if master != choice.master:
+            raise CheckFailed(f"{master} has taken over before {choice.master} was selected")
+        guards.acknowledge(environment)
+    return _unknown_successor(guarded) is not None
+
+
+def _decided(environment: Environment) -> GuardedSet:
+    """Return the set once it has a master, or will not get one by itself."""
+
+    def read() -> GuardedSet:
+        return guards.read_guarded(environment, query.read_snapshot(environment))
+
+    def has_ended(guarded: GuardedSet) -> bool:
+        if guarded.is_stuck:
+            return poll(read, accept=lambda later: not later.is_stuck, timeout_s=STUCK_S).is_stuck
+        is_broken = health.needs_intervention(guarded.snapshot)
+        return guarded.has_master or is_broken or _unknown_successor(guarded) is not None
+
+    return poll(read, accept=has_ended, timeout_s=DECIDE_S)
