@@ -1,4 +1,4 @@
-"""An environment of the first release is upgraded by `up` without losing a write or a key."""
+"""An environment of an earlier release is upgraded by `up` without losing a write or a key."""
 
 import io
 import shutil
@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 
 from redis_ha import state
-from redis_ha.cluster import query
+from redis_ha.cluster import guards, query
 from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.environment import Environment, opened
+from redis_ha.roles.guard import OLD_NOTE
 from redis_ha.templates import PROJECT
 from tests.contract import places
 from tests.contract.places import Checkout
@@ -20,7 +21,8 @@ from tests.suites.writes_under_load import under_load
 
 pytestmark = pytest.mark.timeout(3000)
 
-RELEASE = "b455d34a6106d288a28c8dfa9a09f70109435f62"
+RELEASES = ("b455d34a6106d288a28c8dfa9a09f70109435f62", "558b76efaccde0407f10118a68cacd7dd48554ee")
+OLD_FILES = (OLD_NOTE, "/usr/local/lib/redis-ha/guard.sh", "/usr/local/lib/redis-ha/check-data.sh")
 INVENTORY = """\
 extends = "default"
 without = ["web1"]
@@ -42,11 +44,13 @@ def options(request: pytest.FixtureRequest) -> tuple[str, ...]:
     return ("--inventory", "release", "--provider", request.config.getoption("--provider"))
 
 
-@pytest.fixture
-def checkout(tmp_path: Path, options: tuple[str, ...]) -> Iterator[Checkout]:
-    """Return a checkout of the release with a running environment."""
+@pytest.fixture(params=RELEASES, ids=lambda commit: commit[:7])
+def checkout(
+    request: pytest.FixtureRequest, tmp_path: Path, options: tuple[str, ...]
+) -> Iterator[Checkout]:
+    """Return a checkout of a release with a running environment."""
     root = tmp_path / "checkout"
-    command = ("git", "-C", str(PROJECT), "archive", RELEASE)
+    command = ("git", "-C", str(PROJECT), "archive", request.param)
     archive = subprocess.run(command, check=True, capture_output=True).stdout
     with tarfile.open(fileobj=io.BytesIO(archive)) as files:
         files.extractall(root, filter="data")
@@ -92,7 +96,7 @@ def key_counts(environment: Environment) -> list[int]:
     return counts
 
 
-def test_up_upgrades_an_environment_of_the_first_release(
+def test_up_upgrades_an_environment_of_a_release(
     environment: Environment, checkout: Checkout, options: tuple[str, ...]
 ) -> None:
     master = environment.node(str(query.read_snapshot(environment).master))
@@ -104,3 +108,7 @@ def test_up_upgrades_an_environment_of_the_first_release(
     assert key_counts(environment) == [KEYS] * 3
     succeed(checkout, "status", *options)
     succeed(checkout, "diff", *options)
+    guarded = guards.read_guarded(environment, query.read_snapshot(environment))
+    assert [bool(one.mark and one.report) for one in guarded.servers.values()] == [True] * 3
+    for node in environment.redis_nodes:
+        assert set(node.read(*map(node.path, OLD_FILES)).values()) == {None}
