@@ -14,8 +14,8 @@ from redis_ha.templates import PROJECT
 
 SOURCE = PROJECT / "php" / "typo3"
 LIBRARY = PROJECT / "php" / "sentinel" / "src"
+"""In a checkout `php/sentinel` is a link into `SOURCE`. The wheel has the files only here."""
 LIBRARY_FOLDER = "Sentinel"
-"""In a checkout this is a link to the library, so that Composer can use `php/typo3` as it is."""
 PACKAGE = "redis-ha/typo3-redis-sentinel"
 """Composer's name for the extension."""
 KEY = "redis_sentinel"
@@ -57,10 +57,12 @@ def files() -> Iterator[tuple[str, bytes]]:
 
 
 def _content(path: Path) -> str:
-    """Return a file with the version of this release, where it has one."""
+    """Return a file as the package has it: with the version of this release."""
     text = path.read_text(encoding="utf-8")
     if path == SOURCE / "composer.json":
-        return json.dumps(json.loads(text) | {"version": __version__}, indent=4) + "\n"
+        # Sites in classic mode have stored the paths of the classes: they stay in an update.
+        package = json.loads(text.replace(f"{LIBRARY_FOLDER}/src/", f"{LIBRARY_FOLDER}/"))
+        return json.dumps(package | {"version": __version__}, indent=4) + "\n"
     if path == SOURCE / "ext_emconf.php":
         return re.sub(r"'version' => '[^']*'", f"'version' => '{__version__}'", text)
     if path.name == "guides.xml":

@@ -47,8 +47,8 @@ def test_wheel_has_every_file_that_is_used(wheel: Path) -> None:
         names = set(archive.namelist())
     prefix = "redis_ha/project/"
     packaged = {name.removeprefix(prefix) for name in names if name.startswith(prefix)}
-    folders = {path for path in tracked if (PROJECT / path).is_dir()}  # a link to a folder
-    assert packaged >= {*tracked, "tasks.py"} - folders
+    link, library = "php/sentinel", "php/typo3/Sentinel"  # the wheel has it in place of the link
+    assert packaged >= {path.replace(library, link) for path in (*tracked, "tasks.py")} - {link}
 
 
 def test_messages_name_the_command_redis_ha(redis_ha: Command) -> None:

@@ -10,10 +10,6 @@ from tests.php import servers, typo3
 from tests.php.servers import Pair, Site
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "night: the test only limits time")
-
-
 @pytest.fixture(scope="session")
 def folder() -> Iterator[Path]:
     """Return a folder whose path is short enough for a socket."""
