@@ -56,13 +56,13 @@ _NAMES = (
     r"tls-(?:client-)?key-file-pass"
 )
 DIRECTIVES = re.compile(
-    rf"""((?:^[-+ ]?|')(?:{_NAMES}) +)("[^"]*"|[^\s'"]+)""", re.MULTILINE | re.IGNORECASE
+    rf"""((?:^[-+ ]?|')(?:{_NAMES}) +)("[^"]*"|"?[^\s'"]+)""", re.MULTILINE | re.IGNORECASE
 )
 """Settings with a password, also in quotes as in messages of a server."""
 USERS = re.compile(r"(?:^[-+ ]?|')user .*", re.MULTILINE | re.IGNORECASE)
 """Lines with an ACL user."""
-USER_PASSWORD = re.compile(r"(?<=\s)([<>])[^\s']+")
-"""The rules of an ACL user that add or remove a password."""
+USER_PASSWORD = re.compile(r"(?<=\s)([<>#!])[^\s']+")
+"""The rules of an ACL user that add or remove a password or its hash."""
 QUOTED_RULE = re.compile(r"(?<=')([<>#!])[^\s'<>]+(?=')")
 """The same in an error message about one rule."""
 EVENT = re.compile(r"(\+set .* (?:auth|sentinel)-pass )\S+")

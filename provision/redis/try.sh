@@ -16,6 +16,8 @@ TRIALS=()
 START_TIMEOUT=100
 # The log line of a server that has accepted its file
 READY='[Rr]eady to accept connections|Sentinel ID is'
+# The log lines that follow the one with the cause, as in redis_ha/nodes/start_failure.py
+SUMMARY="Critical error while loading ACLs|Failed to configure TLS|Can't load module from|Failed listening on port"
 # The command that switches to Redis's user. It must not fork, as runuser does: the server would survive the kill.
 AS=()
 # Address and port without a server
@@ -76,11 +78,11 @@ started() {
 	grep -Eq "$READY" "$FOLDER.log"
 }
 
-# reason - print the refused line with its error, or else the last line of the log
+# reason - print the refused line with its error, or else the last line of the log that names a cause
 reason() {
 	local error
 	error=$(grep -A 1 '^>>> ' "$FOLDER.log" | tail -n 2 | sed 's/^>>> //' | paste -sd ' ' -)
-	echo "${error:-$(tail -n 1 "$FOLDER.log" | sed -E 's/^[0-9]+:.*[0-9]{2}\.[0-9]{3} . //')}"
+	echo "${error:-$(grep -Ev "$SUMMARY" "$FOLDER.log" | tail -n 1 | sed -E 's/^[0-9]+:.*[0-9]{2}\.[0-9]{3} . //')}"
 }
 
 end() {

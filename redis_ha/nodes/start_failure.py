@@ -17,6 +17,11 @@ START, CONFIG_ERROR = "oO0OoO0OoO0Oo", "*** FATAL CONFIG FILE ERROR"
 STAMP = re.compile(r"^\d+:[XCSM] \d\d \w{3} \d{4} [\d:.]+ (?P<level>[-.*#]) ")
 HARMLESS = re.compile(r"WARNING |Server initialized|Configuration loaded|Redis version=")
 """Warnings that Redis 7 logs at each start."""
+SUMMARY = re.compile(
+    r"Critical error while loading ACLs|Failed to configure TLS|Can't load module from|"
+    r"Failed listening on port"
+)
+"""Warnings that follow the one with the cause. provision/redis/try.sh skips them too."""
 CAUSE = re.compile(r"Can't handle .*RDB format version")
 """A warning that has the cause of the errors after it."""
 SYSTEMD = re.compile(
@@ -94,7 +99,8 @@ def relevant_line(lines: Sequence[str]) -> str:
         return without_passwords(" ".join(last_run[:3]))
     warnings = [line for line in last_run if _is_warning(line)]
     causes = [line for line in warnings if CAUSE.search(line)]
-    return STAMP.sub("", (causes or warnings or lines or [""])[-1])
+    details = [line for line in warnings if not SUMMARY.search(line)]
+    return without_passwords(STAMP.sub("", (causes or details or warnings or lines or [""])[-1]))
 
 
 def _is_warning(line: str) -> bool:

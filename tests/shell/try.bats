@@ -58,6 +58,13 @@ ended() {
 	[ "$output" = "try.sh: sentinel refuses its configuration: Cannot load module" ]
 }
 
+@test "the line with the cause counts, not the summary after it" {
+	stub redis-server 'printf "7:M 26 Nov 2026 08:50:18.123 # %s\n" "Error loading ACL rule" "Critical error while loading ACLs. Exiting."; exit 1'
+	try --redis "$conf"
+	[ "$status" -eq 2 ]
+	[ "$output" = "try.sh: redis refuses its configuration: Error loading ACL rule" ]
+}
+
 @test "a server that does not become ready is an error after a timeout" {
 	fast_clock
 	stub redis-server 'exec -a "$TMPDIR-server" /bin/sleep 60'

@@ -45,6 +45,7 @@ RDB = "Internal error in RDB reading offset 0, function at rdb.c:3249 -> Unexpec
 SHORT = "Short read or OOM loading DB. Unrecoverable error, aborting now."
 CHECKED = "[offset 0] Checking RDB file appendonly.aof.2.base.rdb"
 MANIFEST = "Invalid AOF manifest file format"
+RULE = "Error loading ACL rule '+nonsense' for the user named 'shop': Unknown command or category"
 MISSING = "Unable to obtain the AOF file appendonly.aof.2.incr.aof length. stat: No such file"
 
 
@@ -55,6 +56,7 @@ MISSING = "Unable to obtain the AOF file appendonly.aof.2.incr.aof length. stat:
         ([f"1:M {AT} * RDB is base AOF", f"1:M {AT} # {AOF}"], AOF),
         ([f"1:M {AT} # {SHORT}", f"1:M {AT} # {RDB}", CHECKED], RDB),
         ([f"1:M {AT} # >>> 'x'", "", f"1:M {AT} # {MANIFEST}"], MANIFEST),
+        ([f"1:M {AT} # {RULE}", f"1:M {AT} # Critical error while loading ACLs. Exiting."], RULE),
     ],
 )
 def test_last_warning_of_the_last_run_is_the_reason(
