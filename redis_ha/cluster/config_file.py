@@ -77,7 +77,8 @@ KINDS = {"slave": "replica"}
 SAVE = ("save",)
 REPLICA_OF = ("replicaof",)
 LETTERS = ("notify-keyspace-events",)
-IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload"])
+IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload", "alldbs"])
+"""Rules that a server adds by itself; Valkey 9.1.0 adds `alldbs`."""
 SAME_RULES = {"allkeys": "~*", "allchannels": "&*", "allcommands": "+@all"}
 NO_RULES = IMPLICIT | {
     *("reset", "off", "resetpass", "resetkeys", "resetchannels", "clearselectors"),

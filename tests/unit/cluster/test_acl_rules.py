@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha.cluster.acl_rules import for_server
+from redis_ha.cluster.config_file import user_rules
 from redis_ha.version import Version
 
 OLDEST = Version("Redis", "7.0.15")
@@ -45,3 +46,7 @@ def test_unknown_command_is_left_to_the_server() -> None:
 def test_newer_servers_get_the_rules_unchanged(version: Version | None) -> None:
     line = f"{LOGIN} +@all -@dangerous +client|setinfo"
     assert for_server(line, "redis", version) == line
+
+
+def test_rule_that_valkey_9_1_0_adds_is_no_difference() -> None:
+    assert user_rules(["on", "~*", "alldbs", "+@all"]) == user_rules(["on", "~*", "+@all"])
