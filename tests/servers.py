@@ -1,0 +1,147 @@
+"""The supported servers, each in a folder of the user's cache.
+
+`python -m tests.servers` fetches the missing ones. Nothing is installed, and PATH stays as it is.
+"""
+
+import fcntl
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from redis_ha import proc
+from redis_ha.errors import RedisHaError
+from redis_ha.version import Version, printed
+
+FETCH_TIMEOUT_S = 600
+CONDAS = ("micromamba", "mamba", "conda")
+LIBRARIES = ("libatomic1", "libjemalloc2", "liblzf1")
+"""The packages that Debian's Redis needs besides those of every system."""
+
+
+class Unavailable(RedisHaError):
+    """A server cannot be had on this machine. The message has the reason and the fix."""
+
+
+@dataclass(frozen=True)
+class Server:
+    """A series of Redis or Valkey.
+
+    Args:
+        version: its product and its first two numbers.
+        fetch: puts `bin/redis-server` in its empty folder.
+        fix: what this machine needs for `fetch`.
+    """
+
+    version: Version
+    fetch: Callable[["Server"], None]
+    fix: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.version.product.lower()}-{self.version.number}"
+
+    @property
+    def folder(self) -> Path:
+        cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+        return cache / "redis-ha" / "servers" / self.name
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """Return the environment variables with which local nodes run this server."""
+        variables = {"PATH": f"{self.folder / 'bin'}{os.pathsep}{os.environ['PATH']}"}
+        if libraries := list(self.folder.glob("usr/lib/*-linux-*")):
+            variables["LD_LIBRARY_PATH"] = str(libraries[0])
+        return variables
+
+    def provide(self) -> None:
+        """Fetch the server if its folder lacks it. Other processes wait for that.
+
+        Raises:
+            Unavailable: it cannot be fetched, or does not run.
+        """
+        self.folder.parent.mkdir(parents=True, exist_ok=True)
+        with Path(f"{self.folder}.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            try:
+                self._require_program()
+            except RedisHaError:
+                self._replace()
+
+    def _replace(self) -> None:
+        shutil.rmtree(self.folder, ignore_errors=True)
+        try:
+            self.fetch(self)
+            self._require_program()
+        except RedisHaError as error:
+            shutil.rmtree(self.folder, ignore_errors=True)
+            raise Unavailable(
+                f"no {self.version}: {error}; {self.fix}, or put its redis-server in "
+                f"{self.folder / 'bin'}"
+            ) from None
+
+    def _require_program(self) -> None:
+        program = self.folder / "bin" / "redis-server"
+        output = proc.run(str(program), "--version", env={**os.environ, **self.variables}).stdout
+        version = printed(output)
+        if not version or version.series != self.version.series:
+            raise RedisHaError(f"{program} is {version or 'no server'}")
+
+
+def from_distribution(server: Server) -> None:
+    """Unpack the package of Debian or Ubuntu. Its server is a link to `redis-check-rdb`."""
+    folder = server.folder
+    folder.mkdir()
+    packages = (f"redis-tools=5:{server.version.number}.*", *LIBRARIES)
+    proc.run("apt-get", "download", *packages, cwd=folder, timeout_s=FETCH_TIMEOUT_S)
+    for package in list(folder.glob("*.deb")):
+        proc.run("dpkg-deb", "--extract", str(package), str(folder))
+        package.unlink()
+    (folder / "bin").symlink_to("usr/bin")
+    (folder / "bin" / "redis-server").symlink_to("redis-check-rdb")
+
+
+def from_conda_forge(server: Server) -> None:
+    """Create a conda environment with the server."""
+    conda = next(filter(shutil.which, CONDAS), None)
+    if not conda:
+        raise RedisHaError("this machine has no conda")
+    proc.run(
+        *(conda, "create", "--yes", "--quiet", "--prefix", str(server.folder)),
+        *("--override-channels", "--channel", "conda-forge"),
+        f"{server.version.product.lower()}-server={server.version.number}",
+        timeout_s=FETCH_TIMEOUT_S,
+    )
+
+
+WITH_APT = "use Debian 12 or Ubuntu 24.04 after `apt-get update`"
+WITH_CONDA = f"install one of {', '.join(CONDAS)} and let it reach conda-forge"
+SERVERS = (
+    Server(Version("Redis", "7.0"), from_distribution, WITH_APT),
+    Server(Version("Redis", "8.8"), from_conda_forge, WITH_CONDA),
+    Server(Version("Valkey", "9.1"), from_conda_forge, WITH_CONDA),
+)
+
+
+def is_required() -> bool:
+    """Say whether a missing server is an error, as in continuous integration."""
+    return os.environ.get("CI") == "true"
+
+
+def main() -> int:
+    """Fetch the missing servers, print a line for each server, and return the exit status."""
+    status = 0
+    for server in SERVERS:
+        try:
+            server.provide()
+            sys.stdout.write(f"{server.version}: {server.folder / 'bin'}\n")
+        except Unavailable as error:
+            sys.stderr.write(f"{error}\n")
+            status = int(is_required())
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,97 @@
+"""Every supported server: a change of master with and without ACL users, and its error messages."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from redis_ha import proc
+from redis_ha.cluster import acl, wait
+from redis_ha.nodes.accounts import hashed
+from redis_ha.nodes.start_failure import relevant_line
+from redis_ha.places import PROJECT
+from redis_ha.secrets import Secrets
+from redis_ha.version import Version
+from tests import servers
+from tests.servers import SERVERS, Server
+from tests.suites.local_set import started
+
+FIRST_NETWORK = 41
+ACCESS = {
+    "password": "[access]\nusers = false\n",
+    "users": """
+[[access.users]]
+name = "shop"
+keys = ["shop:*"]
+
+[[access.users]]
+name = "report"
+keys = ["shop:*"]
+read_only = true
+commands = ["client|list"]
+""",
+}
+
+
+@pytest.fixture(params=SERVERS, ids=lambda server: server.name)
+def server(request: pytest.FixtureRequest) -> Server:
+    try:
+        request.param.provide()
+    except servers.Unavailable as error:
+        (pytest.fail if servers.is_required() else pytest.skip)(str(error))
+    return request.param
+
+
+@pytest.mark.parametrize("access", ACCESS)
+def test_set_changes_its_master_and_loses_no_write(
+    server: Server, access: str, tmp_path: Path
+) -> None:
+    inventory = tmp_path / f"{server.name}-{access}.toml".replace(".", "-", 1)
+    network = FIRST_NETWORK + SERVERS.index(server) * len(ACCESS) + [*ACCESS].index(access)
+    with started(inventory, network, ACCESS[access], server.variables) as nodes:
+        nodes.fail_over()
+        nodes.switch_over()
+
+        status = nodes.status()
+        running = {Version(node["server"], node["version"]).series for node in status["nodes"]}
+        assert running == {server.version.series}
+        for node in wait.wait_healthy(nodes.environment).nodes:
+            assert ("shop" in acl.parse_users(node.users)) is (access == "users")
+        # The servers have rewritten their files by now, each version in its own way.
+        assert status["changed"] == []
+        nodes.run("diff")
+
+
+TRIAL = "provision/redis/try.sh"
+PASSWORD = "not-in-messages"
+LOGIN = f"user shop on {hashed(PASSWORD)} >{PASSWORD}"
+REFUSED = {
+    "an unknown command": (f"{LOGIN} +nonsense", "'+nonsense'"),
+    "a wrong rule": (f"{LOGIN} nonsense", "Error in user declaration"),
+    "a word too many": (f"requirepass {PASSWORD} x", "wrong number of arguments"),
+    "an open quote": (f'requirepass "{PASSWORD}', "Unbalanced quotes"),
+    "TLS without a key": ("tls-replication yes", "No tls-cert-file configured"),
+}
+"""A line that Redis and Sentinel refuse, and a part of their message about the cause."""
+
+
+@pytest.mark.parametrize("role", ["redis", "sentinel"])
+@pytest.mark.parametrize(("line", "cause"), REFUSED.values(), ids=REFUSED)
+def test_refused_configuration_is_reported_with_its_cause(
+    server: Server, role: str, line: str, cause: str, tmp_path: Path
+) -> None:
+    config = tmp_path / "server.conf"
+    config.write_text(f"port 0\nunixsocket s\n{line}\n")
+
+    def output_of(*argv: object) -> str:
+        variables = {**os.environ, **server.variables}
+        result = proc.run(*map(str, argv), cwd=tmp_path, env=variables, check=False)
+        assert not result.ok
+        return result.stdout + result.stderr
+
+    trial = output_of("bash", PROJECT / TRIAL, f"--{role}", config, "--root", tmp_path)
+    log = output_of("redis-server", config, *(["--sentinel"] if role == "sentinel" else []))
+    for message in (Secrets({}).masked(trial), relevant_line(log.splitlines())):
+        assert cause in message
+        assert PASSWORD not in message
+        assert hashed(PASSWORD)[1:] not in message
