@@ -25,6 +25,7 @@ if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exist
 
 import json
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -92,14 +93,19 @@ def anything(session: nox.Session) -> None:
 
 @nox.session(tags=[QUICK])
 def shell(session: nox.Session) -> None:
-    """Test the shell scripts with bats."""
-    _bats(session, "!root")
+    """Test the shell scripts with bats, one file on each core."""
+    _require(session)
+    REPORTS.mkdir(exist_ok=True)
 
+    def run(file: Path) -> None:
+        report = ("--report-formatter", "junit", "--output", str(REPORTS))
+        name = {"BATS_REPORT_FILENAME": f"junit-shell-{file.stem}.xml"}
+        session.run("bats", *report, str(file), env=name, silent=True)
 
-@nox.session(tags=[REST])
-def shell_as_root(session: nox.Session) -> None:
-    """Run the tests of shell scripts that need root."""
-    _bats(session, "root")
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        runs = [pool.submit(run, file) for file in sorted(Path("tests/shell").glob("*.bats"))]
+    for finished in runs:
+        finished.result()
 
 
 @nox.session(tags=[QUICK])
@@ -542,20 +548,8 @@ def _install_browser_packages(session: nox.Session) -> None:
     session.env["PYTHONPATH"] = str(folder)
 
 
-def _report_name(session: nox.Session) -> str:
-    """Return the name of the session's JUnit file: `junit-failover-local.xml`."""
-    return f"junit-{session.name.replace('(', '-').removesuffix(')')}.xml"
-
-
 def _pytest(session: nox.Session, *words: str) -> None:
     _require(session)
-    junit = f"--junitxml={REPORTS / _report_name(session)}"
+    name = session.name.replace("(", "-").removesuffix(")")
+    junit = f"--junitxml={REPORTS / f'junit-{name}.xml'}"
     session.run(PYTHON, "-m", "pytest", junit, *words, *session.posargs)
-
-
-def _bats(session: nox.Session, tags: str) -> None:
-    _require(session)
-    REPORTS.mkdir(exist_ok=True)
-    report = ("--report-formatter", "junit", "--output", str(REPORTS))
-    name = {"BATS_REPORT_FILENAME": _report_name(session)}
-    session.run("bats", *report, "--filter-tags", tags, "tests/shell", env=name)
