@@ -185,11 +185,21 @@ def _read_node(node: Node, state: RedisState, dump: str | None) -> NodeData:
     path = node.path(NOTES)
     note = ReplicationNote.read(node.read(path)[path] or "")
     if state.info:
+        if note is None and _is_new_replica(node, state.info):
+            return NodeData(state.name)
         return NodeData(state.name, running_note(state.info, note), is_running=True)
     files = _data_files(node)
     if dump:
         files = [replace(file, is_loaded=True) for file in files if file.name == dump]
     return stopped_data(state.name, note, files)
+
+
+def _is_new_replica(node: Node, info: Mapping[str, Any]) -> bool:
+    """Say whether a running Redis is empty, also on its disk, and waits for its first copy."""
+    current = ReplicationNote.of_info(info)
+    if current.is_synced or current.keys or info.get("loading"):
+        return False
+    return sum(file.size for file in _data_files(node)) <= EMPTY_BYTES
 
 
 def running_note(info: Mapping[str, Any], note: ReplicationNote | None) -> ReplicationNote:
