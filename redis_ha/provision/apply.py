@@ -217,6 +217,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     environment = run.environment
     if not run.is_check:
         tls.save_changed(environment, snapshot)
+        snapshot = tls.start_sentinels(run, snapshot)
     tls.begin_stopped(run, snapshot)
     certificates.install(run)
     if run.is_check or not tls.is_interrupted(run, snapshot):

@@ -12,6 +12,7 @@ An interrupted change continues with the next run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 
 import redis
@@ -23,7 +24,7 @@ from redis_ha.cluster.config_file import TLS_DEFAULTS
 from redis_ha.cluster.health import silent_servers
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, NotStarted, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import LOOPBACK, Node
 from redis_ha.nodes.accounts import Account
@@ -95,6 +96,20 @@ def save_changed(environment: Environment, snapshot: Snapshot) -> None:
                 node = environment.nodes[state.name]
                 with redis_client(environment, node) as client:
                     persist.rewrite_config(client, {}, node)
+
+
+def start_sentinels(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
+    """Start the Sentinels that an interrupted change has stopped; return the state afterwards."""
+    environment = run.environment
+    if not (environment.tls.is_changing and run.has_servers and snapshot.master):
+        return snapshot
+    silent = {(state.node, state.port) for state in snapshot.sentinels if state.error}
+    for node in environment.sentinel_nodes:
+        for process in node.processes.of(SENTINEL_ROLE.name):
+            if (node.name, process.port) in silent:
+                with suppress(NotStarted):  # it may need the files that this run installs
+                    run.step(node, process.name, partial(node.units.start, process.name))
+    return query.read_snapshot(environment) if silent else snapshot
 
 
 def _answering(snapshot: Snapshot) -> list[str]:
