@@ -2,7 +2,7 @@
 
 import json
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -55,9 +55,22 @@ SENTINEL_NUMBERS = {
 }
 """Fields of SENTINEL MASTER by their key in the table `sentinel`."""
 LEAVE = "provision/redis/leave.sh"
+OpenMachines = Callable[[inventory.Inventory, Path], Environment]
+"""Returns the environment of an inventory with this state folder."""
 
 
-def adopt(found: ExistingSet, path: Path, hosts: Mapping[str, str], log: Log) -> BackupFile:
+def _over_ssh(topology: inventory.Inventory, folder: Path) -> Environment:
+    provider = providers.make_provider(HOSTS, topology)
+    return Environment(topology, Choice(HOSTS, "adopted"), provider, folder)
+
+
+def adopt(
+    found: ExistingSet,
+    path: Path,
+    hosts: Mapping[str, str],
+    log: Log,
+    open_machines: OpenMachines = _over_ssh,
+) -> BackupFile:
     """Take a backup of a running set, and write its inventory. The servers are not changed.
 
     Args:
@@ -71,14 +84,14 @@ def adopt(found: ExistingSet, path: Path, hosts: Mapping[str, str], log: Log) ->
     nodes = _nodes(found, snapshot)
     passwords, users = _logins(found, snapshot)
     tables: Tables = {"hosts": dict(hosts), **_settings(found, snapshot)}
-    with _drafted(path, _as_toml(tables, nodes), passwords) as machines:
+    with _drafted(path, _as_toml(tables, nodes), passwords, open_machines) as machines:
         machines.require_up()
         services = for_each(machines.nodes.values(), lambda node: _services(found, node))
     tables["redis.directives"] = _directives(snapshot)
     tables["sentinel.directives"] = _reboot_period(found.topology.name, services)
     tables["adopted"] = {**_places(snapshot, services), **users}
     text = _as_toml(tables, nodes)
-    with _drafted(path, text, passwords) as environment:
+    with _drafted(path, text, passwords, open_machines) as environment:
         _require_files(environment)
         file = rdb.take(environment)
     _save(environment, text, passwords)
@@ -294,7 +307,9 @@ def _as_toml(tables: Tables, nodes: Sequence[Mapping[str, Any]]) -> str:
 
 
 @contextmanager
-def _drafted(path: Path, text: str, passwords: Mapping[str, str]) -> Iterator[Environment]:
+def _drafted(
+    path: Path, text: str, passwords: Mapping[str, str], open_machines: OpenMachines
+) -> Iterator[Environment]:
     """Open the environment of an inventory that is not saved yet.
 
     Raises:
@@ -310,14 +325,8 @@ def _drafted(path: Path, text: str, passwords: Mapping[str, str]) -> Iterator[En
             reason = "; ".join(text for texts in error.problems.values() for text in texts)
             raise NotApplicable(f"{path} would not be valid: {reason}") from None
     topology = replace(loaded, name=state.claimed(loaded.name, path), path=path)
-    provider = providers.make_provider(HOSTS, topology)
-    environment = Environment(
-        topology,
-        Choice(HOSTS, "adopted"),
-        provider,
-        state.folder(topology.name, HOSTS),
-        given_secrets=secrets.Secrets(passwords),
-    )
+    machines = open_machines(topology, state.folder(topology.name, HOSTS))
+    environment = replace(machines, given_secrets=secrets.Secrets(passwords))
     _require_free_name(environment, passwords)
     with closing(environment):
         yield environment

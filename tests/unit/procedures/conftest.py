@@ -5,9 +5,9 @@ from concurrent.futures import Executor, Future
 import pytest
 
 from redis_ha import concurrency, wait
+from redis_ha.backup import rdb
+from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeSet
-
-KEYS = {"cart": "3 books"}
 
 
 class InOrder(Executor):
@@ -26,19 +26,16 @@ class InOrder(Executor):
 
 
 @pytest.fixture
-def empty(monkeypatch):
+def empty(monkeypatch, own_state):
     """Three machines on which nothing is installed."""
     fake = FakeSet()
     monkeypatch.setattr(wait, "time", fake)
     monkeypatch.setattr(concurrency, "ThreadPoolExecutor", InOrder)
+    monkeypatch.setattr(rdb, "WORKSPACE", own_state)
     return fake
 
 
 @pytest.fixture
 def fake(empty):
-    """A healthy set with `KEYS`. It has run for a minute, and redis1 is master."""
-    empty.provision()
-    empty.write(**KEYS)
-    empty.sleep(60)
-    empty.forget_events()
-    return empty
+    """A healthy set with users and `KEYS`. It has run for a minute, and redis1 is master."""
+    return sets.with_users(empty)

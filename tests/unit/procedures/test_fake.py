@@ -4,8 +4,8 @@ import pytest
 
 from redis_ha.cluster import switchover
 from redis_ha.cluster.client import redis_client, send
-from tests.unit.procedures.conftest import KEYS
 from tests.unit.procedures.fake.world import Unknown
+from tests.unit.procedures.sets import KEYS
 
 
 def test_provisioned_set_is_healthy(fake):

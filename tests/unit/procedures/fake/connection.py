@@ -81,7 +81,7 @@ class Connection(real.ServerConnection):
         """Run all commands: Ctrl-C does not stop those that were sent."""
         if not self._sock:
             self.connect()
-        client, before = self._sock.client, len(self._world.events)
+        client, before = self._sock.client, self._world.changes
         for name, *rest in commands:
             if not client.is_open:
                 break
@@ -90,7 +90,7 @@ class Connection(real.ServerConnection):
                 self._replies.append(client.server.execute(client, words))
             except Refused as error:
                 self._replies.append(error)
-        if len(self._world.events) > before:
+        if self._world.changes > before:
             try:
                 self._world.react()
             except KeyboardInterrupt:

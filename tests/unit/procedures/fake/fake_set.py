@@ -59,12 +59,12 @@ class FakeSet:
     """The machines are empty at first.
 
     Attributes:
-        topology: the inventory of the next command.
+        topology, provider: the inventory and the provider of the next command.
         steps, lines: what the commands have reported and logged.
     """
 
     def __init__(self):
-        self.world, self.topology = World(), three_nodes()
+        self.world, self.topology, self.provider = World(), three_nodes(), PROVIDER
         self.steps, self.lines = [], []
         self.on_step, self.log = self.steps.append, self.lines.append
 
@@ -81,7 +81,7 @@ class FakeSet:
     @property
     def environment(self):
         """Return a new environment, as each command opens one."""
-        return self.open(self.topology, state.folder(self.topology.name, PROVIDER))
+        return self.open(self.topology, state.folder(self.topology.name, self.provider))
 
     def open(self, topology, folder):
         nodes = {
@@ -89,7 +89,7 @@ class FakeSet:
             for spec in topology.nodes
         }
         provider = FakeProvider([self._machine_for(spec) for spec in topology.nodes])
-        choice = Choice(PROVIDER, "as asked")
+        choice = Choice(self.provider, "as asked")
         return Environment(
             topology, choice, provider, folder, given_nodes=nodes, connect=self.connect
         )
@@ -156,10 +156,10 @@ class FakeSet:
         """Return the machines, the inventory and the state folder, for `load`."""
         paths = [path for path in state.STATE.rglob("*") if path.is_file()]
         files = {path.relative_to(state.STATE): path.read_bytes() for path in paths}
-        return deepcopy(self.world), self.topology, files
+        return deepcopy(self.world), self.topology, self.provider, files
 
     def load(self, saved):
-        world, self.topology, files = saved
+        world, self.topology, self.provider, files = saved
         self.world = deepcopy(world)
         for path in state.STATE.rglob("*"):
             if path.is_file():

@@ -78,10 +78,19 @@ class Machine:
         return redis
 
     def stop(self, process):
+        self._stop(process)
+        self.world.react()
+
+    def restart(self, process):
+        """Say whether it runs again. Ctrl-C does not stop systemd in the middle."""
+        self._stop(process)
+        return self.start(process)
+
+    def _stop(self, process):
         if process in self.running:
-            if isinstance(program := self.running.pop(process), Server):
+            if program := self.running.pop(process):
                 program.stop()
-            self.record("stop", process)
+            self.world.record(f"{self.name} stop {process}")
 
 
 class Guard:
@@ -101,6 +110,10 @@ class Guard:
             return False
         self.decided_for, redis.settings["replica-priority"] = redis, self.settings["priority"]
         return True
+
+    def stop(self):
+        if self.client:
+            self.client.close()
 
     def _is_connected(self, redis):
         if not (self.client and self.client.is_open):

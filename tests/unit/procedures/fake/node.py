@@ -27,7 +27,7 @@ class FakeUnits:
             raise NotStarted(self._node.why_down(unit))
 
     def restart(self, unit):
-        self._node.machine.stop(unit)
+        self._node.machine.restart(unit)
         self.start(unit)
         return False
 

@@ -58,8 +58,7 @@ def configure(machine, call):
         marker = f"{DUE}/{process}"
         is_due = marker in pending or marker in machine.files or process not in machine.running
         if is_due and not call.is_check:
-            machine.stop(process)
-            if not machine.start(process):
+            if not machine.restart(process):
                 yield f":: {process} failed"
                 raise Refused(machine.log[process])
             machine.remove(marker)
@@ -147,6 +146,7 @@ SCRIPTS = {
     "redis/1-provision.sh": prepare,
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
+    "common/replaced.sh": lambda *_: (),  # nothing reads its copies
     "redis/try.sh": try_configs,
     "redis/stop.sh": stop,
     "redis/keep-data.sh": keep_data,

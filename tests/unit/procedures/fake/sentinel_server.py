@@ -34,7 +34,8 @@ class Sentinel(Server):
 
     def __init__(self, machine, process, text):
         self.options, self.replicas, self.peers = dict(DEFAULTS), {}, {}
-        self.name = self.master = self.quorum = self.down_since_s = self.promoted_s = None
+        self.name = self.master = self.quorum = self.down_since_s = None
+        self.promoted_s = 0
         super().__init__(machine, process, text)
         self.options["myid"] = self.options["myid"] or f"e{self.pid:039}"
 
@@ -125,7 +126,7 @@ class Sentinel(Server):
 
     def _has_waited(self):
         """Say whether it has run long enough to know of a newer configuration."""
-        return self.world.now_s > self.start_s
+        return self.world.now_s > self.start_s + 1
 
     def _reconfigure(self, redis, place):
         if not redis.users[self.options["auth-user"] or "default"].may("SLAVEOF"):
@@ -198,7 +199,7 @@ class Sentinel(Server):
                 return list(map(str, self.master))
             case ["REPLICAS"]:
                 # The leader lists the promoted replica until the failover has ended.
-                promoted = [self.master] if self.promoted_s == self.world.now_s else []
+                promoted = [self.master] if self.world.now_s < self.promoted_s + 1 else []
                 return [self._replica_entry(place) for place in (*self.replicas, *promoted)]
             case ["SENTINELS"]:
                 return [self._peer_entry(place) for place in self.peers]

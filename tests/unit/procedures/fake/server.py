@@ -61,8 +61,13 @@ class Server:
         self.machine.files[path] = new.encode()
         return new != old
 
-    def record(self, *words):
-        self.world.record(" ".join([self.machine.name, self.process, *words]))
+    def restarted(self):
+        """Return the server that would start with its file; nothing happens to this one."""
+        text = self.machine.text(self.machine.config_path(self.process))
+        return type(self)(self.machine, self.process, text)
+
+    def record(self, *words, subject=""):
+        self.world.record(" ".join([self.machine.name, self.process, *words]), subject)
 
     def stop(self):
         self.clients.clear()
@@ -124,14 +129,14 @@ class Server:
         client = self.links.get(place)
         if not (client and client.is_open):
             other = self.world.server_at(*place)
-            is_reached = other and self._agrees_on_tls(other)
+            is_reached = other and self.agrees_on_tls(other)
             client = other.accept(self.machine.address, user, password) if is_reached else None
             if client and not other.users[client.user].may(needs):
                 client.close()
             self.links[place] = client
         return client if client and client.is_open else None
 
-    def _agrees_on_tls(self, other):
+    def agrees_on_tls(self, other):
         if other.has_tls != (self.settings["tls-replication"] == "yes"):
             return False
         return not other.has_tls or (
@@ -192,12 +197,12 @@ class Server:
                 return ["passwords", list(self.users[name].hashes)] if name in self.users else None
             case ["SETUSER", name, *rules]:
                 self.set_user(name, rules)
-                self.record("ACL SETUSER", name)
+                self.record("ACL SETUSER", subject=name)
                 return "OK"
             case ["DELUSER", name]:
                 self.has_deleted = True
                 self.clients[:] = [client for client in self.clients if client.user != name]
-                self.record("ACL DELUSER", name)
+                self.record("ACL DELUSER", subject=name)
                 return int(self.users.pop(name, None) is not None)
             case ["DRYRUN", name, *command]:
                 if name not in self.users:
@@ -225,7 +230,7 @@ class Server:
                 killed = [client for client in self.clients if client.id == int(number)]
                 for client in killed:
                     client.close()
-                    self.record("CLIENT KILL", client.address)
+                    self.record("CLIENT KILL", subject=client.address)
                 return len(killed)
         raise Unknown(f"CLIENT {' '.join(words)}")
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from itertools import count
 
 EPOCH_S = 1_800_000_000
+CHANGE_S = 0.001
 SHORTEST_SLEEP_S = 2.0
 """The fake reacts at once, so a wait that goes on needs few looks until its deadline."""
 
@@ -44,14 +45,14 @@ class World:
     Attributes:
         events: each change in order, such as `redis2 stop redis` or `redis1 redis CONFIG REWRITE`.
         refused_logins: the address and the user of each.
-        interrupt_at: Ctrl-C comes right after the event with this number, counted from 1.
+        interrupt_at: Ctrl-C comes right after the first change of this event, counted from 1.
     """
 
     def __init__(self):
         self.machines, self.applications = {}, []
         self.events, self.refused_logins = [], []
         self.now_s, self.interrupt_at = 1000.0, None
-        self._last_id = 0
+        self.changes = self._last_id = 0
 
     @property
     def epoch_s(self):
@@ -68,8 +69,13 @@ class World:
         places = ((server.machine.address, server.port, server) for server in self.servers())
         return next((server for *place, server in places if place == [address, int(port)]), None)
 
-    def record(self, event):
-        self.events.append(event)
+    def record(self, event, subject=""):
+        """Record a change. Commands in a row that differ only in their subject are one event."""
+        self.changes += 1
+        self.now_s += CHANGE_S
+        if subject and self.events and self.events[-1].startswith(f"{event} "):
+            event = self.events.pop()
+        self.events.append(f"{event} {subject}".rstrip())
 
     def react(self):
         """Let all programs react to a change; then Ctrl-C may come."""

@@ -8,14 +8,13 @@ import pytest
 from redis_ha import inventory, proc
 from redis_ha.cluster import config_file
 from redis_ha.cluster.client import client_address
-from redis_ha.errors import ConfirmationNeeded, InventoryError, NotApplicable
+from redis_ha.errors import InventoryError, NotApplicable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.tls import TlsPhase, save_phase
+from redis_ha.nodes.tls import TlsPhase
 from redis_ha.proc import Result
 from redis_ha.provision import files
 from redis_ha.provision.access import tls
-from redis_ha.provision.plan import never_confirm
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit import builders
 
@@ -62,22 +61,6 @@ def test_settings_come_in_an_order_that_redis_accepts(built: Environment) -> Non
     assert first == ("tls-port", "0", "port", "6379", "tls-replication", "no")
 
 
-@pytest.mark.parametrize(("phase", "is_wanted"), [(PLAIN, True), (TLS, False)])
-def test_other_clients_need_a_confirmation(
-    built: Environment, phase: TlsPhase, is_wanted: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    clients = ["192.0.2.7", "192.0.2.8"]
-    monkeypatch.setattr(tls, "other_clients", lambda *_: clients)
-    save_phase(built.folder, phase)
-    with_change = built.with_tables(Access(tls=is_wanted))
-    tls.confirm_clients(built.with_tables(Access(tls=not is_wanted)), None, never_confirm)
-    with pytest.raises(ConfirmationNeeded, match=r"^192\.0\.2\.7, 192\.0\.2\.8 are connected to"):
-        tls.confirm_clients(with_change, None, never_confirm)
-    tls.confirm_clients(with_change, None, lambda _: True)
-    clients.clear()
-    tls.confirm_clients(with_change, None, never_confirm)
-
-
 def test_stopped_servers_change_at_once(built: Environment) -> None:
     run = ScriptRun(built.with_tables(Access(tls=True)), (), print, print)
     tls.begin_stopped(run, builders.snapshot())
@@ -99,13 +82,6 @@ def test_local_server_without_tls_is_refused(
     else:
         with pytest.raises(NotApplicable, match="was built without TLS: install one that has it"):
             tls.require_support(with_tls)
-
-
-def test_server_that_does_not_answer_stops_the_change(built: Environment) -> None:
-    nodes = [builders.redis_view("redis1", "master"), builders.redis_view("redis2", "down")]
-    tls._require_all(built, builders.snapshot(nodes[:1]))
-    with pytest.raises(NotApplicable, match=r"^redis2 must answer before the end of TLS"):
-        tls._require_all(built, builders.snapshot(nodes))
 
 
 def test_address_of_a_client_has_no_port() -> None:

@@ -1,0 +1,101 @@
+"""New passwords: which ones the servers accept, during a rotation and after it."""
+
+import pytest
+
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.operations import rotation
+from tests.unit.procedures import sets
+from tests.unit.procedures.fake.fake_set import APPLICATION
+
+
+def rotate(fake, only="app"):
+    return rotation.rotate(fake.environment, only, fake.on_step, fake.log)
+
+
+def accepted(fake, password, user="app"):
+    """Return the answers of all servers, now and after a restart."""
+    servers = [one for server in fake.world.servers() for one in (server, server.restarted())]
+    return {server.users[user].accepts(password) for server in servers}
+
+
+def test_only_the_new_password_is_valid_in_the_end(fake):
+    before = fake.environment.secrets
+    assert rotate(fake) == rotation.Rotation(("app",))
+    after = fake.environment.secrets
+    assert accepted(fake, before["user_app"]) == {False}
+    assert accepted(fake, after["user_app"]) == {True}
+    assert (after.rotating, after["user_guard"]) == ((), before["user_guard"])
+
+
+@pytest.mark.parametrize("begin", [sets.with_users, sets.with_one_password])
+def test_no_login_of_a_node_is_refused(empty, begin):
+    fake = begin(empty)
+    environment = fake.environment
+    old = environment.secrets.redis
+    rotation.rotate(environment, "", fake.on_step, fake.log)
+    assert (fake.world.refused_logins, fake.problems()) == ([], [])
+    assert accepted(fake, old, "default") == {False}
+    assert environment.secrets == fake.environment.secrets  # the caller has the new ones
+    assert not [event for event in fake.events if event.endswith("stop redis")]
+
+
+def test_password_in_use_stays_valid_until_its_client_has_the_new_one(fake):
+    old = fake.environment.secrets["user_app"]
+    application = fake.add_application("app", old)
+    assert rotate(fake) == rotation.Rotation((), {"app": [APPLICATION]})
+    assert (accepted(fake, old), application.is_connected) == ({True}, True)
+
+    application.login = ("app", fake.environment.secrets["user_app"])
+    fake.sleep(60)
+    assert rotate(fake, "") == rotation.Rotation(("app",))
+    assert (accepted(fake, old), application.is_connected) == ({False}, True)
+
+
+def test_earlier_refused_login_does_not_keep_the_old_password(fake):
+    fake.master.accept(APPLICATION, "app", "mistyped")
+    fake.sleep(60)
+    assert rotate(fake).done == ("app",)
+
+
+def test_ctrl_c_in_the_trial_keeps_the_old_password(fake):
+    old = fake.environment.secrets["user_app"]
+    application, start = fake.add_application("app", old), fake.save()
+    rotate(fake)
+    kill = fake.events.index(f"redis1 redis CLIENT KILL {application.address}")
+    fake.load(start)
+    fake.world.interrupt_at = kill + 1
+    with pytest.raises(KeyboardInterrupt):
+        rotate(fake)
+    assert accepted(fake, old) == {True}
+
+
+@pytest.mark.parametrize("process", ["redis", "sentinel"])
+def test_no_rotation_while_a_server_is_down(fake, process):
+    before = fake.environment.secrets
+    fake.machine("redis3").stop(process)
+    fake.forget_events()
+    with pytest.raises(NotApplicable, match=r"redis3.* must answer first"):
+        rotate(fake)
+    assert (fake.events, fake.environment.secrets) == ([], before)
+
+
+def test_no_rotation_of_adopted_servers(empty):
+    with pytest.raises(NotApplicable, match="adopted servers"):
+        rotate(sets.adopted(empty), "")
+
+
+def test_no_rotation_in_the_middle_of_a_change_of_users(fake):
+    fake.change(Access(users=False))
+    fake.world.interrupt_at = 20
+    with pytest.raises(KeyboardInterrupt):
+        fake.provision()
+    with pytest.raises(NotApplicable, match="change of ACL users has not ended"):
+        rotate(fake)
+
+
+def test_unknown_user_is_refused(fake):
+    with pytest.raises(RedisHaError, match=r"no user `ap` \(did you mean `app`\?\)"):
+        rotate(fake, "ap")
+    with pytest.raises(RedisHaError, match="no user `app`"):
+        rotate(sets.with_one_password(fake))
