@@ -9,7 +9,7 @@ from redis_ha.cluster import config_file
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import NodeFile
-from redis_ha.roles import redis, sentinel
+from redis_ha.roles import guard, redis, sentinel
 from redis_ha.roles.file import Then
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -130,10 +130,14 @@ class Stage:
     def nodes(self) -> list[str]:
         return [task.node for task in self.tasks]
 
+    @property
+    def restarts_master(self) -> bool:
+        """Say whether it restarts the master of a running cluster."""
+        return self.is_rolling and self.tasks[0].is_master and self.tasks[0].restarts_redis
+
     def lines(self, *, in_place: bool = False) -> Iterator[str]:
         """Yield a line for each node that changes, and one for all others."""
-        restarts_master = any(task.is_master and task.restarts_redis for task in self.tasks)
-        if self.is_rolling and restarts_master and not in_place:
+        if self.restarts_master and not in_place:
             yield f"a switchover: {self.nodes[0]} is restarted as a replica"
         yield from (str(task) for task in self.tasks if task.changed_files)
         if unchanged := [task.node for task in self.tasks if not task.changed_files]:
@@ -153,28 +157,34 @@ def plan_stages(
     *,
     running: bool,
     down: Collection[str] = (),
-    needs_sentinel: bool = False,
+    lacks_sentinel: bool = False,
 ) -> list[Stage]:
     """Return the tasks in order: Redis and the Sentinels first, then role by role.
+
+    A switchover needs every Sentinel, and guards that let restarted replicas be promoted. So these
+    come before the restarts if the master is among them.
 
     Args:
         running: whether a master is running.
         down: the nodes whose Redis is not running; they come first.
-        needs_sentinel: a Sentinel on the master's node has to start before a switchover.
+        lacks_sentinel: a Sentinel on the master's node has to start before a switchover.
     """
     tasks = list(tasks)
     clustered = [task for task in tasks if task.is_clustered]
-    others = [task for task in tasks if not task.is_clustered]
-    return [
-        *_cluster_stages(
-            clustered, master, running=running, down=down, needs_sentinel=needs_sentinel
-        ),
-        *(Stage(tuple(group)) for _, group in groupby(others, key=lambda task: task.roles)),
-    ]
+    stages = list(_cluster_stages(clustered, master, running=running, down=down))
+    by_roles = groupby((task for task in tasks if not task.is_clustered), lambda task: task.roles)
+    others = [Stage(tuple(group)) for _, group in by_roles]
+    if last := next((stage for stage in stages if stage.restarts_master), None):
+        sentinels = Stage((last.tasks[0].for_sentinels,), waits=True)
+        guards = [stage for stage in others if guard.ROLE in stage.tasks[0].roles]
+        others = [stage for stage in others if stage not in guards]
+        first = next(number for number, stage in enumerate(stages) if stage.is_rolling)
+        stages[first:first] = [sentinels, *guards] if lacks_sentinel else guards
+    return [*stages, *others]
 
 
 def _cluster_stages(
-    tasks: list[Task], master: str, *, running: bool, down: Collection[str], needs_sentinel: bool
+    tasks: list[Task], master: str, *, running: bool, down: Collection[str]
 ) -> Iterator[Stage]:
     """Yield the stages of Redis and the Sentinels. A running cluster is changed node by node."""
     if not running or not any(task.changed_files for task in tasks):
@@ -188,9 +198,6 @@ def _cluster_stages(
     # own file, and would undo a change that is not active yet.
     if moving := [task for task in others if task.moves_sentinels]:
         yield Stage(tuple(moving), waits=waits)
-    for task in others:
-        if needs_sentinel and task.node == master and task.restarts_redis:
-            yield Stage((task.for_sentinels,), waits=waits)
     for task in sorted(others, key=lambda task: task.node == master):
         if task not in moving:
             yield Stage((task,), waits=waits, is_rolling=waits)

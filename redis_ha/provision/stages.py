@@ -40,7 +40,7 @@ def install(
         master,
         running=bool(snapshot.masters),
         down={server.name for server in snapshot.nodes if server.is_down},
-        needs_sentinel=lacks_sentinel and not in_place,
+        lacks_sentinel=lacks_sentinel and not in_place,
     )
     if run.is_check:
         for number, stage in enumerate(stages, 1):
