@@ -16,6 +16,7 @@ from redis_ha.provision.access import users
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.redis import ROLE, Redis
+from redis_ha.version import Version
 from tests.unit import builders
 
 ONE, ADDING, USERS, REMOVING = Phase
@@ -81,3 +82,12 @@ def test_an_acl_file_is_refused_on_stopped_nodes_with_users(
     edited = [replace(file, current=f"{MANAGED}\naclfile /etc/users.acl\n") for file in files]
     with pytest.raises(NotApplicable, match=r"names the ACL file /etc/users\.acl"):
         users.check(built, None, {"redis1": edited})
+
+
+@pytest.mark.parametrize(("number", "has_setinfo"), [("7.0.15", False), ("8.0.2", True)])
+def test_running_server_gets_the_rules_of_its_own_version(
+    built: Environment, number: str, has_setinfo: bool
+) -> None:
+    server = users.RunningServer(built.node("redis1"), "redis", 6379, {}, Version("Redis", number))
+    wanted = users._wanted(built.planned(USERS), server, "redis1")
+    assert ("+client|setinfo" in wanted["monitor"]) is has_setinfo
