@@ -11,7 +11,8 @@ from redis_ha import secrets, state
 from redis_ha.backup import restore
 from redis_ha.backup.rdb import BackupFile
 from redis_ha.inventory.access import Access
-from redis_ha.operations import adoption, renewal, rotation
+from redis_ha.operations import adoption, lifecycle, renewal, rotation
+from redis_ha.provision import upgrade
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.roles.redis import NOTES
 from tests.unit.procedures import sets
@@ -62,6 +63,16 @@ def leave(fake, *, is_check=False):
     adoption.leave(fake.environment, fake.log, opens_ports=False, is_check=is_check)
 
 
+def down_and_up(fake):
+    lifecycle.down(fake.environment)
+    lifecycle.up(fake.environment, fake.on_step, fake.log)
+
+
+def with_updates(fake):
+    for machine in sets.with_one_password(fake).world.machines.values():
+        machine.has_update = True
+
+
 def with_redis(**settings):
     return (replace(three_nodes().redis, **settings),)
 
@@ -70,6 +81,14 @@ PROCEDURES = {
     "first provision": Procedure(lambda _: None),
     "live setting": Procedure(sets.with_one_password, tables=with_redis(maxmemory="100mb")),
     "restart": Procedure(sets.with_one_password, tables=with_redis(databases=32)),
+    "restart in place": Procedure(
+        sets.with_one_password, partial(FakeSet.provision, in_place=True), with_redis(databases=32)
+    ),
+    "down and up": Procedure(sets.with_one_password, down_and_up),
+    "rolling restart": Procedure(sets.with_one_password, FakeSet.restart_rolling),
+    "upgrade": Procedure(
+        with_updates, FakeSet.upgrade, check=lambda fake: upgrade.pending(fake.environment)
+    ),
     "users on": Procedure(sets.with_one_password, tables=(Access(users=True),)),
     "users off": Procedure(sets.with_users, tables=(Access(users=False),)),
     "TLS on": Procedure(sets.with_one_password, tables=(Access(users=False, tls=True),)),
@@ -96,6 +115,9 @@ PROCEDURES = {
 HALF_DONE = 5
 """The number of an event at which no procedure has ended."""
 LONG = (
+    "restart in place",
+    "rolling restart",
+    "upgrade",
     "users on",
     "users off",
     "TLS on",

@@ -1,14 +1,15 @@
 """A set of three nodes in memory, on which the real procedures run."""
 
+import re
 from copy import deepcopy
 from dataclasses import replace
 from functools import cache, partial
 
 from redis_ha import inventory, state
-from redis_ha.cluster import health, query
+from redis_ha.cluster import health, query, restart
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Choice, no_log
-from redis_ha.provision import apply, plan
+from redis_ha.provision import apply, plan, upgrade
 from tests.unit.procedures.fake import connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.node import FakeNode
@@ -111,6 +112,13 @@ class FakeSet:
         roles = plan.available_roles(environment)
         return apply.provision(environment, roles, self.on_step, self.log, **options)
 
+    def restart_rolling(self):
+        restart.restart_rolling(self.environment, self.log)
+
+    def upgrade(self):
+        environment = self.environment
+        upgrade.run(environment, upgrade.pending(environment), self.on_step, self.log)
+
     # What a test does and sees
 
     @property
@@ -120,6 +128,15 @@ class FakeSet:
     def forget_events(self):
         for record in (self.events, self.world.refused_logins, self.steps, self.lines):
             record.clear()
+
+    def after(self, event, action, *arguments):
+        """Call a function once, right after an event with this end."""
+        self.world.actions[event] = partial(action, *arguments)
+
+    def restarts(self):
+        """Return in order the nodes whose Redis stopped, and promotions as `promotes NODE`."""
+        found = (re.search(r"\w+(?= stop redis$)|promotes \w+", event) for event in self.events)
+        return [match[0] for match in found if match]
 
     def machine(self, name):
         return self.world.machines[name]

@@ -18,12 +18,15 @@ class Machine:
         running: the programs by the names of their processes; None for one that does nothing.
         log: why a process did not start, by its name.
         is_reachable: whether it takes commands.
+        is_behind: its replica keeps its link, and gets no new writes.
+        has_update: there is a newer package of Redis.
     """
 
     def __init__(self, world, name, address):
         self.world, self.name, self.address = world, name, address
         self.files, self.running, self.log = {}, {}, {}
         self.has_packages, self.is_reachable = False, True
+        self.is_behind = self.has_update = False
         self.free_mib, self.written_s = 1000, world.epoch_s
 
     def record(self, *words):

@@ -69,8 +69,11 @@ class Redis(Server):
         if not (client := self.link(self.follows, *login, needs="PSYNC")):
             return False
         master = client.server
-        if client.flags == "S" and (self.history, self.offset) == (master.history, master.offset):
+        is_same = (self.history, self.offset) == (master.history, master.offset)
+        if client.flags == "S" and (is_same or self.machine.is_behind):
             return False
+        if self.history == master.parent[0]:  # a partial resync
+            self.parent = master.parent
         client.flags, self.has_synced = "S", True
         self.keys, self.history, self.offset = dict(master.keys), master.history, master.offset
         self.save()

@@ -81,6 +81,22 @@ def stop(machine, call):
     return ()
 
 
+def upgrade(machine, call):
+    if call.is_check:
+        return ["package redis-server 1 2"] if machine.has_update else []
+    machine.record("upgrade")
+    for process in call.processes:
+        machine.stop(process)
+        machine.start(process)
+    machine.has_update = False
+    return ()
+
+
+def examine(machine, call):
+    """The machine has no problem."""
+    return ()
+
+
 def keep_data(machine, call):
     assert "redis" not in machine.running, "the data of a running Redis are moved"
     names = {path.removeprefix(f"{DATA}/").partition("/")[0] for path in machine.below(DATA)}
@@ -149,6 +165,9 @@ SCRIPTS = {
     "common/replaced.sh": lambda *_: (),  # nothing reads its copies
     "redis/try.sh": try_configs,
     "redis/stop.sh": stop,
+    "common/take-down.sh": stop,
+    "common/examine.sh": examine,
+    "redis/upgrade.sh": upgrade,
     "redis/keep-data.sh": keep_data,
     "redis/load-snapshot.sh": load_snapshot,
     "redis/load-aof.sh": load_append_only,

@@ -46,6 +46,7 @@ class World:
         events: each change in order, such as `redis2 stop redis` or `redis1 redis CONFIG REWRITE`.
         refused_logins: the address and the user of each.
         interrupt_at: Ctrl-C comes right after the first change of this event, counted from 1.
+        actions: what happens once after an event, by the end of its text.
     """
 
     def __init__(self):
@@ -53,6 +54,7 @@ class World:
         self.events, self.refused_logins = [], []
         self.now_s, self.interrupt_at = 1000.0, None
         self.changes = self._last_id = 0
+        self.actions = {}
 
     @property
     def epoch_s(self):
@@ -80,6 +82,9 @@ class World:
     def react(self):
         """Let all programs react to a change; then Ctrl-C may come."""
         self.settle()
+        for end in [*self.actions]:
+            if any(event.endswith(end) for event in self.events):
+                self.actions.pop(end, list)()
         if self.interrupt_at is not None and len(self.events) >= self.interrupt_at:
             self.interrupt_at = None
             raise KeyboardInterrupt
