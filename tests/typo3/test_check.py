@@ -12,7 +12,7 @@ from tests.typo3.conftest import Site, empty_settings
 from tests.typo3.test_settings import write_settings
 
 SETTINGS = "<?php return ['SYS' => ['encryptionKey' => '0', 'caching' => []]];\n"
-EXPECTED = {"scheduler: garbage of caches", "default_socket_timeout"}
+EXPECTED = {"TYPO3", "scheduler: garbage of caches", "default_socket_timeout"}
 """Findings that do not depend on the settings."""
 
 BEGIN = r"""<?php

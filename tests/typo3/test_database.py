@@ -12,7 +12,7 @@ from redis_ha import tool
 from redis_ha.typo3 import php
 from redis_ha.typo3.site import Garbage
 from redis_ha.wait import wait_until
-from tests.php.servers import TIMEOUT_S
+from tests.php.servers import PHP, TIMEOUT_S
 
 pytestmark = pytest.mark.needs("MariaDB")
 
@@ -20,6 +20,7 @@ BACKEND = "TYPO3\\CMS\\Core\\Cache\\Backend\\RedisBackend"
 TASKS = f"""
 CREATE DATABASE site;
 CREATE DATABASE without_scheduler;
+CREATE TABLE site.sys_history AS SELECT 100 AS tstamp UNION SELECT 200;
 CREATE TABLE site.tx_scheduler_task AS SELECT 0 AS disable, 0 AS deleted,
     UNIX_TIMESTAMP() - 3600 AS lastexecution_time,
     {f"CachingFrameworkGarbageCollectionTask {BACKEND}"!r} AS serialized_task_object;
@@ -49,19 +50,25 @@ def socket() -> Iterator[Path]:
                 process.kill()
 
 
+def php_with(*drivers: str) -> php.Php:
+    """Return a PHP that has only some drivers, and no php-redis."""
+    names = ("tokenizer", "mysqlnd", "pdo", *drivers)
+    return php.Php("php -n" + "".join(f" -d extension={name}" for name in names))
+
+
 def garbage(folder: Path, socket: Path, database: str, *drivers: str) -> Garbage:
-    """Read the tasks with a PHP that has only some drivers, and no php-redis."""
     system = folder / "config" / "system"
     system.mkdir(parents=True)
     text = SETTINGS.format(socket=socket, database=database, backend=BACKEND)
     (system / "settings.php").write_text(text)
-    options = "".join(f" -d extension={name}" for name in ("tokenizer", "mysqlnd", "pdo", *drivers))
-    return php.local_php(folder, php.Php(f"php -n{options}")).garbage
+    return php.local_php(folder, php_with(*drivers)).garbage
 
 
 @pytest.mark.parametrize("driver", ["mysqli", "pdo_mysql"])
 def test_one_driver_is_enough(driver: str, socket: Path, tmp_path: Path) -> None:
     assert garbage(tmp_path, socket, "site", driver).ago_s == {BACKEND: pytest.approx(3600, 0.5)}
+    edits = (*php_with(driver).words, str(PHP / "bin" / "typo3-edits.php"), str(tmp_path), "150")
+    assert subprocess.check_output(edits, text=True) == '{"edits":1}\n'
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,8 @@ final class ConnectionTest
     {
         $server = new Server($part->serverOptions($this->site->version), $part->write(self::KEY));
         if ($part->client !== null) {
-            $master = new ExtensionServer($part->client, (int)($part->options['database'] ?? 0), $part->write(self::KEY));
+            $database = (int)($part->options['database'] ?? 0);
+            $master = new ExtensionServer($part->client, $database, $part->write(self::KEY));
             $failure = $this->testServer($server->address, $master);
             $isTested = $failure === null && $this->site->isComplete();
         } else {

@@ -49,7 +49,9 @@ final class Database
     public function rows(string $query): array
     {
         $result = $this->link->query($query);
-        return $result instanceof \PDOStatement ? $result->fetchAll(\PDO::FETCH_ASSOC) : $result->fetch_all(MYSQLI_ASSOC);
+        return $result instanceof \PDOStatement
+            ? $result->fetchAll(\PDO::FETCH_ASSOC)
+            : $result->fetch_all(MYSQLI_ASSOC);
     }
 
     /** @throws \RuntimeException the database refuses the query */

@@ -84,7 +84,7 @@ final class Part
         return preg_match(self::NAMES, $this->backend) || preg_grep(self::OPTIONS, array_keys($this->options)) !== [];
     }
 
-    /** Return `core`, `extends` for a subclass, `extension` for `redis_sentinel`, `other`, or `unknown` if it is missing. */
+    /** Return `core`, `extends` for a subclass of core's, `extension`, `other`, or `unknown` for a missing class. */
     public function origin(): string
     {
         $core = self::CORE_CLASSES[$this->kind];
