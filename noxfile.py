@@ -117,6 +117,7 @@ def lifecycle(session: nox.Session) -> None:
 @nox.session(tags=[REST])
 def servers(session: nox.Session) -> None:
     """Test up, a failover and a switchover on every supported server, with and without users."""
+    session.run(PYTHON, "-m", "tests.servers")
     _pytest(session, "tests/suites/test_servers.py", "--provider=local")
 
 
