@@ -7,11 +7,14 @@ namespace RedisHa\Tests;
 use RedisException;
 use RedisHa\Sentinel\Settings;
 
-/** A master with two replicas and three Sentinels. They fail over after half a second of silence. */
+/** A master with two replicas and three Sentinels. They fail over only where a test asks for it. */
 final class RedisSet
 {
     public const MASTER = 'main';
+    /** Time limits that a busy machine does not reach. */
+    public const PATIENT = ['connectTimeoutS' => 30.0, 'readTimeoutS' => 30.0];
     private const DOWN_AFTER_MS = 500;
+    private const PATIENT_MS = 60_000;
 
     /** Sentinels look every 10 s what became of a replica. The tests would wait for that. */
     private const PERIODS = ['info-period', '500', 'publish-period', '200', 'ask-period', '100'];
@@ -28,7 +31,7 @@ final class RedisSet
         $this->folder = sys_get_temp_dir() . '/redis-ha-set-' . bin2hex(random_bytes(4));
         $login = 'masterauth ' . Server::quote($password);
         $lines = [$login, 'save ""', 'appendonly no', 'repl-diskless-sync yes', 'repl-diskless-sync-delay 0'];
-        $lines = [...$lines, 'min-replicas-to-write 1', 'min-replicas-max-lag 1', 'repl-ping-replica-period 1'];
+        $lines = [...$lines, 'min-replicas-to-write 1', 'min-replicas-max-lag 60', 'repl-ping-replica-period 1'];
         $master = new Server("{$this->folder}/redis-0", $password, $lines);
         $of = "replicaof 127.0.0.1 {$master->port}";
         $replicas = array_map(
@@ -40,7 +43,7 @@ final class RedisSet
         $watch = [
             "sentinel monitor {$name} 127.0.0.1 {$master->port} 2",
             "sentinel auth-pass {$name} " . Server::quote($password),
-            "sentinel down-after-milliseconds {$name} " . self::DOWN_AFTER_MS,
+            "sentinel down-after-milliseconds {$name} " . self::PATIENT_MS,
             "sentinel failover-timeout {$name} 1000",
             "sentinel parallel-syncs {$name} 2",
         ];
@@ -68,18 +71,16 @@ final class RedisSet
         foreach ($this->sentinels as $sentinel) {
             $sentinel->run('SENTINEL', 'DEBUG', ...self::PERIODS);
         }
+        $this->setDownAfter(self::PATIENT_MS);
         wait_until(fn (): bool => $this->isHealthy(), 'the set is healthy', 60);
     }
 
     public function stop(): void
     {
         foreach ([...$this->sentinels, ...$this->servers] as $server) {
-            $server->kill();
+            $server->remove();
         }
-        foreach ((array) glob("{$this->folder}/*/*") as $file) {
-            unlink((string) $file);
-        }
-        array_map('rmdir', [...(array) glob("{$this->folder}/*"), $this->folder]);
+        rmdir($this->folder);
     }
 
     /** Return the server that the Sentinels name. */
@@ -99,18 +100,37 @@ final class RedisSet
     /** Make a replica the master, as an operator does. */
     public function failOver(): void
     {
-        $this->sentinels[0]->run('SENTINEL', 'failover', self::MASTER);
+        wait_until(fn (): bool => $this->sentinels[0]->run('SENTINEL', 'failover', self::MASTER) === true, 'a failover begins');
+    }
+
+    /** Let the Sentinels replace a master that does not answer, until the set has settled. */
+    public function allowFailover(): void
+    {
+        $this->setDownAfter(self::DOWN_AFTER_MS);
+    }
+
+    public function killMaster(): void
+    {
+        $this->master()->kill();
+        $this->allowFailover();
     }
 
     public function settings(mixed ...$others): Settings
     {
         $sentinels = array_map(static fn (Server $server): string => "127.0.0.1:{$server->port}", $this->sentinels);
 
-        return new Settings(...$others + [
+        return new Settings(...$others + self::PATIENT + [
             'sentinels' => $sentinels,
             'master' => self::MASTER,
             'password' => $this->password,
         ]);
+    }
+
+    private function setDownAfter(int $milliseconds): void
+    {
+        foreach ($this->sentinels as $sentinel) {
+            $sentinel->run('SENTINEL', 'SET', self::MASTER, 'down-after-milliseconds', $milliseconds);
+        }
     }
 
     private function isHealthy(): bool

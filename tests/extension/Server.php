@@ -25,13 +25,16 @@ final class Server
         $this->port = self::freePort();
     }
 
+    /** Return a port that no outgoing connection takes while its server is down. */
     public static function freePort(): int
     {
-        $socket = stream_socket_server('tcp://127.0.0.1:0');
-        $name = (string) stream_socket_get_name($socket, false);
-        fclose($socket);
+        static $taken = [];
+        do {
+            $port = random_int(10_000, 15_999);
+        } while (isset($taken[$port]) || !@stream_socket_server("tcp://127.0.0.1:{$port}"));
+        $taken[$port] = true;
 
-        return (int) substr($name, (int) strrpos($name, ':') + 1);
+        return $port;
     }
 
     /** Write a word of a configuration so that it may hold any character. */
@@ -74,6 +77,14 @@ final class Server
         }
     }
 
+    /** Kill it and remove its files. */
+    public function remove(): void
+    {
+        $this->kill();
+        array_map('unlink', (array) glob("{$this->folder}/*"));
+        @rmdir($this->folder);
+    }
+
     public function signal(int $signal): void
     {
         posix_kill(proc_get_status($this->process)['pid'], $signal);
@@ -88,7 +99,7 @@ final class Server
     public function run(string|int ...$command): mixed
     {
         $redis = new Redis();
-        $redis->connect('127.0.0.1', $this->port, 1.0, null, 0, 2.0);
+        $redis->connect('127.0.0.1', $this->port, 30.0, null, 0, 30.0);
         if ($this->password !== '') {
             $redis->rawCommand('AUTH', $this->password);
         }

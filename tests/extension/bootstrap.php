@@ -2,11 +2,14 @@
 
 declare(strict_types=1);
 
-/** Loads the helpers of these tests. */
+/** Loads the helpers of these tests, and the extension. */
 spl_autoload_register(static function (string $class): void {
-    $path = __DIR__ . '/' . str_replace('\\', '/', substr($class, strlen('RedisHa\\Tests\\'))) . '.php';
-    if (str_starts_with($class, 'RedisHa\\Tests\\') && is_file($path)) {
-        require $path;
+    $folders = ['RedisHa\\Tests\\' => __DIR__, 'RedisHa\\Typo3Sentinel\\' => dirname(__DIR__, 2) . '/php/typo3/Classes'];
+    foreach ($folders as $prefix => $folder) {
+        $path = "{$folder}/" . str_replace('\\', '/', substr($class, strlen($prefix))) . '.php';
+        if (str_starts_with($class, $prefix) && is_file($path)) {
+            require $path;
+        }
     }
 });
 

@@ -4,5 +4,8 @@
         <testsuite name="sentinel">
             <directory>sentinel</directory>
         </testsuite>
+        <testsuite name="typo3">
+            <directory>typo3</directory>
+        </testsuite>
     </testsuites>
 </phpunit>

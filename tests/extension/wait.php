@@ -8,7 +8,7 @@ use RedisException;
 use RuntimeException;
 
 /** Wait until a condition is true. A server that closes the connection meanwhile is asked again. */
-function wait_until(callable $condition, string $what, float $timeoutS = 20.0): void
+function wait_until(callable $condition, string $what, float $timeoutS = 60.0): void
 {
     $end = microtime(true) + $timeoutS;
     while (true) {

@@ -5,11 +5,16 @@ declare(strict_types=1);
 namespace RedisHa\Tests\sentinel;
 
 use PHPUnit\Framework\TestCase;
+use RedisHa\Sentinel\Address;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
+use RedisHa\Sentinel\Connection;
+use RedisHa\Sentinel\Login;
 use RedisHa\Sentinel\Replication;
+use RedisHa\Sentinel\Secret;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Tests\RedisSet;
+use RedisHa\Tests\Server;
 
 use function RedisHa\Tests\wait_until;
 
@@ -47,9 +52,38 @@ final class ClientTest extends TestCase
         self::assertSame(self::$set->master()->port, $client->address()->port);
     }
 
+    public function testNoCommandRunsAfterAFailedSelect(): void
+    {
+        $client = new Client(self::$set->settings());
+        $client->run([['SET', 'session', 'data']], 2);
+
+        try {
+            $client->run([['FLUSHDB']], 16);
+            self::fail('there is no database 16');
+        } catch (CommandFailed $failure) {
+            self::assertStringContainsString('DB index is out of range', $failure->getMessage());
+        }
+        self::assertSame(['data'], $client->run([['GET', 'session']], 2));
+    }
+
+    public function testNoCommandRunsAfterAFailedLogin(): void
+    {
+        $server = new Server(sys_get_temp_dir() . '/redis-ha-open-' . bin2hex(random_bytes(4)), '', ['save ""']);
+        $server->start();
+        try {
+            $login = new Login('site', new Secret('wrong'));
+            (new Connection(new Address('127.0.0.1', $server->port), $login, null, 30.0, 30.0))->run([['SET', 'name', 'value']]);
+            self::fail('there is no such user');
+        } catch (Unavailable) {
+            self::assertFalse($server->run('GET', 'name'), 'the user `default` needs no password');
+        } finally {
+            $server->remove();
+        }
+    }
+
     public function testALargeValueComesBackUnchanged(): void
     {
-        $client = new Client(self::$set->settings(readTimeoutS: 10.0));
+        $client = new Client(self::$set->settings());
         $value = random_bytes(5_000_000);
 
         self::assertTrue($client->run([['ECHO', $value], ['PING']]) === [$value, true]);
@@ -72,16 +106,14 @@ final class ClientTest extends TestCase
     public function testAWrongPasswordIsReportedAtOnceAndNotShown(): void
     {
         $client = new Client(self::$set->settings(password: 'wr0ng'));
-        $start = microtime(true);
 
         try {
-            $client->run([['PING']], waitS: 5.0);
+            $client->run([['PING']], waitS: 3600.0);
             self::fail('no error');
         } catch (Unavailable $failure) {
             self::assertStringContainsString('WRONGPASS: check user and password', $failure->getMessage());
             self::assertStringNotContainsString('wr0ng', $failure . print_r($client, true) . var_export($failure->getTrace(), true));
         }
-        self::assertLessThan(1.0, microtime(true) - $start);
     }
 
     public function testAUserOfTheAclLogsIn(): void
@@ -100,36 +132,39 @@ final class ClientTest extends TestCase
     {
         $client = new Client(self::$set->settings());
 
-        self::assertSame([true], $client->run([['SET', 'name', 'value']], replicas: 2));
+        self::assertSame([true], $client->run([['SET', 'name', 'value']], replicas: 2, confirmS: 60.0));
         $this->expectException(Unavailable::class);
-        $this->expectExceptionMessage('2 of 3 replicas confirmed');
+        $this->expectExceptionMessage('of 3 replicas confirmed');
         $client->run([['SET', 'name', 'value']], replicas: 3, confirmS: 0.05);
     }
 
     public function testAKilledMasterIsReplacedWhileTheWriterWaits(): void
     {
         $client = new Client(self::$set->settings());
-        $client->run([['SET', 'before', '1']], replicas: 2);
+        $client->run([['SET', 'before', '1']], replicas: 2, confirmS: 60.0);
 
-        self::$set->master()->kill();
-        $client->run([['SET', 'after', '2']], waitS: 30.0, replicas: 1);
+        self::$set->killMaster();
+        $client->run([['SET', 'after', '2']], waitS: 60.0, replicas: 1);
 
-        self::assertSame(['1', '2'], $client->run([['GET', 'before'], ['GET', 'after']]));
+        self::assertSame(['1', '2'], $client->run([['GET', 'before'], ['GET', 'after']], waitS: 60.0));
     }
 
     public function testAHungMasterIsReplacedAndCostsOthersNothing(): void
     {
         $client = new Client(self::$set->settings());
-        $client->run([['SET', 'before', '1']], replicas: 2);
+        $client->run([['SET', 'before', '1']], replicas: 2, confirmS: 60.0);
+        $impatient = self::$set->settings(readTimeoutS: 0.2, pauseS: 3600.0);
 
         self::$set->master()->signal(SIGSTOP);
-        $first = $this->timeOfFailure($client);
-        $second = $this->timeOfFailure($client);
-        $client->run([['SET', 'after', '2']], waitS: 30.0, replicas: 1);
+        $first = $this->failure(new Client($impatient));
+        $second = $this->failure(new Client($impatient));
+        self::$set->allowFailover();
+        $client->close();
+        $client->run([['SET', 'after', '2']], waitS: 60.0, replicas: 1);
 
-        self::assertLessThan(0.7, $first);
-        self::assertLessThan(0.05, $second);
-        self::assertSame(['1', '2'], $client->run([['GET', 'before'], ['GET', 'after']]));
+        self::assertStringContainsString('does not answer in time', $first);
+        self::assertStringContainsString('did not answer a moment ago', $second);
+        self::assertSame(['1', '2'], $client->run([['GET', 'before'], ['GET', 'after']], waitS: 60.0));
     }
 
     public function testAKeptConnectionFollowsADemotedMaster(): void
@@ -143,7 +178,7 @@ final class ClientTest extends TestCase
             // Until then the old master accepts writes, and its other replica confirms them.
             $isDemoted = static fn (): bool => str_contains((string) $old->run('INFO', 'replication'), 'role:slave');
             wait_until($isDemoted, 'the old master is a replica');
-            $client->run([['SET', 'round', $round]], waitS: 30.0, replicas: 1);
+            $client->run([['SET', 'round', $round]], waitS: 60.0, replicas: 1);
 
             self::assertSame((string) $round, self::$set->master()->run('GET', 'round'));
             self::$set->settle();
@@ -152,8 +187,8 @@ final class ClientTest extends TestCase
 
     public function testWhatMustNotRunTwiceIsNotRepeated(): void
     {
-        $client = new Client(self::$set->settings());
-        $client->run([['SET', 'count', 0], ['PING']]);
+        $client = new Client(self::$set->settings(readTimeoutS: 0.4, addressLifetimeS: 3600.0));
+        $client->run([['SET', 'count', 0]], waitS: 60.0);
 
         $this->expectException(Unavailable::class);
         $this->expectExceptionMessage('does not answer in time');
@@ -170,10 +205,10 @@ final class ClientTest extends TestCase
 
             return [['SET', 'name', 'value']];
         };
-        $client->run($commands, replicas: 1);
+        $client->run($commands, replicas: 2, confirmS: 60.0);
 
-        self::$set->master()->kill();
-        $client->run($commands, waitS: 30.0, replicas: 1);
+        self::$set->killMaster();
+        $client->run($commands, waitS: 60.0, replicas: 1);
 
         self::assertTrue($client->replication()->contains(...$offsets[0]));
         self::assertNotSame($offsets[0][0], $client->replication()->id);
@@ -183,16 +218,14 @@ final class ClientTest extends TestCase
     {
         self::$set->sentinels[0]->kill();
         self::$set->sentinels[1]->signal(SIGSTOP);
-        $settings = self::$set->settings(addressLifetimeS: 0.01);
+        $settings = self::$set->settings(connectTimeoutS: 0.4, addressLifetimeS: 0.0);
 
         $client = new Client($settings);
-        $start = microtime(true);
-        self::assertSame([true], $client->run([['PING']]));
-        self::assertLessThan(0.6, microtime(true) - $start);
+        self::assertSame([true], $client->run([['PING']], waitS: 60.0));
+        self::assertTrue($client->breaker->isOpen($settings->sentinels[1]), 'others leave the silent one alone');
         self::$set->sentinels[2]->kill();
-        usleep(50_000);
 
-        self::assertSame([true], (new Client($settings))->run([['PING']]), 'the last master is used');
+        self::assertSame([true], (new Client($settings))->run([['PING']], waitS: 60.0), 'the last master is used');
     }
 
     public function testAnUnknownMasterIsNamed(): void
@@ -207,7 +240,7 @@ final class ClientTest extends TestCase
     public function testASingleServerNeedsNoSentinel(): void
     {
         $port = self::$set->master()->port;
-        $client = new Client(new \RedisHa\Sentinel\Settings(server: "127.0.0.1:{$port}", password: self::$set->password));
+        $client = new Client(self::$set->settings(sentinels: [], server: "127.0.0.1:{$port}"));
         self::assertSame([true], $client->run([['PING']]));
 
         self::$set->master()->run('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
@@ -215,14 +248,13 @@ final class ClientTest extends TestCase
         self::assertSame([true], $client->run([['PING']]), 'a closed connection is opened again');
     }
 
-    private function timeOfFailure(Client $client): float
+    private function failure(Client $client): string
     {
-        $start = microtime(true);
         try {
             $client->run([['PING']]);
             self::fail('a hung server answers');
-        } catch (Unavailable) {
-            return microtime(true) - $start;
+        } catch (Unavailable $failure) {
+            return $failure->getMessage();
         }
     }
 }

@@ -21,7 +21,8 @@ final class SessionsTest extends TestCase
         try {
             $set->start();
             $sentinels = array_map(static fn ($server): string => "127.0.0.1:{$server->port}", $set->sentinels);
-            $settings = ['sentinels' => $sentinels, 'master' => RedisSet::MASTER, 'read_timeout_s' => 30.0];
+            $settings = ['sentinels' => $sentinels, 'master' => RedisSet::MASTER, 'read_timeout_s' => 60.0];
+            $settings += ['connect_timeout_s' => 30.0, 'confirm_timeout_ms' => 30_000];
             foreach ([...$set->servers, ...$set->sentinels] as $server) {
                 $server->run('ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '+@all');
             }
@@ -32,7 +33,7 @@ final class SessionsTest extends TestCase
             $store = new Store($read, new Connection($read));
             $store->write($store->lock('id', 'first request'), 'data', 60_000);
 
-            $set->master()->kill();
+            $set->killMaster();
 
             $session = $store->lock('id', 'second request');
             self::assertSame('data', $session->data);

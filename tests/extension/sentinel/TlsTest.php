@@ -41,11 +41,8 @@ final class TlsTest extends TestCase
     public static function tearDownAfterClass(): void
     {
         proc_terminate(self::$relay);
-        self::$redis->kill();
-        foreach ([...glob(self::$folder . '/redis/*'), self::$folder . '/certificate.pem'] as $file) {
-            unlink($file);
-        }
-        rmdir(self::$folder . '/redis');
+        self::$redis->remove();
+        unlink(self::$folder . '/certificate.pem');
         rmdir(self::$folder);
     }
 
@@ -82,14 +79,16 @@ final class TlsTest extends TestCase
         }
 
         $this->expectException(Unavailable::class);
-        $this->client($tls, self::$redis->port)->run([['PING']]);
+        $this->client($tls, self::$redis->port, connectS: 0.3)->run([['PING']]);
     }
 
     /** @param array<string, mixed>|bool $tls */
-    private function client(array|bool $tls, ?int $port = null): Client
+    private function client(array|bool $tls, ?int $port = null, float $connectS = 30.0): Client
     {
         $port ??= self::$port;
 
-        return new Client(new Settings(server: "127.0.0.1:{$port}", password: self::PASSWORD, tls: $tls, connectTimeoutS: 1.0));
+        $limits = ['connectTimeoutS' => $connectS, 'readTimeoutS' => 30.0];
+
+        return new Client(new Settings(...$limits, server: "127.0.0.1:{$port}", password: self::PASSWORD, tls: $tls));
     }
 }

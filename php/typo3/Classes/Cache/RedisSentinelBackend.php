@@ -4,19 +4,10 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3Sentinel\Cache;
 
-use Closure;
-use Doctrine\DBAL\Exception as DatabaseException;
-use Generator;
 use InvalidArgumentException;
-use RedisHa\Sentinel\Client;
-use RedisHa\Sentinel\CommandFailed;
-use RedisHa\Sentinel\Memory;
-use RedisHa\Sentinel\Replication;
-use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Generations;
 use RedisHa\Typo3Sentinel\Setup;
-use RuntimeException;
 use SensitiveParameter;
 use Stringable;
 use TYPO3\CMS\Core\Cache\Backend\AbstractBackend;
@@ -25,22 +16,11 @@ use TYPO3\CMS\Core\Cache\Exception;
 use TYPO3\CMS\Core\Cache\Exception\InvalidDataException;
 use TYPO3\CMS\Core\Cache\Frontend\FrontendInterface;
 
-/**
- * A cache in Redis. While Redis is away the site works without it, and no flush is lost.
- *
- * Options, keys and error codes are those of TYPO3's own Redis backend.
- */
+/** A cache in Redis. Options, keys and error codes are those of TYPO3's own Redis backend. */
 class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInterface
 {
     /** Every entry expires, or Redis could not evict it. */
     private const LONGEST_LIFETIME_S = 31_536_000;
-    /** How many entries or tags a script removes. Others wait for it, some milliseconds. */
-    private const CHUNK = 500;
-    /** How long this web server keeps entries that Redis did not take. */
-    private const COPY_S = 10;
-    private const LOG_PAUSE_S = 10;
-    /** A flush without an answer makes the whole cache invalid, so it has more time. */
-    private const FLUSH_S = 0.5;
 
     /** @var array<string, mixed> */
     private array $server = [];
@@ -48,11 +28,7 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
     private string $keyPrefix = '';
     private bool $compression = false;
     private int $compressionLevel = -1;
-    private ?Client $client = null;
-    /** What keys begin with. It holds for this state of the master, and until this process begins a generation. */
-    private string $prefix = '';
-    private ?Replication $master = null;
-    private int $generation = 0;
+    private ?Entries $entries = null;
 
     /** TYPO3 constructs all caches to flush some of them. So the connection is opened at first use. */
     public function initializeObject(): void
@@ -72,7 +48,7 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
     /** @param array<mixed> $tags */
     public function set($entryIdentifier, $data, array $tags = [], $lifetime = null): void
     {
-        $this->requireText($entryIdentifier, 'identifier', 1377006651);
+        $identifier = $this->text($entryIdentifier, 'identifier', 1377006651);
         if (!is_string($data)) {
             throw new InvalidDataException('The data must be a string, not ' . get_debug_type($data) . '.', 1279469941);
         }
@@ -85,134 +61,52 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
         }
         $seconds = $lifetime === 0 ? self::LONGEST_LIFETIME_S : $lifetime;
         $stored = $this->compression ? (string) gzcompress($data, $this->compressionLevel) : $data;
-        $tags = $this->texts($tags);
-        $isSet = $this->ask(fn (Replication $master): array => [[
-            ...['EVAL', Scripts::SET, 2, ...$this->keys($master, $entryIdentifier)],
-            ...[$this->prefix($master), $entryIdentifier, $seconds, $stored, $this->ageMs(), ...$tags],
-        ]]);
-        if ($isSet === null && $this->copies()->isShared) {
-            $this->copies()->set($this->copyName($entryIdentifier), $stored, min($seconds, self::COPY_S));
-        }
+        $this->entries()->set($identifier, $stored, $this->texts($tags), $seconds);
     }
 
     public function get($entryIdentifier): mixed
     {
-        $this->requireText($entryIdentifier, 'identifier', 1377006652);
-        $replies = $this->ask(fn (Replication $master): array => [
-            ['GET', "{$this->prefix($master)}identData:{$entryIdentifier}"],
-        ]);
-        $stored = $replies === null ? $this->copies()->get($this->copyName($entryIdentifier)) : $replies[0];
-        if (!is_string($stored)) {
-            return false;
-        }
+        $stored = $this->entries()->get($this->text($entryIdentifier, 'identifier', 1377006652));
 
         // An entry from before compression was switched on counts as missing.
-        return $this->compression && $stored !== '' ? @gzuncompress($stored) : $stored;
+        return $this->compression && $stored !== false && $stored !== '' ? @gzuncompress($stored) : $stored;
     }
 
     public function has($entryIdentifier): bool
     {
-        $this->requireText($entryIdentifier, 'identifier', 1377006653);
-        $replies = $this->ask(fn (Replication $master): array => [
-            ['EXISTS', "{$this->prefix($master)}identData:{$entryIdentifier}"],
-        ]);
-
-        return $replies === null
-            ? $this->copies()->get($this->copyName($entryIdentifier)) !== null
-            : $replies[0] === 1;
+        return $this->entries()->has($this->text($entryIdentifier, 'identifier', 1377006653));
     }
 
     public function remove($entryIdentifier): bool
     {
-        $this->requireText($entryIdentifier, 'identifier', 1377006654);
-        $removed = $this->invalidate(fn (Replication $master): array => [
-            ...['EVAL', Scripts::REMOVE, 2, ...$this->keys($master, $entryIdentifier)],
-            ...[$this->prefix($master), $entryIdentifier],
-        ]);
-
-        return $removed === 1;
+        return $this->entries()->remove($this->text($entryIdentifier, 'identifier', 1377006654));
     }
 
     /** @return list<string> */
     public function findIdentifiersByTag($tag): array
     {
-        $this->requireText($tag, 'tag', 1377006655);
-        $replies = $this->ask(fn (Replication $master): array => [
-            ['SMEMBERS', "{$this->prefix($master)}tagIdents:{$tag}"],
-        ]);
-
-        return $this->texts($replies[0] ?? []);
+        return $this->entries()->identifiers($this->text($tag, 'tag', 1377006655));
     }
 
     public function flush(): void
     {
-        if ($this->keyPrefix === '') {
-            $this->invalidate(static fn (): array => ['FLUSHDB', 'ASYNC']);
-
-            return;
-        }
-        try {
-            $master = $this->client()->replication()->id;
-            foreach ($this->ownKeys() as $keys) {
-                $this->client()->run([['UNLINK', ...$keys]], $this->database);
-            }
-            $isWhole = $this->client()->replication()->id === $master;
-        } catch (Unavailable | CommandFailed $failure) {
-            $this->report($failure);
-            $isWhole = false;
-        }
-        if ($isWhole) {
-            $this->invalidate(static fn (): array => ['PING']);
-        } else {
-            Generations::instance()->end($this->cache());
-        }
+        $this->entries()->flush();
     }
 
     public function flushByTag($tag): void
     {
-        $this->requireText($tag, 'tag', 1377006656);
-        $this->flushByTags([$tag]);
+        $this->flushByTags([$this->text($tag, 'tag', 1377006656)]);
     }
 
     /** @param array<mixed> $tags */
     public function flushByTags(array $tags): void
     {
-        foreach (array_chunk($this->texts($tags), self::CHUNK) as $some) {
-            do {
-                $hasMore = $this->invalidate(function (Replication $master) use ($some): array {
-                    $prefix = $this->prefix($master);
-                    $keys = array_map(static fn (string $tag): string => "{$prefix}tagIdents:{$tag}", $some);
-
-                    return ['EVAL', Scripts::FLUSH_TAGS, count($keys), ...$keys, $prefix, self::CHUNK];
-                });
-            } while ($hasMore === 1);
-        }
+        $this->entries()->flushByTags($this->texts($tags));
     }
 
-    /** Remove what is left of expired entries, and everything of generations that have ended. */
     public function collectGarbage(): void
     {
-        $prefix = $this->keyPrefix . Generations::instance()->prefix($this->cache());
-        $present = '/^' . preg_quote($prefix, '/') . '(identData|identTags|tagIdents|flushed):(.*)/s';
-        try {
-            foreach ($this->ownKeys() as $keys) {
-                $commands = [];
-                foreach ($keys as $key) {
-                    if (!preg_match($present, $key, $parts)) {
-                        $commands[] = ['UNLINK', $key];
-                    } elseif ($parts[1] === 'identTags') {
-                        $commands[] = ['EVAL', Scripts::CLEAN_ENTRY, 2, $key, "{$prefix}identData:{$parts[2]}"];
-                    } elseif ($parts[1] === 'flushed') {
-                        $commands[] = ['EVAL', Scripts::CLEAN_MARK, 1, $key];
-                    } elseif ($parts[1] === 'tagIdents') {
-                        $this->cleanTag($key, $prefix);
-                    }
-                }
-                $this->client()->run($commands, $this->database);
-            }
-        } catch (Unavailable | CommandFailed $failure) {
-            $this->report($failure);
-        }
+        $this->entries()->collectGarbage();
     }
 
     protected function setDatabase(mixed $database): void
@@ -304,141 +198,36 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
         $this->server['password'] = $password;
     }
 
-    /** @return list<string> */
-    private function texts(mixed $values): array
+    /**
+     * @param array<mixed> $values
+     * @return list<string>
+     */
+    private function texts(array $values): array
     {
-        $texts = is_array($values) ? array_filter($values, fn (mixed $value): bool => is_scalar($value) || $value instanceof Stringable) : [];
-
-        return array_values(array_unique(array_map(strval(...), $texts)));
+        return array_values(array_unique(array_map(fn (mixed $tag): string => $this->text($tag, 'tag', 1377006656), $values)));
     }
 
-    private function requireText(mixed $value, string $name, int $code): void
+    private function text(mixed $value, string $name, int $code): string
     {
-        if (!is_string($value) && !is_int($value) && !$value instanceof Stringable) {
+        if (!is_scalar($value) && !$value instanceof Stringable) {
             throw new InvalidArgumentException("The {$name} must be a string, not " . get_debug_type($value) . '.', $code);
         }
+
+        return (string) $value;
     }
 
-    /**
-     * Run commands on the master.
-     *
-     * @param Closure(Replication): list<list<int|float|string>> $commands
-     * @param float $blockS how much longer than usual they may take
-     * @return list<mixed>|null the replies; null while Redis is away
-     */
-    private function ask(Closure $commands, float $blockS = 0.0): ?array
+    private function entries(): Entries
     {
-        try {
-            return $this->client()->run($commands, $this->database, 0.0, $blockS);
-        } catch (Unavailable | CommandFailed $failure) {
-            $this->report($failure);
-
-            return null;
-        }
-    }
-
-    /**
-     * Run a command that removes entries. If its result is unknown, invalidate all entries.
-     *
-     * @param Closure(Replication): list<int|float|string> $command
-     * @return mixed its reply
-     */
-    private function invalidate(Closure $command): mixed
-    {
-        $commands = static fn (Replication $master): array => [$command($master), ['INFO', 'replication']];
-        $replies = $this->ask($commands, self::FLUSH_S);
-        if ($replies === null) {
-            Generations::instance()->end($this->cache());
-
-            return null;
-        }
-        try {
-            Generations::instance()->noteFlush(Replication::parse($replies[1]));
-        } catch (DatabaseException | RuntimeException $failure) {
-            $cause = $failure->getMessage();
-            $this->logger?->error("A failover may undo this flush of `{$this->cache()}`: no database: {$cause}");
-        }
-
-        return $replies[0];
-    }
-
-    /**
-     * Return the keys of this cache, some at a time.
-     *
-     * @return Generator<int, non-empty-list<string>>
-     */
-    private function ownKeys(): Generator
-    {
-        $own = '/^' . preg_quote($this->keyPrefix, '/') . '([0-9a-f]{8}\.){0,2}(identData|identTags|tagIdents|flushed):/';
-        foreach ($this->client()->keys($this->keyPrefix, $this->database) as $keys) {
-            // The prefix of another cache may begin with this one.
-            $keys = array_values(array_filter($keys, static fn (string $key): bool => preg_match($own, $key) === 1));
-            if ($keys !== []) {
-                yield $keys;
-            }
-        }
-    }
-
-    private function cleanTag(string $key, string $prefix): void
-    {
-        $cursor = '0';
-        do {
-            [$cursor] = $this->client()->run([['EVAL', Scripts::CLEAN_TAG, 1, $key, $prefix, $cursor]], $this->database);
-        } while (is_string($cursor) && $cursor !== '0');
-    }
-
-    /** Return since when this request may have read what it stores; 0 on the command line, which has no requests. */
-    private function ageMs(): int
-    {
-        $start = $_SERVER['REQUEST_TIME_FLOAT'] ?? 0;
-
-        return PHP_SAPI === 'cli' || !is_float($start) ? 0 : max(1, (int) ceil(1000 * (microtime(true) - $start)));
-    }
-
-    private function client(): Client
-    {
-        return $this->client ??= Clients::fromOptions($this->server, $this->cache());
-    }
-
-    /** Return what all keys begin with, after a check that this master has all flushes. */
-    private function prefix(Replication $master): string
-    {
-        if ($master !== $this->master || $this->generation !== Generations::$number) {
-            $this->prefix = $this->keyPrefix . Generations::instance()->prefix($this->cache(), $master);
-            $this->master = $master;
-            $this->generation = Generations::$number;
-        }
-
-        return $this->prefix;
-    }
-
-    /** @return array{string, string} the keys of an entry and of its tags */
-    private function keys(Replication $master, string|int|Stringable $identifier): array
-    {
-        $prefix = $this->prefix($master);
-
-        return ["{$prefix}identData:{$identifier}", "{$prefix}identTags:{$identifier}"];
-    }
-
-    private function cache(): string
-    {
-        return $this->cacheIdentifier;
-    }
-
-    private function copies(): Memory
-    {
-        return new Memory("redis-sentinel copy {$this->database} {$this->keyPrefix} ");
-    }
-
-    private function copyName(string|int|Stringable $identifier): string
-    {
-        return $this->cache() . ' ' . Generations::instance()->prefix($this->cache()) . $identifier;
-    }
-
-    private function report(Unavailable|CommandFailed $failure): void
-    {
-        if ((new Memory('redis-sentinel log '))->add(md5($failure->getMessage()), true, self::LOG_PAUSE_S)) {
-            $this->logger?->error("The cache `{$this->cache()}` works without Redis: {$failure->getMessage()}");
-        }
+        return $this->entries ??= new Entries(
+            $this->cacheIdentifier,
+            Clients::fromOptions($this->server, $this->cacheIdentifier),
+            $this->database,
+            $this->keyPrefix,
+            Generations::instance(),
+            Request::present(),
+            fn (string $message) => $this->logger?->error($message),
+            // Without Setup::apply() this is a mere replacement for TYPO3's own backend, and passes its tests.
+            flushesLikeCore: !Clients::hasSite(),
+        );
     }
 }

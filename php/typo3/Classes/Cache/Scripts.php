@@ -9,28 +9,61 @@ namespace RedisHa\Typo3Sentinel\Cache;
  *
  * Keys are those of TYPO3's own Redis backend: `identData:` the entry, `identTags:` its tags, `tagIdents:` the
  * entries of a tag. ARGV[1] is what they all begin with.
+ *
+ * A flush leaves a mark, `flushed:` with the tag, or without one for the whole cache. It is a number: the time in ms
+ * with three decimals, followed by the ID of the request. Marks do not expire soon, or Redis would evict them first.
+ *
+ * A script that begins with a removal may write to a full Redis. Lua's `unpack` fails with about 8,000 values.
  */
 final class Scripts
 {
+    private const NOW = <<<'LUA'
+        local time = redis.call('TIME')
+        local now = time[1] * 1000 + time[2] / 1000
+
+        LUA;
+
+    /** KEYS: entry, its tags. ARGV: prefix, identifier. */
+    private const REMOVAL = <<<'LUA'
+        local function remove()
+          for _, tag in ipairs(redis.call('SMEMBERS', KEYS[2])) do
+            redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2])
+          end
+          redis.call('UNLINK', KEYS[2])
+          return redis.call('UNLINK', KEYS[1])
+        end
+
+        LUA;
+
     /**
-     * Store an entry with its tags. KEYS: entry, its tags. ARGV: prefix, identifier, lifetime, data, age in ms, tags.
+     * Store an entry with its tags. KEYS: entry, its tags, the mark of the cache. ARGV: prefix, identifier, lifetime,
+     * data, age of the request in ms, its ID, tags.
      *
-     * An entry that was begun before a flush of one of its tags may be made of old texts. It is not stored.
+     * An entry that was begun before another request's flush may be made of old texts. It is not stored. The former
+     * entry is removed then, and also if Redis is full.
      *
      * Redis evicts entries, but not the lists of tags that name them. So each time it is tested whether a random name
      * is left over. If so, there are more of them, and some are removed.
      */
-    public const SET = <<<'LUA'
-        local time = redis.call('TIME')
-        local now = time[1] * 1000 + math.floor(time[2] / 1000)
-        local tags, marks = {unpack(ARGV, 6)}, {}
-        if #tags > 0 and ARGV[5] ~= '0' then
-          for number, tag in ipairs(tags) do marks[number] = ARGV[1] .. 'flushed:' .. tag end
-          for _, flushed in ipairs(redis.call('MGET', unpack(marks))) do
-            if flushed and tonumber(flushed) >= now - ARGV[5] then return 0 end
+    public const SET = self::NOW . self::REMOVAL . <<<'LUA'
+        local tags, marks = {}, {KEYS[3]}
+        for number = 7, #ARGV do
+          tags[number - 6] = ARGV[number]
+          if ARGV[5] ~= '0' then marks[number - 5] = ARGV[1] .. 'flushed:' .. ARGV[number] end
+        end
+        for first = 1, #marks, 1000 do
+          for _, mark in ipairs(redis.call('MGET', unpack(marks, first, math.min(first + 999, #marks)))) do
+            if mark and tonumber(mark) > now - ARGV[5] and string.sub(mark, -#ARGV[6]) ~= ARGV[6] then
+              remove()
+              return 0
+            end
           end
         end
-        redis.call('SETEX', KEYS[1], ARGV[3], ARGV[4])
+        local reply = redis.pcall('SETEX', KEYS[1], ARGV[3], ARGV[4])
+        if reply.err then
+          remove()
+          return reply
+        end
         local isNew = {}
         for _, tag in ipairs(tags) do isNew[tag] = true end
         for _, tag in ipairs(redis.call('SMEMBERS', KEYS[2])) do
@@ -40,7 +73,9 @@ final class Scripts
           end
           isNew[tag] = nil
         end
-        if next(isNew) then redis.call('SADD', KEYS[2], unpack(tags)) end
+        for first = 1, next(isNew) and #tags or 0, 1000 do
+          redis.call('SADD', KEYS[2], unpack(tags, first, math.min(first + 999, #tags)))
+        end
         for tag in pairs(isNew) do redis.call('SADD', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2]) end
         if #tags > 0 then redis.call('EXPIRE', KEYS[2], ARGV[3]) end
 
@@ -59,7 +94,7 @@ final class Scripts
           local key = redis.call('RANDOMKEY')
           local isOwn = key and string.sub(key, 1, #ARGV[1]) == ARGV[1]
           local kind = isOwn and string.match(key, '^%a+:', #ARGV[1] + 1)
-          if kind == 'flushed:' then
+          if kind == 'flushed:' and key ~= KEYS[3] then
             return now - redis.call('GET', key) > 60000 and redis.call('UNLINK', key)
           end
           return kind == 'tagIdents:' and clean(key, 5)
@@ -75,28 +110,28 @@ final class Scripts
         LUA;
 
     /** Remove an entry. KEYS: entry, its tags. ARGV: prefix, identifier. */
-    public const REMOVE = <<<'LUA'
-        for _, tag in ipairs(redis.call('SMEMBERS', KEYS[2])) do
-          redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2])
-        end
-        redis.call('UNLINK', KEYS[2])
-        return redis.call('UNLINK', KEYS[1])
+    public const REMOVE = self::REMOVAL . 'return remove()';
+
+    /** Mark a flush of the whole cache. KEYS: the mark. ARGV: for how many ms it goes on, ID of the request. */
+    public const MARK_FLUSH = self::NOW . <<<'LUA'
+        redis.call('UNLINK', KEYS[1])
+        return redis.call('SETEX', KEYS[1], 31536000, string.format('%.3f', now + ARGV[1]) .. ARGV[2])
         LUA;
 
     /**
-     * Remove entries of tags. They get a mark with the time, for SET. It must not expire, or Redis would evict it first.
+     * Remove entries of tags, and mark the tags.
      *
      * The entries also leave their other tags. If those are few, it is faster to remove every entry from all of them.
+     * An entry with many tags counts as several.
      *
-     * KEYS: the tags. ARGV: prefix, how many at most. Returns 1 if there are more.
+     * KEYS: the tags. ARGV: prefix, how many entries at most, ID of the request. Returns 1 if there are more.
      */
-    public const FLUSH_TAGS = <<<'LUA'
-        local time = redis.call('TIME')
-        local now = string.format('%d', time[1] * 1000 + math.floor(time[2] / 1000))
-        local flushed = {}
-        for _, key in ipairs(KEYS) do
+    public const FLUSH_TAGS = self::NOW . <<<'LUA'
+        local mark, flushed = string.format('%.3f', now) .. ARGV[3], {}
+        for number, key in ipairs(KEYS) do
           local tag = string.sub(key, #ARGV[1] + #'tagIdents:' + 1)
-          redis.call('SET', ARGV[1] .. 'flushed:' .. tag, now)
+          if number == 1 then redis.call('UNLINK', ARGV[1] .. 'flushed:' .. tag) end
+          redis.call('SET', ARGV[1] .. 'flushed:' .. tag, mark)
           flushed[tag] = true
         end
         local dataPrefix, tagsPrefix = ARGV[1] .. 'identData:', ARGV[1] .. 'identTags:'
@@ -125,9 +160,16 @@ final class Scripts
         local left = tonumber(ARGV[2])
         for _, key in ipairs(KEYS) do
           if left < 1 then break end
-          local identifiers = redis.call('SPOP', key, left)
-          if #identifiers > 0 then remove(identifiers) end
-          left = left - #identifiers
+          local identifiers = {}
+          for number, identifier in ipairs(redis.call('SRANDMEMBER', key, math.floor(left))) do
+            identifiers[number] = identifier
+            left = left - math.max(1, redis.call('SCARD', tagsPrefix .. identifier) / 50)
+            if left < 1 then break end
+          end
+          if #identifiers > 0 then
+            redis.call('SREM', key, unpack(identifiers))
+            remove(identifiers)
+          end
         end
         return redis.call('EXISTS', unpack(KEYS)) > 0 and 1 or 0
         LUA;

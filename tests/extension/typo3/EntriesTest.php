@@ -1,0 +1,189 @@
+<?php
+
+declare(strict_types=1);
+
+namespace RedisHa\Tests\typo3;
+
+use RedisHa\Tests\Server;
+use RedisHa\Typo3Sentinel\Cache\Entries;
+use RedisHa\Typo3Sentinel\Cache\Request;
+use RedisHa\Typo3Sentinel\Generations;
+use RedisHa\Typo3Sentinel\Registry;
+
+final class EntriesTest extends RedisTestCase
+{
+    private Registry $registry;
+    /** @var list<string> */
+    private array $log = [];
+
+    protected function setUp(): void
+    {
+        parent::setUp();
+        $this->registry = new class () extends Registry {
+            public array $rows = [];
+
+            public function read(): array
+            {
+                return $this->rows;
+            }
+
+            public function replace(string $key, ?string $old, string $new): bool
+            {
+                $this->rows[$key] = $new;
+
+                return true;
+            }
+        };
+    }
+
+    /** @return iterable<array{callable(Entries): void}> */
+    public static function flushes(): iterable
+    {
+        yield 'by tag' => [static fn (Entries $cache) => $cache->flushByTags(['tag'])];
+        yield 'whole cache' => [static fn (Entries $cache) => $cache->flush()];
+    }
+
+    /** @dataProvider flushes */
+    public function testARequestStoresAfterItsOwnFlush(callable $flush): void
+    {
+        $cache = $this->request();
+
+        $flush($cache);
+        $cache->set('page', 'new', ['tag'], 60);
+
+        self::assertSame('new', $cache->get('page'));
+    }
+
+    /** @dataProvider flushes */
+    public function testAnEntryBegunBeforeAnotherRequestsFlushIsNotStored(callable $flush): void
+    {
+        $slow = $this->request(ageS: 30.0);
+
+        $flush($this->request());
+        $this->request()->set('page', 'of a later request', [], 60);
+        self::assertTrue($slow->has('page'));
+        $slow->set('page', 'old', ['tag'], 60);
+
+        self::assertFalse($slow->get('page'));
+    }
+
+    public function testAFlushOfAnotherTagRefusesNothing(): void
+    {
+        $slow = $this->request(ageS: 30.0);
+
+        $this->request()->flushByTags(['other']);
+        $slow->set('page', 'text', ['tag'], 60);
+
+        self::assertSame('text', $slow->get('page'));
+    }
+
+    public function testEntriesWithManyTagsAreStoredAndFlushed(): void
+    {
+        $cache = $this->request();
+        $tags = array_map(static fn (int $uid): string => "tt_content_{$uid}", range(1, 9000));
+        foreach (range(1, 4) as $page) {
+            $cache->set("page{$page}", 'text', $tags, 60);
+        }
+        self::assertCount(4, $cache->identifiers('tt_content_9000'));
+
+        $cache->flushByTags(['tt_content_9000']);
+
+        self::assertSame(['flushed:tt_content_9000'], $this->redis->run('KEYS', '*'));
+        self::assertSame([], $this->log);
+    }
+
+    public function testAFlushLeavesTheKeysOfOthers(): void
+    {
+        $this->redis->run('SET', 'typo3_ses_FE_id', 'a session');
+        $this->request(prefix: 'release2_')->set('page', 'of release 2', ['tag'], 60);
+        $this->request()->set('page', 'without a prefix', ['tag'], 60);
+
+        $this->request()->flush();
+
+        self::assertFalse($this->request()->get('page'));
+        self::assertSame('of release 2', $this->request(prefix: 'release2_')->get('page'));
+        self::assertSame('a session', $this->redis->run('GET', 'typo3_ses_FE_id'));
+    }
+
+    public function testAFullRedisFlushesAndTheWebServerKeepsWhatItRefuses(): void
+    {
+        $this->request()->set('page', 'old', ['tag'], 60);
+        $this->request()->set('other', 'old', ['other'], 60);
+        $this->request()->set('kept', 'text', [], 60);
+        $this->exhaustMemory('noeviction');
+
+        $this->request()->set('page', 'new', ['tag'], 60);
+        self::assertSame('new', $this->request()->get('page'));
+        self::assertStringContainsString('OOM', $this->log[0]);
+        $this->request()->flushByTags(['tag', 'other']);
+
+        self::assertSame([false, false, 'text'], array_map($this->request()->get(...), ['page', 'other', 'kept']));
+        $this->request()->flush();
+        self::assertSame(['flushed:'], $this->redis->run('KEYS', '*'));
+    }
+
+    public function testFailoversThatKeepAllFlushesKeepTheEntries(): void
+    {
+        $this->successorOf($this->redis); // The first replica changes the replication ID.
+        $this->request()->flushByTags(['tag']);
+        $this->request()->set('page', 'text', ['tag'], 60);
+
+        $second = $this->successorOf($this->redis);
+        self::assertSame('text', $this->request($second)->get('page'));
+
+        self::assertSame('text', $this->request($this->successorOf($second))->get('page'));
+    }
+
+    public function testAMasterThatLostAFlushHasNoEntriesAndReadersWriteNoRow(): void
+    {
+        $this->request()->set('page', 'old', ['tag'], 60);
+        $next = $this->successorOf($this->redis);
+        $this->request()->flushByTags(['tag']);
+        $rows = $this->registry->read();
+
+        self::assertFalse($this->request($next)->get('page'));
+        $this->request($next)->set('page', 'new', ['tag'], 60);
+        apcu_clear_cache();
+        self::assertSame('new', $this->request($next)->get('page'), 'on another web server');
+        self::assertSame($rows, $this->registry->read());
+
+        $this->request($next)->flushByTags(['other']);
+        self::assertSame('new', $this->request($next)->get('page'), 'after the next flush');
+        $this->request($next)->collectGarbage();
+        self::assertFalse($next->run('GET', 'identData:page'));
+        self::assertSame('new', $this->request($next)->get('page'), 'after garbage collection');
+    }
+
+    public function testAFlushReachesAGenerationThatBeganDuringItsRequest(): void
+    {
+        $editor = $this->request();
+        self::assertFalse($editor->get('page'));
+        (new Generations($this->registry))->end('pages');
+        $this->request()->set('page', 'old', ['tag'], 60);
+
+        $editor->flushByTags(['tag']);
+
+        self::assertFalse($this->request()->get('page'));
+    }
+
+    public function testCachesOnTwoServersDoNotEndEachOther(): void
+    {
+        $other = $this->server();
+        $this->request($other)->flushByTags(['tag']);
+        $this->request($other)->set('page', 'text', [], 60);
+
+        $this->request(cache: 'hash')->flushByTags(['tag']);
+
+        self::assertSame('text', $this->request($other)->get('page'));
+    }
+
+    /** Return a cache as a web request has it. */
+    private function request(?Server $server = null, float $ageS = 0.0, string $prefix = '', string $cache = 'pages'): Entries
+    {
+        $request = new Request(microtime(true) - $ageS, isWeb: true);
+
+        return new Entries($cache, $this->client($server), 0, $prefix, new Generations($this->registry), $request, function (string $line): void {
+            $this->log[] = $line;
+        });
+    }
+}
