@@ -4,10 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3Sentinel\Locking;
 
-use Closure;
 use RedisHa\Sentinel\CommandFailed;
-use RedisHa\Sentinel\Memory;
-use RedisHa\Sentinel\Replication;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Setup;
@@ -15,56 +12,44 @@ use TYPO3\CMS\Core\Locking\Exception\LockAcquireException;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
 use TYPO3\CMS\Core\Locking\FileLockStrategy;
 use TYPO3\CMS\Core\Locking\LockingStrategyInterface;
+use TYPO3\CMS\Core\Locking\ResourceMutex;
 
-/** Locks for all web servers of a site. Redis wakes the next waiter when a lock is released. */
+/**
+ * Locks for all web servers of a site.
+ *
+ * A strict lock exists only in Redis. The others are a file and a lock in Redis, and the file is enough while
+ * Redis is away: locks that only spare work, and all locks of a site with one web server.
+ */
 final class RedisSentinelLock implements LockingStrategyInterface
 {
-    /** A killed process blocks others for so long at most. */
-    private const LIFETIME_S = 30;
-    /** How long a request waits for a lock, and for a new master. */
-    private const LONGEST_WAIT_S = 60.0;
     private const MASTER_WAIT_S = 5.0;
-    /** After this time a waiter asks again, because a master that hangs does not wake waiters. */
-    private const LONGEST_BLOCK_S = 0.3;
-    private const PRIORITY = 95;
+    /** The scopes of ResourceMutex that spare TYPO3 from generating a page or an image twice. */
+    private const SPARING_SCOPES = ['pages', 'TYPO3\CMS\Core\Resource\Service\ImageProcessingService'];
+    /** Log files belong to one web server. */
+    private const LOG_ROTATION = 'rotate-';
+    /** Enough to release locks after a request has exhausted its memory. */
+    private const RESERVE_BYTES = 262_144;
 
-    /**
-     * KEYS: the lock. ARGV: holder, lifetime in ms, a former holder that has gone, the replication ID of the master.
-     * Returns how many ms another holder has left, and its name; 0 if the lock is taken.
-     *
-     * A lock from before a failover may have been released on the former master. So it ends after 3 s.
-     */
-    private const TAKE = <<<'LUA'
-        local holder, master = string.match(redis.call('GET', KEYS[1]) or '', '^(%w+) (%w*)$')
-        if holder and holder ~= ARGV[1] and holder ~= ARGV[3] then
-          if master ~= ARGV[4] and redis.call('PTTL', KEYS[1]) > 3000 then redis.call('PEXPIRE', KEYS[1], 3000) end
-          return {math.max(redis.call('PTTL', KEYS[1]), 1), holder}
-        end
-        redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[4], 'PX', ARGV[2])
-        return {0, ARGV[1]}
-        LUA;
-
-    /** KEYS: the lock, the list that wakes waiters. ARGV: holder, lifetime in ms. */
-    private const RELEASE = <<<'LUA'
-        if string.match(redis.call('GET', KEYS[1]) or '', '^%w+') ~= ARGV[1] then return 0 end
-        redis.call('DEL', KEYS[1], KEYS[2])
-        redis.call('RPUSH', KEYS[2], 1)
-        redis.call('PEXPIRE', KEYS[2], ARGV[2])
-        return 1
-        LUA;
+    /** @var array<int, Lease>|null the leases that Redis does not end with this request */
+    private static ?array $unwatched = null;
 
     private readonly string $subject;
-    private readonly string $key;
-    /** Another name for each time that the lock is taken. */
-    private string $holder = '';
-    private bool $isAcquired = false;
-    private ?FileLockStrategy $file = null;
+    /** ResourceMutex guards the removal of lock files with one lock for all pages. Each page would wait for it. */
+    private readonly bool $isGuard;
+    /** Null if the lock is strict. */
+    private readonly ?FileLockStrategy $file;
+    private ?Lease $lease = null;
+    private bool $isTaken = false;
 
     /** @param string $subject */
     public function __construct($subject)
     {
         $this->subject = (string) $subject;
-        $this->key = 'lock:' . sha1(Setup::encryptionKey() . " {$this->subject}");
+        $scope = self::mutexScope();
+        $sparesWork = in_array($scope ?? $this->subject, self::SPARING_SCOPES, true);
+        $this->isGuard = $sparesWork && $scope === $this->subject;
+        $isFileEnough = $sparesWork || Setup::hasOneWebServer() || str_starts_with($this->subject, self::LOG_ROTATION);
+        $this->file = $isFileEnough ? new FileLockStrategy($this->subject) : null;
     }
 
     public function __destruct()
@@ -79,135 +64,122 @@ final class RedisSentinelLock implements LockingStrategyInterface
 
     public static function getPriority(): int
     {
-        return self::PRIORITY;
+        return Setup::locks()->priority;
     }
 
     public function acquire($mode = self::LOCK_CAPABILITY_EXCLUSIVE): bool
     {
-        if ($this->isAcquired()) {
-            return true;
+        if ($this->isGuard || $this->isAcquired()) {
+            return $this->isTaken = true;
         }
-        $end = microtime(true) + self::LONGEST_WAIT_S;
-        $this->holder = bin2hex(random_bytes(8));
+        if ($this->isTaken) {
+            $this->release(); // It was lost.
+        }
+        if ($this->file?->acquire($mode | self::LOCK_CAPABILITY_EXCLUSIVE) === false) {
+            return false;
+        }
         try {
-            while (($leftMs = $this->take()) > 0) {
-                if ($mode & self::LOCK_CAPABILITY_NOBLOCK) {
-                    throw new LockAcquireWouldBlockException('Another process has the lock.', 1766577602);
-                }
-                if (microtime(true) >= $end) {
-                    $wait = self::LONGEST_WAIT_S;
-                    throw new LockAcquireException("Another process has had the lock for {$wait} s.", 1766577603);
-                }
-                $this->waitForRelease($leftMs / 1000);
-            }
+            $this->takeLease(mayWait: !($mode & self::LOCK_CAPABILITY_NOBLOCK));
+        } catch (LockAcquireWouldBlockException $busy) {
+            $this->file?->release();
+            throw $busy;
         } catch (Unavailable | CommandFailed $failure) {
-            return $this->acquireFile($mode, $failure);
+            $this->lease = null;
+            if ($this->file === null) {
+                $message = "Locks are not available: {$failure->getMessage()}. With one web server, set `oneWebServer`.";
+                throw new LockAcquireException($message, 1766577604);
+            }
         }
 
-        return $this->isAcquired = true;
+        return $this->isTaken = true;
     }
 
     public function release(): bool
     {
-        if ($this->file !== null) {
-            $isReleased = $this->file->release();
-            $this->file = null;
+        $isReleased = true;
+        if ($this->isTaken && $this->lease !== null) {
+            $isReleased = $this->lease->release($this->waitS());
+            unset(self::$unwatched[spl_object_id($this->lease)]);
+        }
+        $this->lease = null;
+        $this->isTaken = false;
 
-            return $isReleased;
-        }
-        if (!$this->isAcquired) {
-            return true;
-        }
-        $this->isAcquired = false;
-        $this->leave(); // A failover may undo the release.
-        try {
-            $release = ['EVAL', self::RELEASE, 2, $this->key, "{$this->key}:free", $this->holder, self::LIFETIME_S * 1000];
-            [$released] = $this->run([$release]);
-
-            return $released === 1;
-        } catch (Unavailable | CommandFailed) {
-            return false;
-        }
+        return $this->file?->release() ?? $isReleased;
     }
 
     public function destroy(): void
     {
-        $file = $this->file;
         $this->release();
-        $file?->destroy();
+        $this->file?->destroy();
     }
 
+    /** Ask Redis whether this process still has the lock. If so, its lifetime begins again. */
     public function isAcquired(): bool
     {
-        return $this->isAcquired || $this->file?->isAcquired();
-    }
-
-    /** Take the lock, or return how many ms its holder may keep it. */
-    private function take(): int
-    {
-        $gone = '';
-        do {
-            $take = fn (Replication $master): array => [
-                ['EVAL', self::TAKE, 1, $this->key, $this->holder, self::LIFETIME_S * 1000, $gone, $master->id],
-            ];
-            try {
-                /** @var array{array{int, string}} $replies */
-                $replies = $this->run($take, Setup::hasOneWebServer() ? 0.0 : self::MASTER_WAIT_S);
-                [[$leftMs, $holder]] = $replies;
-            } catch (Unavailable $failure) {
-                $this->leave(); // Redis may have run the command.
-                throw $failure;
-            }
-            $isGone = $leftMs > 0 && $holder !== $gone && $this->gone()->get($holder) !== null;
-            $gone = $holder;
-        } while ($isGone);
-
-        return $leftMs;
-    }
-
-    /** Note that this lock may stay in Redis. The next process of this web server that needs it takes it over. */
-    private function leave(): void
-    {
-        $this->gone()->set($this->holder, true, self::LIFETIME_S);
-    }
-
-    private function gone(): Memory
-    {
-        return new Memory('redis-sentinel lock ');
-    }
-
-    private function waitForRelease(float $seconds): void
-    {
-        $seconds = min($seconds, self::LONGEST_BLOCK_S);
         try {
-            $this->run([['BLPOP', "{$this->key}:free", sprintf('%.3F', $seconds)]], blockS: $seconds);
-        } catch (Unavailable) {
-            return; // The next try to take the lock waits for another master.
+            return $this->isTaken && ($this->lease?->renew($this->waitS()) ?? true);
+        } catch (Unavailable | CommandFailed) {
+            return $this->file !== null;
         }
     }
 
-    /**
-     * @param list<list<int|string>>|Closure(Replication): list<list<int|string>> $commands
-     * @return list<mixed>
-     */
-    private function run(array|Closure $commands, float $waitS = 0.0, float $blockS = 0.0): array
+    private function takeLease(bool $mayWait): void
     {
-        return Clients::fromOptions([], 'locks')->run($commands, (int) Setup::lockDatabase(), $waitS, $blockS);
+        $settings = Setup::locks();
+        $isStrict = $this->file === null;
+        // A caller that asks again and again keeps its connection.
+        $lease = $this->lease ??= new Lease(
+            Clients::fromOptions([], 'locks'),
+            (int) $settings->database,
+            Setup::encryptionKey() . " {$this->subject}",
+            $settings->lifetimeS,
+            $isStrict,
+        );
+        while (!$lease->take($this->waitS())) {
+            if (!$mayWait) {
+                throw new LockAcquireWouldBlockException('Another process has the lock.', 1766577602);
+            }
+            $lease->wait();
+        }
+        if ($lease->isWatched()) {
+            return;
+        }
+        if ($isStrict) {
+            self::releaseAtEnd($lease);
+        } else {
+            $lease->release(); // Only the file ends with a process that is killed.
+            $this->lease = null;
+        }
     }
 
-    /** Lock a file while Redis is away. Other web servers do not see it. */
-    private function acquireFile(int $mode, Unavailable|CommandFailed $failure): bool
+    private function waitS(): float
     {
-        if (!Setup::hasOneWebServer()) {
-            throw new LockAcquireException(
-                "Locks are not available: {$failure->getMessage()}. With one web server, set `oneWebServer`.",
-                1766577604,
-            );
-        }
-        $file = new FileLockStrategy($this->subject);
-        $isAcquired = $file->acquire($mode);
-        $this->file = $isAcquired ? $file : null;
+        return $this->file === null ? self::MASTER_WAIT_S : 0.0;
+    }
 
-        return $isAcquired;
+    /** PHP calls no destructors after a fatal error. */
+    private static function releaseAtEnd(Lease $lease): void
+    {
+        if (self::$unwatched === null) {
+            $reserve = str_repeat(' ', self::RESERVE_BYTES);
+            register_shutdown_function(static function () use (&$reserve): void {
+                $reserve = '';
+                // Once more, to run after the functions that still rely on a lock.
+                register_shutdown_function(static fn () => array_map(static fn (Lease $lease) => $lease->release(), self::$unwatched ?? []));
+            });
+        }
+        self::$unwatched[spl_object_id($lease)] = $lease;
+    }
+
+    /** Return the scope for which ResourceMutex creates this lock. LockFactory does not pass it on. */
+    private static function mutexScope(): ?string
+    {
+        foreach (debug_backtrace(0, 5) as $call) {
+            if (($call['class'] ?? '') === ResourceMutex::class && is_string($call['args'][0] ?? null)) {
+                return $call['args'][0];
+            }
+        }
+
+        return null;
     }
 }
