@@ -50,6 +50,22 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return {found[1], #found[2] > 0 and redis.call('MGET', unpack(found[2])) or {}}
         LUA;
 
+    /**
+     * Remove old sessions. ARGV: cursor, pattern, the times before which sessions of users and of visitors have ended.
+     * Returns the next cursor.
+     */
+    private const CLEAN = <<<'LUA'
+        local found = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', 200)
+        for _, key in ipairs(found[2]) do
+          local isJson, session = pcall(cjson.decode, redis.call('GET', key))
+          local time = isJson and type(session) == 'table' and tonumber(session.ses_tstamp)
+          if time and time < tonumber((tonumber(session.ses_userid) or 0) ~= 0 and ARGV[3] or ARGV[4]) then
+            redis.call('UNLINK', key)
+          end
+        end
+        return found[1]
+        LUA;
+
     private string $prefix = '';
     private int $database = 0;
     /** @var array<mixed> */
@@ -97,7 +113,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         $session = $this->stamp($sessionData, $hash);
         $data = json_encode($session);
         if ($data === false) {
-            throw new SessionNotCreatedException('The session cannot be written as JSON.', 1766577605);
+            throw new SessionNotCreatedException('The session cannot be written as JSON.', 1481895647);
         }
         $try = 0;
         $create = function () use ($hash, $data, &$try): array {
@@ -176,19 +192,20 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         });
     }
 
+    /** TYPO3 calls this in one of 100 requests. So it neither waits nor fails while Redis is away. */
     public function collectGarbage(int $maximumLifetime, int $maximumAnonymousLifetime = 0): void
     {
-        $old = [];
-        foreach ($this->getAll() as $session) {
-            $isAnonymous = !($session['ses_userid'] ?? false);
-            $lifetime = $isAnonymous ? $maximumAnonymousLifetime : $maximumLifetime;
-            ['ses_id' => $hash, 'ses_tstamp' => $time] = $session + ['ses_id' => '', 'ses_tstamp' => 0];
-            if (($lifetime > 0 || !$isAnonymous) && is_string($hash) && is_int($time) && $time + $lifetime < $this->now()) {
-                $old[] = $this->key($hash);
+        $ends = [$this->now() - $maximumLifetime, $maximumAnonymousLifetime > 0 ? $this->now() - $maximumAnonymousLifetime : 0];
+        $cursor = '0';
+        try {
+            do {
+                $clean = ['EVAL', self::CLEAN, 0, $cursor, Client::pattern($this->prefix), ...$ends];
+                [$cursor] = $this->client()->run([$clean], $this->database);
+            } while (is_string($cursor) && $cursor !== '0');
+        } catch (Unavailable | CommandFailed $failure) {
+            if (!$failure instanceof Unavailable || !$failure->isPassing) {
+                throw new NotAvailable("Old sessions cannot be removed: {$failure->getMessage()}", 1766577605);
             }
-        }
-        foreach (array_chunk($old, self::KEYS_AT_A_TIME) as $keys) {
-            $this->wait(fn (float $waitS): array => $this->client()->run([['UNLINK', ...$keys]], $this->database, $waitS));
         }
     }
 
