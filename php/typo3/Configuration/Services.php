@@ -13,7 +13,7 @@ return static function (ContainerConfigurator $container): void {
     $services = $container->services();
     $services->set(StatusCommand::class)->tag('console.command', [
         'command' => 'redis:status',
-        'description' => 'Print the state of Redis: master, replicas, Sentinels',
+        'description' => 'Print the state of Redis: master, memory, databases, Sentinels',
         'schedulable' => false,
     ]);
     // These system extensions may be missing.

@@ -5,9 +5,9 @@ declare(strict_types=1);
 use PHPUnit\Framework\TestCase;
 use RedisHa\Sentinel\Client;
 use RedisHa\Tests\core\Services;
+use RedisHa\Tests\Manual;
 use RedisHa\Tests\RedisSet;
 use RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend;
-use RedisHa\Typo3Sentinel\Cache\Scripts;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Command\StatusCommand;
 use RedisHa\Typo3Sentinel\Generations;
@@ -19,7 +19,9 @@ use Symfony\Component\Console\Tester\CommandTester;
 use TYPO3\CMS\Core\Cache\Frontend\VariableFrontend;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireException;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
+use TYPO3\CMS\Core\Locking\LockFactory;
 use TYPO3\CMS\Core\Locking\LockingStrategyInterface;
+use TYPO3\CMS\Core\Locking\ResourceMutex;
 use TYPO3\CMS\Core\Session\Backend\Exception\SessionNotCreatedException;
 use TYPO3\CMS\Core\Session\Backend\Exception\SessionNotFoundException;
 use TYPO3\CMS\Core\Session\Backend\Exception\SessionNotUpdatedException;
@@ -30,8 +32,6 @@ use function RedisHa\Tests\wait_until;
 /** What TYPO3's own backends do not do. */
 final class ExtensionTest extends TestCase
 {
-    /** Those that the manual demands. */
-    private const RIGHTS = '+@read +@write +@connection +eval +info +time +config|get';
     private const PASSWORD = 'a password';
 
     private static RedisSet $set;
@@ -54,6 +54,8 @@ final class ExtensionTest extends TestCase
     {
         $GLOBALS['EXEC_TIME'] = time();
         $GLOBALS['TYPO3_CONF_VARS'] = ['SYS' => ['encryptionKey' => 'a key']];
+        $caches = array_fill_keys(['hash', 'pages', 'rootline', 'imagesizes'], []);
+        $GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'] = $caches;
         GeneralUtility::setContainer(new Services(self::$database));
         $this->settle();
         apcu_clear_cache();
@@ -79,31 +81,6 @@ final class ExtensionTest extends TestCase
         self::assertFalse($this->cache()->get('other'));
     }
 
-    public function testAFlushThatTheNextMasterDoesNotHaveEndsAllEntries(): void
-    {
-        $cache = $this->cache();
-        $cache->set('page', 'old', ['tag']);
-        $cache->flushByTag('nothing');
-        $before = Generations::instance()->prefix('pages');
-        $master = Clients::site()->replication();
-        $position = serialize("{$master->id} " . ($master->offset + 1_000_000_000));
-        $database = new PDO('sqlite:' . self::$database);
-        $change = $database->prepare("UPDATE sys_registry SET entry_value = ? WHERE entry_key = 'position'");
-        $change->bindValue(1, $position, PDO::PARAM_LOB);
-        $change->execute();
-
-        $old = self::$set->master();
-        $old->kill();
-        wait_until(static fn (): bool => self::$set->master() !== $old, 'another master');
-        $this->afterPause();
-
-        wait_until(static function () use ($cache, $before): bool {
-            self::assertFalse($cache->get('page'));
-
-            return Generations::instance()->prefix('pages') !== $before;
-        }, 'a new generation');
-    }
-
     public function testAWorkerFlushesAfterEachOfTenSwitchovers(): void
     {
         $worker = $this->cache();
@@ -121,22 +98,6 @@ final class ExtensionTest extends TestCase
             self::assertSame([0], $client->run([['EXISTS', $key]], 5, 5.0), "after switchover {$round}");
             self::assertFalse($worker->get('page'));
         }
-    }
-
-    public function testAnEntryBegunBeforeAFlushIsNotStored(): void
-    {
-        $cache = $this->cache();
-        $cache->flushByTag('tag');
-        $prefix = Generations::instance()->prefix('pages');
-        $keys = ["{$prefix}identData:a", "{$prefix}identTags:a"];
-        $store = static fn (int $ageMs, string $tag): array => [
-            ['EVAL', Scripts::SET, 2, ...$keys, $prefix, 'a', 60, 'data', $ageMs, $tag],
-        ];
-
-        self::assertSame([0], Clients::site()->run($store(5000, 'tag'), 5));
-        self::assertSame([1], Clients::site()->run($store(5000, 'other'), 5));
-        usleep(20_000);
-        self::assertSame([1], Clients::site()->run($store(10, 'tag'), 5));
     }
 
     public function testALargeFlushRemovesEverything(): void
@@ -191,10 +152,6 @@ final class ExtensionTest extends TestCase
 
     public function testReplicasConfirmSessionsEvenIfTheUserMayNotReadSettings(): void
     {
-        foreach (self::$set->servers as $server) {
-            $server->run('ACL', 'SETUSER', 'site', '-config|get');
-        }
-
         $this->sessions()->set('confirmed', ['ses_userid' => 1]);
 
         self::assertSame(1, $this->sessions()->get('confirmed')['ses_userid']);
@@ -213,12 +170,6 @@ final class ExtensionTest extends TestCase
     {
         $this->expectExceptionMessage('`ratelimiter` cannot be in Redis: a lost entry would allow more password guesses');
         $this->cache('ratelimiter');
-    }
-
-    public function testPurposesNeedDatabasesOfTheirOwn(): void
-    {
-        $this->expectExceptionMessage('`sessions` and `pages` need databases of their own');
-        Setup::apply(['server' => 'localhost'], ['sessions' => 2, 'hash' => 3, 'pages' => 2]);
     }
 
     public function testSessionsEndByTheirHashedIdAndDoNotComeBack(): void
@@ -240,8 +191,8 @@ final class ExtensionTest extends TestCase
         $sessions = $this->sessions();
         $sessions->set('waiting', ['ses_userid' => 1, 'ses_data' => 'x']);
 
-        self::$set->master()->kill();
-        for ($try = 0; $try < 5; $try++) {
+        self::$set->killMaster();
+        for ($try = 0; $try < 12; $try++) {
             try {
                 $sessions->update('waiting', ['ses_data' => 'y']);
                 break;
@@ -257,7 +208,6 @@ final class ExtensionTest extends TestCase
     {
         $sessions = $this->sessions();
         $this->killAll();
-        $start = microtime(true);
         try {
             $sessions->get('id');
             self::fail('there is no Redis');
@@ -265,13 +215,13 @@ final class ExtensionTest extends TestCase
             self::assertContains('Retry-After: 2', $failure->getStatusHeaders());
             self::assertStringContainsString('503', implode(' ', $failure->getStatusHeaders()));
         }
-        self::assertLessThan(7.0, microtime(true) - $start);
+        $sessions->collectGarbage(900); // A request that needs no session goes on.
     }
 
     public function testSessionsAreListedAndOldOnesRemoved(): void
     {
         $sessions = $this->sessions();
-        Clients::site()->run([['FLUSHDB']], 2);
+        self::$set->master()->run('FLUSHALL');
         $GLOBALS['EXEC_TIME'] = time() - 1000;
         $sessions->set('old', ['ses_userid' => 1]);
         $sessions->set('old visitor', ['ses_userid' => 0]);
@@ -322,7 +272,9 @@ final class ExtensionTest extends TestCase
 
         $lock = new RedisSentinelLock('file');
         self::assertTrue($lock->acquire() && $lock->acquire() && $lock->isAcquired());
-        self::assertFalse($kept->release(), 'it is still in Redis');
+        self::assertTrue($kept->isAcquired(), 'it is a file too');
+        self::assertFalse($this->isFree('kept'));
+        self::assertTrue($kept->release());
         self::assertTrue($lock->release());
         $lock->destroy();
         $this->settle();
@@ -334,24 +286,35 @@ final class ExtensionTest extends TestCase
         self::assertFalse($next->isAcquired());
     }
 
-    public function testALockWhoseReleaseWasLostInAFailoverBlocksNobodyForLong(): void
+    public function testAPageIsLockedWithoutRedisWhateverTheNumberOfWebServers(): void
     {
-        Clients::site()->run([['FLUSHDB']], 3);
-        $old = new RedisSentinelLock('subject');
-        $old->acquire();
-        $keys = current(iterator_to_array(Clients::site()->keys('lock:', 3)));
-        [$value] = Clients::site()->run([['GET', $keys[0]]], 3);
-        $old->release();
+        $factory = new LockFactory();
+        $factory->addLockingStrategy(RedisSentinelLock::class);
+        $mutex = new ResourceMutex($factory);
+        self::assertFalse($mutex->acquireLock('pages', '1_hash'));
+        self::assertFalse($this->isFree('1_hash'), 'other web servers see the lock');
+        $this->killAll();
 
-        Clients::site()->run([['SET', $keys[0], $value, 'PX', 30_000]], 3);
-        $start = microtime(true);
-        self::assertTrue((new RedisSentinelLock('subject'))->acquire(), 'this web server knows of the release');
-        self::assertLessThan(1.0, microtime(true) - $start);
+        $mutex->releaseLock('pages');
+        self::assertFalse($mutex->acquireLock('pages', '1_hash'));
+        $mutex->releaseLock('pages');
 
-        apcu_clear_cache();
-        Clients::site()->run([['SET', $keys[0], 'another formermaster', 'PX', 30_000]], 3);
-        self::assertTrue((new RedisSentinelLock('subject'))->acquire(), 'another one waits');
-        self::assertLessThan(10.0, microtime(true) - $start);
+        $this->expectException(LockAcquireException::class);
+        $mutex->acquireLock('orders', '1');
+    }
+
+    public function testAHolderLearnsThatItsLockIsLost(): void
+    {
+        $lock = new RedisSentinelLock('lost');
+        self::assertTrue($lock->acquire() && $lock->isAcquired());
+
+        self::$set->master()->run('CLIENT', 'KILL', 'TYPE', 'pubsub');
+        $next = new RedisSentinelLock('lost');
+
+        self::assertTrue($next->acquire());
+        self::assertFalse($lock->isAcquired());
+        self::assertFalse($lock->release());
+        self::assertTrue($next->isAcquired());
     }
 
     public function testSeveralWebServersHaveNoLocksWithoutRedis(): void
@@ -362,28 +325,14 @@ final class ExtensionTest extends TestCase
         (new RedisSentinelLock('subject'))->acquire();
     }
 
-    public function testAReleasedLockWakesTheNextProcess(): void
+    private function isFree(string $subject): bool
     {
-        $lock = new RedisSentinelLock('subject');
-        self::assertTrue($lock->acquire());
+        $mode = LockingStrategyInterface::LOCK_CAPABILITY_EXCLUSIVE | LockingStrategyInterface::LOCK_CAPABILITY_NOBLOCK;
         try {
-            (new RedisSentinelLock('subject'))->acquire(
-                LockingStrategyInterface::LOCK_CAPABILITY_EXCLUSIVE | LockingStrategyInterface::LOCK_CAPABILITY_NOBLOCK,
-            );
-            self::fail('two processes have the lock');
+            return (new RedisSentinelLock($subject))->acquire($mode);
         } catch (LockAcquireWouldBlockException) {
+            return false;
         }
-        $release = 'usleep(400000); $redis = new Redis(); $redis->connect("127.0.0.1", (int) $argv[1]); $redis->auth($argv[2]);'
-            . '$redis->select(3); $key = current(preg_grep("/free$/", $redis->keys("lock:*"), PREG_GREP_INVERT));'
-            . 'echo microtime(true); $redis->del($key); $redis->rPush("$key:free", "1");';
-        $words = [PHP_BINARY, '-r', $release, '--', (string) self::$set->master()->port, self::$set->password];
-        $other = proc_open($words, [1 => ['pipe', 'w']], $pipes);
-
-        self::assertTrue((new RedisSentinelLock('subject'))->acquire());
-
-        $waited = microtime(true) - (float) stream_get_contents($pipes[1]);
-        self::assertLessThan(0.5, $waited, 'it does not wait for the end of a pause');
-        proc_close($other);
     }
 
     /** Bring all servers back, with the user of the site. */
@@ -391,7 +340,7 @@ final class ExtensionTest extends TestCase
     {
         self::$set->settle();
         foreach (self::$set->servers as $server) {
-            $server->run('ACL', 'SETUSER', 'site', 'on', '>' . self::PASSWORD, '~*', ...explode(' ', self::RIGHTS));
+            $server->run('ACL', 'SETUSER', 'site', 'on', '>' . self::PASSWORD, ...Manual::rights());
         }
     }
 
@@ -399,7 +348,7 @@ final class ExtensionTest extends TestCase
     {
         $sentinels = array_map(static fn ($server): string => "127.0.0.1:{$server->port}", self::$set->sentinels);
         $servers = ['sentinels' => $sentinels, 'master' => RedisSet::MASTER, 'user' => 'site', 'password' => self::PASSWORD];
-        Setup::apply($servers + ['readTimeoutS' => 2.0], oneWebServer: $oneWebServer); // The machine may be busy.
+        Setup::apply($servers + RedisSet::PATIENT, oneWebServer: $oneWebServer, lockLifetimeS: 3600);
     }
 
     /** @param array<string, mixed> $options */

@@ -50,8 +50,7 @@ namespace {
     use TYPO3\CMS\Core\Core\Environment;
     use TYPO3\CMS\Core\Session\Backend\RedisSessionBackend;
 
-    $loader = require getenv('CORE_VENDOR') . '/autoload.php';
-    $loader->addPsr4('RedisHa\\Typo3Sentinel\\', dirname(__DIR__, 3) . '/php/typo3/Classes');
+    require getenv('CORE_VENDOR') . '/autoload.php';
     require dirname(__DIR__) . '/bootstrap.php';
 
     $folder = sys_get_temp_dir();

@@ -104,12 +104,9 @@ $set = new RedisSet(PASSWORD);
 $database = (string) tempnam(sys_get_temp_dir(), 'redis-ha-sqlite-');
 try {
     $set->start();
-    // TYPO3's own backend can stop Redis for so long that replicas and Sentinels take it for dead.
+    // TYPO3's own backend can stop Redis for so long that replicas take it for dead.
     foreach ($set->servers as $redis) {
         $redis->run('CONFIG', 'SET', 'min-replicas-to-write', 0);
-    }
-    foreach ($set->sentinels as $sentinel) {
-        $sentinel->run('SENTINEL', 'SET', RedisSet::MASTER, 'down-after-milliseconds', 60_000);
     }
     $GLOBALS['EXEC_TIME'] = time();
     $GLOBALS['TYPO3_CONF_VARS'] = ['SYS' => ['encryptionKey' => 'a key']];

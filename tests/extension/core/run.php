@@ -63,7 +63,7 @@ try {
             }
             if ($mode === 'sentinel' && $time === 'after') {
                 $files['extension'] = __DIR__ . '/ExtensionTest.php';
-                $files += $purpose === 'coverage' ? ['library' => dirname(__DIR__) . '/sentinel'] : [];
+                $files += $purpose === 'coverage' ? ['library' => dirname(__DIR__) . '/sentinel', 'parts' => dirname(__DIR__) . '/typo3'] : [];
             }
             foreach ($files as $tests => $file) {
                 echo "TYPO3 {$version}, {$mode}, {$time} the failover, {$tests}: ";

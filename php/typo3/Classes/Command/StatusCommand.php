@@ -6,7 +6,7 @@ namespace RedisHa\Typo3Sentinel\Command;
 
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Status\Line;
-use RedisHa\Typo3Sentinel\Status\Overview;
+use RedisHa\Typo3Sentinel\Status\Site;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Input\InputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
@@ -23,7 +23,7 @@ final class StatusCommand extends Command
 
             return self::FAILURE;
         }
-        $lines = (new Overview(Clients::site()))->lines();
+        $lines = Site::present()->lines();
         $style->table([], array_map(static fn (Line $line): array => [
             $line->title,
             $line->isGood ? $line->value : "<error>{$line->value}</error>",

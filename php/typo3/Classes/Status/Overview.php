@@ -8,11 +8,16 @@ use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Memory;
 use RedisHa\Sentinel\Unavailable;
+use RedisHa\Typo3Sentinel\Locking\Lease;
 
-/** The state of the site's Redis, for the backend and the command line. */
+/** The state of one set of servers. */
 final class Overview
 {
-    public function __construct(private readonly Client $client)
+    /** The share of `maxmemory` from which a Redis that can evict nothing counts as full. */
+    private const FULL = 0.9;
+
+    /** @param list<Part> $parts what the site has on these servers */
+    public function __construct(private readonly Client $client, private readonly array $parts = [])
     {
     }
 
@@ -45,26 +50,76 @@ final class Overview
     private function master(): array
     {
         try {
-            [$stats, $replication, $memory] = array_map(
-                $this->fields(...),
-                $this->client->run([['INFO', 'stats'], ['INFO', 'replication'], ['INFO', 'memory']]),
-            );
+            $info = $this->fields($this->client->run([['INFO']])[0]);
         } catch (Unavailable | CommandFailed $failure) {
             return [new Line('Master', 'does not answer', $failure->getMessage(), false)];
         }
-        $replicas = (int) ($replication['connected_slaves'] ?? 0);
+        $replicas = (int) ($info['connected_slaves'] ?? 0);
         $canFailOver = $replicas > 0 || $this->client->settings->server !== null;
-        $hits = (int) ($stats['keyspace_hits'] ?? 0);
-        $reads = $hits + (int) ($stats['keyspace_misses'] ?? 0);
-        $most = (int) ($memory['maxmemory'] ?? 0);
-        $used = round((int) ($memory['used_memory'] ?? 0) / 1_048_576) . ' MB';
+        $hits = (int) ($info['keyspace_hits'] ?? 0);
+        $reads = $hits + (int) ($info['keyspace_misses'] ?? 0);
 
         return [
             new Line('Master', (string) $this->client->address()),
             new Line('Replicas', (string) $replicas, $canFailOver ? '' : 'no server can replace the master', $canFailOver),
             new Line('Hit rate', $reads > 0 ? round(100 * $hits / $reads) . ' %' : 'no reads yet', 'since the master started'),
-            new Line('Memory', $used . ($most > 0 ? ' of ' . round($most / 1_048_576) . ' MB' : '')),
+            $this->memory($info),
+            $this->policy($info['maxmemory_policy'] ?? 'unknown'),
+            ...array_map($this->database(...), $this->parts),
         ];
+    }
+
+    /** @param array<string, string> $info */
+    private function memory(array $info): Line
+    {
+        $most = (int) ($info['maxmemory'] ?? 0);
+        $used = (int) ($info['used_memory'] ?? 0) - (int) ($info['mem_not_counted_for_evict'] ?? 0);
+        $text = round($used / 1_048_576) . ' MB';
+        if ($most === 0) {
+            return new Line('Memory', $text, 'no limit: set maxmemory');
+        }
+        $policy = $info['maxmemory_policy'] ?? '';
+        $hasTimeLimits = preg_grep('/^keys=\d+,expires=[1-9]/', $info) !== [];
+        $canEvict = str_starts_with($policy, 'allkeys-') || (str_starts_with($policy, 'volatile-') && $hasTimeLimits);
+        $isFull = $used >= self::FULL * $most && !$canEvict;
+        $remark = $isFull ? 'full, and Redis can evict nothing: raise maxmemory' : '';
+
+        return new Line('Memory', "{$text} of " . round($most / 1_048_576) . ' MB', $remark, !$isFull);
+    }
+
+    private function policy(string $policy): Line
+    {
+        $isGood = !str_starts_with($policy, 'allkeys-');
+        $hasCaches = array_filter($this->parts, static fn (Part $part): bool => $part->isCache()) !== [];
+
+        return new Line('Eviction policy', $policy, match (true) {
+            !$isGood => 'it evicts sessions, locks and the tags that flushes need: set volatile-ttl',
+            $policy === 'noeviction' && $hasCaches => 'caches can fill the memory: set volatile-ttl',
+            default => '',
+        }, $isGood);
+    }
+
+    /** Write to the database of a part. */
+    private function database(Part $part): Line
+    {
+        $title = "Database {$part->database}";
+        $key = "{$part->prefix}redis-sentinel:status";
+        try {
+            $this->client->run([['SET', $key, 1, 'EX', 60], ['EVAL', "return redis.call('DEL', KEYS[1])", 1, $key]], $part->database);
+
+            return new Line($title, $part->name, $part->name === Part::LOCKS ? $this->lockRemark($part) : '');
+        } catch (Unavailable | CommandFailed $failure) {
+            return new Line($title, $part->name, $failure->getMessage(), false);
+        }
+    }
+
+    private function lockRemark(Part $part): string
+    {
+        $lease = new Lease($this->client, $part->database, random_bytes(8), 1, isStrict: false);
+        $lease->take();
+        $lease->release();
+
+        return $lease->isWatched() ? '' : 'locks end after their lifetime: give the user +subscribe +pubsub|numsub &redis-sentinel:*';
     }
 
     /** @return list<Line> */

@@ -31,6 +31,6 @@ final class Report implements StatusProviderInterface
             htmlspecialchars($line->value),
             htmlspecialchars($line->remark),
             $line->isGood ? ContextualFeedbackSeverity::OK : ContextualFeedbackSeverity::ERROR,
-        ), (new Overview(Clients::site()))->lines());
+        ), Site::present()->lines());
     }
 }
