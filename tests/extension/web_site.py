@@ -1,0 +1,223 @@
+"""The sample site with the extension and MariaDB, served by pools of php-fpm that share no APCu."""
+
+import getpass
+import json
+import os
+import re
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from secrets import token_hex
+from typing import Any
+from urllib.parse import urlencode
+
+from redis_ha import tool
+from redis_ha.provision import typo3
+from redis_ha.templates import PROJECT
+from redis_ha.typo3 import extension
+from redis_ha.wait import wait_until
+from tests.php.servers import ADDRESS, fpm, free_port
+from tests.suites.typo3_user import Typo3User
+
+WEB = Path(__file__).with_name("web")
+PASSWORD = "a-Passw0rd!"
+STORIES = 10
+"""Story 1 has the next uid."""
+MADE = re.compile(r'<p id="made">[^<]+')
+POOL = """
+[global]
+error_log = {folder}/php.log
+[site]
+user = {user}
+listen = {folder}/php.sock
+pm = static
+pm.max_children = 5
+env[POOL] = {folder.name}
+php_admin_value[error_log] = {folder}/php.log
+php_admin_value[memory_limit] = 128M
+"""
+NGINX = """
+daemon off;
+master_process off;
+pid nginx.pid;
+events {{}}
+http {{
+    access_log off;
+    client_body_temp_path .; fastcgi_temp_path .; proxy_temp_path .; scgi_temp_path .;
+    uwsgi_temp_path .;
+    server {{
+        listen {address};
+        root {folder.parent}/public;
+        location / {{ try_files /none /index.php$is_args$args; }}
+        location ~ \\.php$ {{
+            include /etc/nginx/fastcgi.conf;
+            fastcgi_param HTTP_HOST $http_host;
+            fastcgi_pass unix:{folder}/php.sock;
+        }}
+    }}
+}}
+"""
+Call = Mapping[str, Any]
+"""The arguments of `Setup::apply()`."""
+
+
+@contextmanager
+def running(*command: object, **options: Any) -> Iterator[subprocess.Popen[str]]:
+    with subprocess.Popen([str(word) for word in command], text=True, **options) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+@dataclass(frozen=True)
+class Pool:
+    """One web server of the site."""
+
+    folder: Path
+    address: str = ""
+
+    def user(self) -> Typo3User:
+        return Typo3User(f"http://{self.address}/")
+
+    def member(self) -> Typo3User:
+        user = self.user()
+        assert user.log_in("visitor", PASSWORD)[0] == "visitor"
+        return user
+
+    def story(self, number: int) -> str:
+        return self.user().load(f"story-{number}")
+
+    def is_cached(self, number: int) -> bool:
+        """Say whether two requests get the same rendering of a story."""
+        return made(self.story(number)) == made(self.story(number))
+
+    def timed(self, path: str) -> tuple[int, float]:
+        """Return the status of a page and how long it takes."""
+        user = self.user()
+        start = time.monotonic()
+        status, _ = user.request(path)
+        return status, time.monotonic() - start
+
+    def act(self, name: str, *arguments: object) -> Any:
+        """Run a method of `web/Actions.php` as a web request."""
+        query = urlencode({"name": name, "arguments": json.dumps(arguments)})
+        return json.loads(self.user().load(f"action.php?{query}"))
+
+    def edit(self, number: int) -> str:
+        """Give a story a new text, and return that."""
+        text = token_hex(8)
+        self.act("edit", STORIES + number, text)
+        return text
+
+    @contextmanager
+    def job(self, name: str) -> Iterator[subprocess.Popen[str]]:
+        """Run a method of `web/Actions.php` on the command line, until it pauses."""
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with running("php", "public/action.php", name, **pipes, **self._place()) as job:
+            assert job.stdout.readline() == "paused\n"
+            yield job
+
+    def typo3(self, *words: str, text: str = "", status: int = 0, php: Sequence[str] = ()) -> str:
+        """Run a command of TYPO3 and return its output."""
+        command = ("php", *php, "vendor/bin/typo3", *words)
+        done = subprocess.run(
+            command, input=text, capture_output=True, text=True, check=False, **self._place()
+        )
+        assert done.returncode == status, done.stdout + done.stderr
+        return done.stdout
+
+    def _place(self) -> dict[str, Any]:
+        passwords = {"TYPO3_SETUP_ADMIN_PASSWORD": PASSWORD, "TYPO3_DB_PASSWORD": PASSWORD}
+        variables = passwords | {"POOL": self.folder.name, "COLUMNS": "200"}
+        return {"cwd": self.folder.parent, "env": os.environ | variables}
+
+
+def made(page: str) -> str:
+    """Return the sentence with the time at which TYPO3 rendered a page."""
+    return MADE.findall(page)[0]
+
+
+@contextmanager
+def pool(site: Path, *calls: Call, variables: Mapping[str, Any] | None = None) -> Iterator[Pool]:
+    """Serve a site.
+
+    Args:
+        variables: changes to TYPO3_CONF_VARS after the calls.
+    """
+    served = Pool(site / f"pool-{token_hex(2)}", f"{ADDRESS}:{free_port()}")
+    folder = served.folder
+    folder.mkdir()
+    settings = {"calls": calls, "variables": variables or {}}
+    (folder / "settings.json").write_text(json.dumps(settings))
+    (folder / "php-fpm.conf").write_text(POOL.format(folder=folder, user=getpass.getuser()))
+    (folder / "nginx.conf").write_text(NGINX.format(folder=folder, address=served.address))
+    with (
+        running(fpm(), "--nodaemonize", "--allow-to-run-as-root", "-y", folder / "php-fpm.conf"),
+        running(tool.locate("nginx"), "-p", folder, "-e", "nginx.log", "-c", "nginx.conf"),
+    ):
+        files = (folder / "php.sock", folder / "nginx.pid")
+        wait_until(lambda: all(map(Path.exists, files)), what="the pool listens", timeout_s=60)
+        yield served
+
+
+@contextmanager
+def mariadb(folder: Path) -> Iterator[int]:
+    """Run a server with the database and the user `site`, and return its port."""
+    port, start = free_port(), folder.with_suffix(".sql")
+    start.write_text(
+        "CREATE DATABASE site CHARACTER SET utf8mb4;\n"
+        f"GRANT ALL ON site.* TO site@'{ADDRESS}' IDENTIFIED BY '{PASSWORD}';\n"
+    )
+    common = ("--no-defaults", f"--datadir={folder}", f"--user={getpass.getuser()}")
+    install = (tool.locate("mariadb-install-db"), *common, "--skip-test-db")
+    subprocess.run(install, check=True, capture_output=True)
+    log = folder / "log.err"
+    log.touch()
+    with running(
+        *(tool.locate("mariadbd"), *common, f"--port={port}", f"--bind-address={ADDRESS}"),
+        *("--socket=socket", f"--init-file={start}", f"--log-error={log}", "--skip-name-resolve"),
+        "--innodb-flush-log-at-trx-commit=0",
+    ):
+        wait_until(lambda: "ready for conn" in log.read_text(), what="MariaDB runs", timeout_s=120)
+        yield port
+
+
+def install(site: Path, version: str) -> None:
+    packages = extension.build(site / "packages").parent
+    names = (typo3.CORE_PACKAGE, *typo3.REQUIRED_PACKAGES)
+    own = dict.fromkeys((extension.PACKAGE, typo3.SITE_PACKAGE), "*")
+    required = dict.fromkeys(names, f"{version}.*") | own
+    project = json.loads(typo3.project_files(required, typo3.repositories()))
+    project["repositories"][:0] = [
+        {"type": "artifact", "url": str(packages)},
+        {"type": "path", "url": str(PROJECT / "php" / "site"), "options": {"symlink": False}},
+    ]
+    (site / "composer.json").write_text(json.dumps(project))
+    typo3.run_composer(site, "install", "--no-progress", "--no-dev")
+
+
+@contextmanager
+def installed(folder: Path, version: str) -> Iterator[Path]:
+    """Install the site with its content, and return its folder."""
+    site = folder / "site"
+    install(site, version)
+    console = Pool(site / "setup")
+    with mariadb(folder / "database") as port:
+        console.typo3(
+            *("setup", "--no-interaction", "--server-type=other", "--driver=mysqli"),
+            *(f"--host={ADDRESS}", f"--port={port}", "--dbname=site", "--username=site"),
+            *("--project-name=Test", "--admin-username=admin"),
+        )
+        accounts = dict.fromkeys(("admin", "editor", "visitor"), PASSWORD)
+        console.typo3("site:content", text=json.dumps(accounts))
+        (site / "config/sites/main").mkdir(parents=True)
+        shutil.copy(PROJECT / "files/typo3/config.yaml", site / "config/sites/main")
+        console.typo3("cache:flush")
+        shutil.copytree(WEB, site / "public", dirs_exist_ok=True)
+        (site / "public/additional.php").replace(site / "config/system/additional.php")
+        yield site
