@@ -115,6 +115,7 @@ PROCEDURES = {
 HALF_DONE = 5
 """The number of an event at which no procedure has ended."""
 LONG = (
+    "restart",
     "restart in place",
     "rolling restart",
     "upgrade",
