@@ -66,6 +66,13 @@ class Environment:
         """Return this environment, with the same nodes, and other tables of the inventory."""
         return self._with(topology=self.topology.with_tables(*tables))
 
+    def with_inventory(self, topology: inventory.Inventory) -> "Environment":
+        """Return this environment with another inventory, and with the nodes of that one."""
+        provider = providers.make_provider(self.choice.name, topology)
+        return replace(
+            self, topology=topology, provider=provider, given_nodes=None, given_secrets=None
+        )
+
     def planned(self, phase: Phase) -> "Environment":
         """Return this environment, whose files are rendered for another phase."""
         return self._with(planned_phase=phase)

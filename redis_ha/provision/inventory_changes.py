@@ -137,10 +137,7 @@ def previous_environment(environment: Environment) -> Environment:
     """Return the environment with the existing nodes and the configuration applied last."""
     topology = last_applied(environment) or environment.topology
     specs = replace(topology, nodes=tuple(_existing_nodes(environment, topology)))
-    provider = providers.make_provider(environment.choice.name, specs)
-    return replace(
-        environment, topology=specs, provider=provider, given_nodes=None, given_secrets=None
-    )
+    return environment.with_inventory(specs)
 
 
 def _existing_nodes(environment: Environment, topology: Inventory) -> Iterator[NodeSpec]:

@@ -3,7 +3,6 @@
 import re
 import time
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Literal
 
 from redis_ha import state
@@ -13,7 +12,7 @@ from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaEr
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
-from redis_ha.providers import ExistingMachines, Log, make_provider
+from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import inventory_changes, plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -86,9 +85,7 @@ def require_master(environment: Environment) -> None:
     names = {node.name for node in environment.topology.redis_nodes}
     if not applied or names >= {node.name for node in applied.redis_nodes}:
         return
-    previous = replace(
-        environment, topology=applied, provider=make_provider(environment.choice.name, applied)
-    )
+    previous = environment.with_inventory(applied)
     master = query.read_snapshot(previous, requires_password=False).master
     if master and master not in names:
         raise NotApplicable(
