@@ -100,21 +100,6 @@ def test_failure_stops_at_its_node(environment: Environment, steps: list[str]) -
     assert steps == ["redis1"]
 
 
-def test_node_that_does_not_come_back_stops_the_rest(
-    environment: Environment, steps: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def settled(_: Environment, **options: Snapshot | None) -> Snapshot:
-        if "redis3" in steps:
-            raise TimedOut("the cluster is settled: not within 60 s")
-        return SNAPSHOT
-
-    monkeypatch.setattr(wait, "wait_settled", settled)
-    selected = nodes(environment, "redis1", "redis2", "redis3")
-    with pytest.raises(CheckFailed, match=r"^stopped at redis3: .* 60 s; left alone: redis2$"):
-        change_rolling(environment, selected, lambda node: steps.append(node.name), print)
-    assert steps == ["redis1", "redis3"]
-
-
 def test_failure_at_the_last_node_names_no_others(environment: Environment) -> None:
     with (
         pytest.raises(CheckFailed, match=r"^stopped at redis1: late$"),

@@ -117,6 +117,7 @@ HALF_DONE = 5
 LONG = (
     "restart",
     "restart in place",
+    "down and up",
     "rolling restart",
     "upgrade",
     "users on",

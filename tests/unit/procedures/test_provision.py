@@ -17,8 +17,9 @@ def change_redis(fake, **settings):
 
 
 @pytest.fixture
-def restarting(fake):
+def restarting(empty):
     """The inventory has a change for which every Redis restarts."""
+    fake = sets.with_one_password(empty)
     change_redis(fake, databases=32)
     return fake
 
@@ -114,6 +115,15 @@ def test_runtime_settings_are_saved_before_a_restart(restarting):
     restarting.provision()
     assert restarting.redis("redis2").settings["maxclients"] == "77"
     assert [step.node for step in restarting.steps if step.step == "memory"] == ["redis2"]
+
+
+def test_default_user_gets_its_rights_back_without_a_restart(empty):
+    fake = sets.with_one_password(empty)
+    fake.master.set_user("default", ["-publish"])
+    fake.master.rewrite()
+    assert fake.problems()
+    fake.provision()
+    assert (fake.problems(), fake.restarts()) == ([], [])
 
 
 NEWER = {**KEYS, "order": "paid"}

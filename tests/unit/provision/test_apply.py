@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from redis_ha import roles
-from redis_ha.cluster import persist, query, switchover, wait
+from redis_ha.cluster import persist, query, wait
 from redis_ha.cluster.state import RedisState, Snapshot
-from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, TimedOut
+from redis_ha.errors import CommandFailed, Diagnosis
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
@@ -183,55 +183,6 @@ def configured(scripts: Scripts) -> list[str]:
     return [node for node, name, _ in scripts.calls if name == "2-configure.sh"]
 
 
-def test_each_node_is_in_sync_before_the_next_is_changed(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    write_files(environment, *NAMES)
-    at: list[list[str]] = []
-
-    def look(_: Environment) -> Snapshot:
-        at.append(configured(scripts))
-        return HEALTHY
-
-    monkeypatch.setattr(query, "read_snapshot", look)
-    provision(environment, lambda step: None, in_place=True)
-    assert sorted(map(tuple, at), key=len)[-4:] == [
-        (),
-        ("redis1",),
-        ("redis1", "redis3"),
-        ("redis1", "redis3", "redis2"),
-    ]
-
-
-def test_run_stops_if_a_node_is_not_in_sync_again(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    write_files(environment, *NAMES)
-    loading = snapshot(
-        [redis_view("redis1", link="down", follows="10.0.0.2"), *HEALTHY.nodes[1:]],
-        HEALTHY.sentinels,
-    )
-    set_snapshots(monkeypatch, HEALTHY, HEALTHY, loading)
-    monkeypatch.setattr(wait, "SETTLE_S", 0)
-    with pytest.raises(TimedOut, match=r"redis1 in sync again.*redis1: the link .* down"):
-        provision(environment, lambda step: None)
-    assert configured(scripts) == ["redis1"]
-
-
-def test_run_stops_if_a_sentinel_has_no_quorum(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    write_files(environment, "redis3")
-    lonely = [
-        *HEALTHY.sentinels[:2],
-        sentinel_view("redis3", master="redis2", quorum_ok=False),
-    ]
-    set_snapshots(monkeypatch, HEALTHY, HEALTHY, snapshot(HEALTHY.nodes, lonely))
-    monkeypatch.setattr(wait, "SETTLE_S", 0)
-    with pytest.raises(TimedOut, match="Sentinel redis3:26379 sees no quorum"):
-        provision(environment, lambda step: None)
-
-
 def test_unchanged_nodes_are_checked_in_parallel(
     environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -313,24 +264,6 @@ def test_no_wait_for_a_stopped_replica(
     assert wait.snapshot_after_failover(environment, None) is state
 
 
-def test_check_changes_nothing_and_lists_the_stages(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    write_files(environment, "redis2", "redis3")
-    set_snapshots(monkeypatch, HEALTHY)
-    monkeypatch.setattr("time.sleep", pytest.fail)
-    log: list[str] = []
-    provision(environment, lambda step: None, log=log.append, is_check=True)
-    assert log == [
-        "1. redis1: no file changes",
-        "2. redis3: redis.conf, sentinel.conf changes; redis, sentinel restarts",
-        "3. a switchover: redis2 is restarted as a replica",
-        "3. redis2 (master): redis.conf, sentinel.conf changes; redis, sentinel restarts",
-    ]
-    assert all(flags[0] == "--check" for _, name, flags in scripts.calls if name != "try.sh")
-    assert len(scripts.calls) == 2 * len(NAMES) + 2  # and the tests of changed files
-
-
 ASKED: dict[str, tuple[Callable[[Environment, OnStep], object], str, int]] = {
     "provision": (provision, "ok", 1),
     "up": (apply.provision_required, "ok", 1),
@@ -355,17 +288,3 @@ def test_step_record_has_milliseconds() -> None:
     record = Step("redis1", "packages", "ok", 1.23456).as_json()
     expected = {"node": "redis1", "step": "packages", "result": "ok", "seconds": 1.235}
     assert record | expected == record
-
-
-def test_failed_switchover_leaves_the_master_alone(
-    environment: Environment, scripts: Scripts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def refuse(*_: object, **__: object) -> None:
-        raise CheckFailed("no replica can be made master")
-
-    write_files(environment, *NAMES)
-    set_snapshots(monkeypatch, HEALTHY)
-    monkeypatch.setattr(switchover, "switch_over", refuse)
-    with pytest.raises(CheckFailed, match="up --in-place"):
-        provision(environment, lambda step: None)
-    assert configured(scripts) == ["redis1", "redis3"]

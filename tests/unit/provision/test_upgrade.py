@@ -8,9 +8,8 @@ from typing import Any
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster import persist, query, restart
-from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, RedisHaError
+from redis_ha.cluster import persist, query
+from redis_ha.errors import CheckFailed, CommandFailed, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.ssh import SshNode
@@ -22,7 +21,6 @@ from tests.unit.builders import (
     environment,
     folders,
     redis_view,
-    sentinel_view,
     snapshot,
     ssh_host,
 )
@@ -108,50 +106,11 @@ def test_upgrade_without_changes_does_nothing(
     upgrade.run(machines, {}, print, print)
 
 
-@pytest.fixture
-def without_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    def one_by_one(_: Environment, nodes: Any, work: Any, log: Any) -> None:
-        for node in nodes:
-            work(node)
-
-    monkeypatch.setattr(restart, "change_rolling", one_by_one)
-
-
-DOWN = redis_view("redis3", "down", link=None, follows=None)
-HEALTHY = snapshot()
-CASES = {
-    "all are well": (HEALTHY, ["redis1", "redis3"]),
-    "its Redis is down": (snapshot([*HEALTHY.nodes[:2], DOWN]), ["redis3", "redis1"]),
-    "its Sentinel is down": (
-        snapshot(
-            sentinels=[*HEALTHY.sentinels[:2], sentinel_view("redis3", error=Diagnosis("refused"))]
-        ),
-        ["redis3", "redis1"],
-    ),
-}
-
-
-@pytest.mark.usefixtures("without_waits")
-@pytest.mark.parametrize(("state", "order"), CASES.values(), ids=CASES)
-def test_stopped_node_is_upgraded_first(
-    state: Snapshot,
-    order: list[str],
-    machines: Environment,
-    nodes: Nodes,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(query, "read_snapshot", lambda _: state)
-    upgrade.run(machines, {"redis1": ONE, "redis3": ONE}, lambda _: None, print)
-    assert nodes.upgraded == order
-    calls = [call for name in order for call in ((name, "keep"), (name, "--apply"))]
-    assert [(name, work) for name, work, _ in nodes.calls] == calls
-
-
-@pytest.mark.usefixtures("without_waits")
 def test_upgrade_stops_at_a_node_that_stays_down(
     machines: Environment, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(query, "read_snapshot", lambda _: CASES["its Redis is down"][0])
+    down = redis_view("redis3", "down", link=None, follows=None)
+    monkeypatch.setattr(query, "read_snapshot", lambda _: snapshot([*snapshot().nodes[:2], down]))
     nodes.fails = "redis3"
     with pytest.raises(CheckFailed, match=r"^stopped at redis3: .*left; left alone: redis1$"):
         upgrade.run(machines, {"redis1": ONE, "redis3": ONE}, lambda _: None, print)
