@@ -79,7 +79,8 @@ KINDS = {"slave": "replica"}
 """Other names of client classes."""
 SAVE = ("save",)
 LETTERS = ("notify-keyspace-events",)
-IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload"])
+IMPLICIT = frozenset(["sanitize-payload", "skip-sanitize-payload", "alldbs"])
+"""Rules that a server adds by itself; Valkey 9.1.0 adds `alldbs`."""
 SAME_RULES = {"allkeys": "~*", "allchannels": "&*", "allcommands": "+@all"}
 NO_RULES = IMPLICIT | {
     *("reset", "off", "resetpass", "resetkeys", "resetchannels", "clearselectors"),

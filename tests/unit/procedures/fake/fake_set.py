@@ -1,14 +1,15 @@
 """A set of three nodes in memory, on which the real procedures run."""
 
+import re
 from copy import deepcopy
 from dataclasses import replace
 from functools import cache, partial
 
 from redis_ha import inventory, state
-from redis_ha.cluster import health, query
+from redis_ha.cluster import health, query, restart
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Choice, no_log
-from redis_ha.provision import apply, plan
+from redis_ha.provision import apply, plan, upgrade
 from tests.unit.procedures.fake import connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.node import FakeNode
@@ -59,12 +60,12 @@ class FakeSet:
     """The machines are empty at first.
 
     Attributes:
-        topology: the inventory of the next command.
+        topology, provider: the inventory and the provider of the next command.
         steps, lines: what the commands have reported and logged.
     """
 
     def __init__(self):
-        self.world, self.topology = World(), three_nodes()
+        self.world, self.topology, self.provider = World(), three_nodes(), PROVIDER
         self.steps, self.lines = [], []
         self.on_step, self.log = self.steps.append, self.lines.append
 
@@ -81,7 +82,7 @@ class FakeSet:
     @property
     def environment(self):
         """Return a new environment, as each command opens one."""
-        return self.open(self.topology, state.folder(self.topology.name, PROVIDER))
+        return self.open(self.topology, state.folder(self.topology.name, self.provider))
 
     def open(self, topology, folder):
         nodes = {
@@ -89,7 +90,7 @@ class FakeSet:
             for spec in topology.nodes
         }
         provider = FakeProvider([self._machine_for(spec) for spec in topology.nodes])
-        choice = Choice(PROVIDER, "as asked")
+        choice = Choice(self.provider, "as asked")
         return Environment(
             topology, choice, provider, folder, given_nodes=nodes, connect=self.connect
         )
@@ -111,6 +112,13 @@ class FakeSet:
         roles = plan.available_roles(environment)
         return apply.provision(environment, roles, self.on_step, self.log, **options)
 
+    def restart_rolling(self):
+        restart.restart_rolling(self.environment, self.log)
+
+    def upgrade(self):
+        environment = self.environment
+        upgrade.run(environment, upgrade.pending(environment), self.on_step, self.log)
+
     # What a test does and sees
 
     @property
@@ -120,6 +128,15 @@ class FakeSet:
     def forget_events(self):
         for record in (self.events, self.world.refused_logins, self.steps, self.lines):
             record.clear()
+
+    def after(self, event, action, *arguments):
+        """Call a function once, right after an event with this end."""
+        self.world.actions[event] = partial(action, *arguments)
+
+    def restarts(self):
+        """Return in order the nodes whose Redis stopped, and promotions as `promotes NODE`."""
+        found = (re.search(r"\w+(?= stop redis$)|promotes \w+", event) for event in self.events)
+        return [match[0] for match in found if match]
 
     def machine(self, name):
         return self.world.machines[name]
@@ -156,10 +173,10 @@ class FakeSet:
         """Return the machines, the inventory and the state folder, for `load`."""
         paths = [path for path in state.STATE.rglob("*") if path.is_file()]
         files = {path.relative_to(state.STATE): path.read_bytes() for path in paths}
-        return deepcopy(self.world), self.topology, files
+        return deepcopy(self.world), self.topology, self.provider, files
 
     def load(self, saved):
-        world, self.topology, files = saved
+        world, self.topology, self.provider, files = saved
         self.world = deepcopy(world)
         for path in state.STATE.rglob("*"):
             if path.is_file():

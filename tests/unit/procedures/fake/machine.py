@@ -18,12 +18,15 @@ class Machine:
         running: the programs by the names of their processes; None for one that does nothing.
         log: why a process did not start, by its name.
         is_reachable: whether it takes commands.
+        is_behind: its replica keeps its link, and gets no new writes.
+        has_update: there is a newer package of Redis.
     """
 
     def __init__(self, world, name, address):
         self.world, self.name, self.address = world, name, address
         self.files, self.running, self.log = {}, {}, {}
         self.has_packages, self.is_reachable = False, True
+        self.is_behind = self.has_update = False
         self.free_mib, self.written_s = 1000, world.epoch_s
 
     def record(self, *words):
@@ -78,10 +81,19 @@ class Machine:
         return redis
 
     def stop(self, process):
+        self._stop(process)
+        self.world.react()
+
+    def restart(self, process):
+        """Say whether it runs again. Ctrl-C does not stop systemd in the middle."""
+        self._stop(process)
+        return self.start(process)
+
+    def _stop(self, process):
         if process in self.running:
-            if isinstance(program := self.running.pop(process), Server):
+            if program := self.running.pop(process):
                 program.stop()
-            self.record("stop", process)
+            self.world.record(f"{self.name} stop {process}")
 
 
 class Guard:
@@ -101,6 +113,10 @@ class Guard:
             return False
         self.decided_for, redis.settings["replica-priority"] = redis, self.settings["priority"]
         return True
+
+    def stop(self):
+        if self.client:
+            self.client.close()
 
     def _is_connected(self, redis):
         if not (self.client and self.client.is_open):

@@ -58,8 +58,7 @@ def configure(machine, call):
         marker = f"{DUE}/{process}"
         is_due = marker in pending or marker in machine.files or process not in machine.running
         if is_due and not call.is_check:
-            machine.stop(process)
-            if not machine.start(process):
+            if not machine.restart(process):
                 yield f":: {process} failed"
                 raise Refused(machine.log[process])
             machine.remove(marker)
@@ -79,6 +78,22 @@ def try_configs(machine, call):
 def stop(machine, call):
     for process in call.processes:
         machine.stop(process)
+    return ()
+
+
+def upgrade(machine, call):
+    if call.is_check:
+        return ["package redis-server 1 2"] if machine.has_update else []
+    machine.record("upgrade")
+    for process in call.processes:
+        machine.stop(process)
+        machine.start(process)
+    machine.has_update = False
+    return ()
+
+
+def examine(machine, call):
+    """The machine has no problem."""
     return ()
 
 
@@ -147,8 +162,12 @@ SCRIPTS = {
     "redis/1-provision.sh": prepare,
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
+    "common/replaced.sh": lambda *_: (),  # nothing reads its copies
     "redis/try.sh": try_configs,
     "redis/stop.sh": stop,
+    "common/take-down.sh": stop,
+    "common/examine.sh": examine,
+    "redis/upgrade.sh": upgrade,
     "redis/keep-data.sh": keep_data,
     "redis/load-snapshot.sh": load_snapshot,
     "redis/load-aof.sh": load_append_only,
