@@ -36,6 +36,13 @@ def test_up_starts_a_set_and_then_changes_nothing(empty):
     assert empty.events == []
 
 
+def test_refused_inventory_does_not_count_as_applied(fake):
+    fake.change(replace(fake.topology.redis, directives={"maxclient": 1}))
+    with pytest.raises(RedisHaError, match="refuses its configuration"):
+        up(fake)
+    assert (fake.events, inventory_changes.last_applied(fake.environment)) == ([], None)
+
+
 def test_down_and_up_keep_master_keys_and_runtime_settings(fake):
     switchover.switch_over(fake.environment, "redis3")
     fake.write(order="paid")
@@ -46,7 +53,9 @@ def test_down_and_up_keep_master_keys_and_runtime_settings(fake):
     assert (fake.keys(), fake.redis("redis2").settings["maxclients"]) == ([NEWER] * 3, "77")
 
 
-@pytest.mark.parametrize(("how", "is_kept"), [("stop", True), ("purge", False)])
+@pytest.mark.parametrize(
+    ("how", "is_kept"), [("stop", True), ("purge", False), ("purge-data", False)]
+)
 def test_only_a_purge_deletes_and_forgets_the_nodes(fake, how, is_kept):
     state.remember(fake.topology.name, fake.provider)
     lifecycle.down(fake.environment, how)
@@ -84,7 +93,6 @@ def test_status_shows_what_a_killed_command_has_left_and_up_reverts_it(fake):
 
 
 def test_up_fails_if_a_process_stops_again(fake):
-    fake.machine("redis3").stop("guard")
     fake.after("redis1 install inventory.json", fake.machine("redis3").stop, "guard")
     result = up(fake)
     with pytest.raises(CheckFailed, match=r"^Redis is up, but other services are not: .*guard"):
