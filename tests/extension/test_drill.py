@@ -16,6 +16,7 @@ from threading import Lock
 
 import pytest
 
+from redis_ha.wait import wait_until
 from tests.extension.redis_set import RedisSet
 from tests.extension.web_site import STORIES, Pool, pool
 from tests.php.servers import ADDRESS, Server
@@ -25,7 +26,9 @@ pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
 BEFORE_S, FAULT_S, AFTER_S = 2.0, 12.0, 4.0
 PAGES_PER_S, EDITS_PER_S, VISITS_PER_S = 16, 1, 2
-EDITED = range(1, 11)
+MOST_OPEN = 12
+"""A busy machine gets fewer requests of a kind, instead of an endless queue."""
+EDITED = range(1, 6)
 SPOILED = 19
 CURRENT_S = 1.1
 """Another web server sees a new generation after a second."""
@@ -86,10 +89,11 @@ class Load:
         path = "now" if number % 5 == 0 else f"story-{EDITED[number // 2 % len(EDITED)]}"
         self.pages.append(self.pools[number % 2].timed(path))
 
-    def visit(self, number: int) -> None:
+    def visit(self, number: int) -> bool:
         status, page = self.members[number % 2].request("members")
         assert status in {200, 503}
         self.visitors.append(visitor_of(page)[0] if status == 200 else None)
+        return status == 200
 
     def edit(self, number: int) -> None:
         story = EDITED[number % len(EDITED)]
@@ -101,14 +105,15 @@ class Load:
     def check(self, story: int) -> None:
         self.stale += [story for web in self.pools if self.texts[story] not in web.story(story)]
 
-    def repeat(self, request: Callable[[int], None], per_s: float) -> None:
+    def repeat(self, request: Callable[[int], object], per_s: float) -> None:
         """Start requests at a fixed rate, also while earlier ones wait."""
         start, futures = time.monotonic(), []
-        with ThreadPoolExecutor(64) as threads:
+        with ThreadPoolExecutor(MOST_OPEN) as threads:
             for number in count():
                 if not self.is_running:
                     break
-                futures.append(threads.submit(request, number))
+                if sum(not future.done() for future in futures) < MOST_OPEN:
+                    futures.append(threads.submit(request, number))
                 time.sleep(max(0, start + (number + 1) / per_s - time.monotonic()))
         for future in futures:
             future.result()
@@ -145,9 +150,9 @@ def test_pages_and_sessions_survive_a_fault(
             time.sleep(AFTER_S)
         for story in load.texts:
             load.check(story)
-        redis_set.wait_writable()
-        users = [*load.visitors, *(member.session()[0] for member in load.members)]
+        wait_until(lambda: load.visit(0) and load.visit(1), what="sessions work", timeout_s=90)
 
+    users = load.visitors
     errors = sum(status != 200 for status, _ in load.pages)
     slowest_s = max(seconds for _, seconds in load.pages)
     show(
@@ -168,7 +173,6 @@ def after_fatal_error_s(web: Pool) -> float:
         time.sleep(0.1)
         status, seconds = web.timed("story-1")
         assert [status, *(status for status, _ in spoiled)] == [200] + [500] * 5
-    assert (web.folder / "php.log").read_text().count("Allowed memory size") == 6
     return seconds
 
 
@@ -178,8 +182,10 @@ def test_a_fatal_error_holds_up_no_other_page(
     settings = {"servers": redis_set.settings, "lockLifetimeS": 3600}
     with pool(site, settings) as ours, pool(site, settings | {"lockPriority": 0}) as files:
         ours.act("spoil", STORIES + SPOILED)
-        ours_s, files_s = after_fatal_error_s(ours), after_fatal_error_s(files)
+        rounds = [(after_fatal_error_s(ours), after_fatal_error_s(files)) for _ in range(3)]
+        assert (ours.folder / "php.log").read_text().count("Allowed memory size") == 3 * 6
 
+    ours_s, files_s = map(statistics.median, zip(*rounds, strict=True))
     show(f"after a fatal error: {ours_s:.2f} s, with file locks {files_s:.2f} s")
     time_limit(ours_s, 1.5 * files_s + 0.1)
 

@@ -218,8 +218,7 @@ def first_release(site: Path, folder: Path) -> Iterator[None]:
         archive.extractall(folder, filter="data")
     installed = site / "vendor" / extension.PACKAGE
     present = installed.rename(folder / "present")
-    shutil.copytree(folder / "typo3", installed, ignore=shutil.ignore_patterns("Sentinel"))
-    shutil.copytree(folder / "sentinel", installed / "Sentinel")  # where Composer looks now
+    shutil.copytree(folder / "typo3", installed)
     try:
         yield
     finally:

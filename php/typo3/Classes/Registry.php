@@ -37,7 +37,8 @@ class Registry
         $rows = $this->run(static fn (Connection $database): array => $database->fetchAllKeyValue($query, [self::NAMESPACE]));
 
         return array_map(static function (mixed $text): string {
-            $value = unserialize((string) (is_resource($text) ? stream_get_contents($text) : $text), ['allowed_classes' => false]);
+            $text = is_resource($text) ? stream_get_contents($text) : $text;
+            $value = unserialize((string) $text, ['allowed_classes' => false]);
 
             return is_string($value) ? $value : '';
         }, $rows);

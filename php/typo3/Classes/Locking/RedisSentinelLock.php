@@ -165,10 +165,17 @@ final class RedisSentinelLock implements LockingStrategyInterface
             register_shutdown_function(static function () use (&$reserve): void {
                 $reserve = '';
                 // Once more, to run after the functions that still rely on a lock.
-                register_shutdown_function(static fn () => array_map(static fn (Lease $lease) => $lease->release(), self::$unwatched ?? []));
+                register_shutdown_function(self::releaseUnwatched(...));
             });
         }
         self::$unwatched[spl_object_id($lease)] = $lease;
+    }
+
+    private static function releaseUnwatched(): void
+    {
+        foreach (self::$unwatched ?? [] as $lease) {
+            $lease->release();
+        }
     }
 
     /** Return the scope for which ResourceMutex creates this lock. LockFactory does not pass it on. */

@@ -99,13 +99,14 @@ final class Overview
         }, $isGood);
     }
 
-    /** Write to the database of a part. */
+    /** Write to the database of a part, and run a script there. */
     private function database(Part $part): Line
     {
         $title = "Database {$part->database}";
         $key = "{$part->prefix}redis-sentinel:status";
         try {
-            $this->client->run([['SET', $key, 1, 'EX', 60], ['EVAL', "return redis.call('DEL', KEYS[1])", 1, $key]], $part->database);
+            $removal = ['EVAL', "return redis.call('DEL', KEYS[1])", 1, $key];
+            $this->client->run([['SET', $key, 1, 'EX', 60], $removal], $part->database);
 
             return new Line($title, $part->name, $part->name === Part::LOCKS ? $this->lockRemark($part) : '');
         } catch (Unavailable | CommandFailed $failure) {
@@ -119,7 +120,9 @@ final class Overview
         $lease->take();
         $lease->release();
 
-        return $lease->isWatched() ? '' : 'locks end after their lifetime: give the user +subscribe +pubsub|numsub &redis-sentinel:*';
+        return $lease->isWatched()
+            ? ''
+            : 'locks end after their lifetime: give the user +subscribe +pubsub|numsub &redis-sentinel:*';
     }
 
     /** @return list<Line> */
