@@ -15,7 +15,7 @@ from .config import Config
 from .connection import Refused
 from .mark import Mark
 from .memory import Memory
-from .rules import NEVER, Action, Step, decide
+from .rules import NEVER, Action, Step, decide, is_agreed, is_due
 from .server import CHANGES, DROP_REPLICAS, OwnServer
 from .survey import Survey
 from .view import Report, Server, View
@@ -25,6 +25,10 @@ TICK_S = 0.1
 SLOW_S = 1.0
 """The time between two notes, and between two surveys in a state that lasts."""
 LASTING_S = 60
+CALM_S = 5
+"""The time between two surveys of a master that takes writes."""
+STALE_S = 1.0
+"""A guard that needed this long for a decision looks again before it acts."""
 ANSWER_S = (0.03, 0.4)
 """How long a survey waits: the first time for a decision to join, the second for any other."""
 ATTACH_MS = 200
@@ -60,7 +64,7 @@ class Guard:
         self.action = Action(Step.WAIT, target="it starts")
         self.error = ""
         self.situation: tuple[object, ...] = ()
-        self.is_named = False
+        self.is_agreed = False
         self.since_s = self.surveyed_s = self.saved_s = 0.0
         self.author = ""
         self.wanted = self.priority = -1
@@ -88,7 +92,7 @@ class Guard:
                 log("ends, and has released its server")
 
     def _tick(self) -> None:
-        server = self.own.read()
+        start_s, server = time.monotonic(), self.own.read()
         self.own.hold()
         self._observe(server)
         report = self._report(server)
@@ -99,13 +103,14 @@ class Guard:
             log(separator.join(filter(None, (action.step.value, action.target))))
         self.action = action
         self._set_priority(action.priority if report.is_eligible or report.is_chosen else NEVER)
-        self._act(action, server, report)
+        if time.monotonic() - start_s < STALE_S:
+            self._act(action, server, report)
 
     def _observe(self, server: Server) -> None:
         now_s, info = time.monotonic(), self.own.info
         situation = server.author, server.is_master, server.is_linked, server.is_loading
         if situation != self.situation:
-            self.situation, self.since_s, self.is_named = situation, now_s, False
+            self.situation, self.since_s, self.is_agreed = situation, now_s, False
         self._observe_priority(server)
         if not server.is_loading:
             is_rewriting = self.own.is_rewriting or info["aof_enabled"] == "0"
@@ -201,21 +206,15 @@ class Guard:
             is_durable=self.config.is_durable,
         )
         action = decide(view)
-        if self._is_settled(own, action):
+        if own.is_loading or action.step is Step.FOLLOW:
             return action
-        if now_s - self.surveyed_s < SLOW_S and (view.waited_s > LASTING_S or self.is_named):
-            if action.step is Step.LEAD:
-                return action
-            if self.action.step is Step.WAIT:
-                return self.action
+        age_s, is_lasting = now_s - self.surveyed_s, view.waited_s > LASTING_S
+        if action.step is Step.LEAD and age_s < CALM_S and (self.is_agreed or is_lasting):
+            return action
+        if self.action.step is action.step is Step.WAIT and age_s < SLOW_S and is_lasting:
+            return self.action
         self.surveyed_s = now_s
         return self._survey(view, own)
-
-    def _is_settled(self, own: Server, action: Action) -> bool:
-        if own.is_loading or action.step is Step.FOLLOW:
-            return True
-        has_replicas = own.replicas > 0 or len(self.config.servers) == 1
-        return action.step is Step.LEAD and self.is_named and has_replicas
 
     def _survey(self, view: View, own: Server) -> Action:
         self.survey.begin()
@@ -227,9 +226,7 @@ class Guard:
             action = decide(view)
             if action.step is Step.JOIN and view.has_majority:
                 break
-        mark = own.mark
-        is_marked = mark is not None and mark.author == own.author and mark.epoch >= view.epoch
-        self.is_named = own.is_master and view.named == own.address and is_marked
+        self.is_agreed = own.is_master and is_agreed(view, own)
         return action
 
     def _act(self, action: Action, server: Server, report: Report) -> None:
@@ -243,15 +240,13 @@ class Guard:
             self.own.step_down()
         elif action.step is Step.ASK:
             self._ask(action.target)
+        elif action.step in (Step.RESET, Step.ANNOUNCE):
+            self.survey.correct(action)
         elif server.replicas and not (server.is_master or server.is_linked):
             self.own.connection.call(*DROP_REPLICAS)  # their guards see only a link that is up
 
     def _lead(self, mark: Mark | None, server: Server) -> None:
-        loaded = server.loaded
-        if mark is None:
-            return
-        is_new = not loaded or loaded._replace(time_ms=mark.time_ms) != mark
-        if is_new or self.own.has_changed or self.memory.had(server):
+        if mark and (is_due(mark, server.loaded) or self.own.has_changed):
             self.own.write_mark(mark)
 
     def _join(self, action: Action, server: Server, report: Report) -> None:

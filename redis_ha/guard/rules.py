@@ -33,6 +33,8 @@ class Step(Enum):
     COPY = "copies"
     RESUME = "resumes as master"
     ASK = "asks for a failover"
+    RESET = "ends the failover of a Sentinel"
+    ANNOUNCE = "corrects the master of a Sentinel"
     STEP_DOWN = "steps down"
     WAIT = "waits"
 
@@ -46,6 +48,7 @@ class Action(NamedTuple):
         mark: the mark to write to the master, as soon as it has its replicas.
         keeps: the copy may replace data that the master lacks.
         alarms: confirmed writes may be among them.
+        epoch: the one to announce.
     """
 
     step: Step
@@ -54,6 +57,7 @@ class Action(NamedTuple):
     mark: Mark | None = None
     keeps: bool = False
     alarms: bool = False
+    epoch: int = 0
 
 
 def decide(view: View) -> Action:
@@ -62,7 +66,7 @@ def decide(view: View) -> Action:
     if own is None or own.is_loading:
         return Action(Step.WAIT, NEVER, "its Redis loads its data")
     if own.is_master:
-        return _as_master(view, own)
+        return _correct_sentinel(view, own) or _as_master(view, own)
     if own.is_linked:
         return Action(Step.FOLLOW)
     masters = [server for server in view.servers if server.is_master]
@@ -86,8 +90,36 @@ def may_lead(view: View, master: Server) -> bool:
 
 
 def _has_reign(view: View, master: Server) -> bool:
+    """Say whether a master has written a mark since the Sentinels named it."""
     mark = master.mark
     return mark is not None and mark.author == master.author and mark.epoch >= view.epoch
+
+
+def is_due(mark: Mark, loaded: Mark | None) -> bool:
+    """Say whether a master needs a new mark although its data have not changed."""
+    return loaded is None or loaded._replace(time_ms=mark.time_ms) != mark
+
+
+def _correct_sentinel(view: View, own: Server) -> Action | None:
+    """A Sentinel keeps another master of the same epoch for ever.
+
+    Two failovers that overlap lead there. It also never ends one while the new master is down.
+    """
+    if view.named != own.address or own.replicas < max(1, view.min_replicas):
+        return None
+    for one in view.sentinels:
+        if one.epoch == view.epoch and one.master != own.address:
+            if one.replaces == own.address:
+                return Action(Step.RESET, target=one.name)
+            if not any(other.replaces for other in view.sentinels):
+                return Action(Step.ANNOUNCE, target=one.name, epoch=view.epoch + 1)
+    return None
+
+
+def is_agreed(view: View, master: Server) -> bool:
+    """Say whether a master needs no further look at the Sentinels."""
+    names = {sentinel.master for sentinel in view.sentinels}
+    return names == {master.address} and _has_reign(view, master)
 
 
 def _as_master(view: View, own: Server) -> Action:
@@ -167,12 +199,14 @@ def _sentinel_to_ask(view: View, own: Server) -> str:
     """
     if _is_promoting(view) or not _is_master_gone(view, own):
         return ""
+    if any(one.replaces == own.address and not one.is_down for one in view.sentinels):
+        return ""  # that Sentinel would take the new epoch for its own failover
     ready = (
         sentinel.name
         for sentinel in view.sentinels
         if (sentinel.epoch, sentinel.master) == (view.epoch, view.named)
         and own.address in sentinel.preferred
-        and not sentinel.is_busy
+        and not sentinel.replaces
     )
     return next(ready, "")
 
@@ -184,7 +218,8 @@ def _is_master_gone(view: View, own: Server) -> bool:
         return True
     if named and own.is_running and not compare.is_patient(view):
         return view.waited_s >= view.down_after_s / 2
-    is_down = any(sentinel.is_down for sentinel in view.sentinels)
+    votes = sum(sentinel.is_down for sentinel in view.sentinels if sentinel.master == view.named)
+    is_down = votes >= view.sentinels[0].quorum
     return is_down and view.waited_s >= view.down_after_s + SENTINEL_S
 
 

@@ -12,7 +12,7 @@ from typing import Any
 from . import mark
 from .config import Config
 from .connection import Connection, checked, pairs
-from .rules import PREFERRED
+from .rules import PREFERRED, Action, Step
 from .view import NAME, Sentinel, Server
 
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
@@ -115,26 +115,37 @@ class Survey:
         peers = (*self._servers, *self._sentinels)
         return next(peer.connection for peer in peers if peer.name == name)
 
+    def correct(self, action: Action) -> None:
+        """End the failover of a Sentinel, or tell it of this master as another Sentinel would."""
+        config, sentinel = self._config, self.connection(action.target)
+        if action.step is Step.RESET:
+            sentinel.call("SENTINEL", "RESET", config.master_name)
+            return
+        for other in map(pairs, sentinel.call("SENTINEL", "SENTINELS", config.master_name)[:1]):
+            sender = other["ip"], other["port"], other["runid"], action.epoch
+            master = config.master_name, config.address, config.port, action.epoch
+            sentinel.call("PUBLISH", "__sentinel__:hello", ",".join(map(str, (*sender, *master))))
+
     def _read_sentinel(self, peer: Peer) -> Sentinel:
         questions = ("MASTER", "GET-MASTER-ADDR-BY-NAME", "REPLICAS")
         commands = [("SENTINEL", question, self._config.master_name) for question in questions]
         fields, named, replicas = checked(peer.connection.pipeline(*commands))
-        master = pairs(fields)
-        flags = master["flags"].split(",")
-        is_busy = "failover_in_progress" in flags
+        master, replicas = pairs(fields), list(map(pairs, replicas))
+        flags = {server["ip"]: server["flags"].split(",") for server in (*replicas, master)}
+        is_busy = "failover_in_progress" in flags[master["ip"]]
         return Sentinel(
             name=peer.name,
             master=_address(named[0]),
             epoch=int(master["config-epoch"]),
-            is_down="o_down" in flags,
-            is_promoting=is_busy and named[0] == master["ip"],
-            is_busy=is_busy,
+            is_down="s_down" in flags.get(named[0], ()),
+            replaces=_address(master["ip"]) if is_busy else "",
             is_patient=int(master["down-after-milliseconds"]) > self._config.down_after_ms,
             preferred=tuple(
                 _address(replica["ip"])
-                for replica in map(pairs, replicas)
+                for replica in replicas
                 if replica.get("slave-priority") == str(PREFERRED)
             ),
+            quorum=int(master["quorum"]),
         )
 
 

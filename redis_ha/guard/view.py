@@ -173,9 +173,8 @@ class Sentinel(NamedTuple):
         name: its address and port.
         master: the address of the master that it names.
         epoch: the configuration epoch of that master.
-        is_down: a quorum considers that master down.
-        is_promoting: it runs a failover, and has not promoted a replica yet.
-        is_busy: it runs a failover.
+        is_down: it considers that master down.
+        replaces: the old master, while it runs a failover.
         is_patient: it waits longer than the inventory says, because the master restarts in place.
         preferred: the addresses of the replicas of which it has read the priority 1.
     """
@@ -184,10 +183,15 @@ class Sentinel(NamedTuple):
     master: str
     epoch: int
     is_down: bool = False
-    is_promoting: bool = False
-    is_busy: bool = False
+    replaces: str = ""
     is_patient: bool = False
     preferred: tuple[str, ...] = ()
+    quorum: int = 2
+
+    @property
+    def is_promoting(self) -> bool:
+        """Say whether it runs a failover, and has not promoted a replica yet."""
+        return self.replaces == self.master
 
 
 class View(NamedTuple):
@@ -230,7 +234,9 @@ class View(NamedTuple):
     def named(self) -> str:
         """Return the master of most Sentinels with the newest epoch; empty if none answers."""
         epoch = self.epoch
-        names = sorted(sentinel.master for sentinel in self.sentinels if sentinel.epoch == epoch)
+        newest = [sentinel for sentinel in self.sentinels if sentinel.epoch == epoch]
+        calm = [sentinel for sentinel in newest if not sentinel.replaces]
+        names = sorted(sentinel.master for sentinel in calm or newest)
         return max(names, key=names.count, default="")
 
     @property

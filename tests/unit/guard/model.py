@@ -1,0 +1,544 @@
+"""A small model of servers, disks and Sentinels around the guard's real decision and memory.
+
+A set of writes is a number with one bit for each write. Every node has a Redis, a guard and a
+Sentinel.
+"""
+
+from collections import deque
+from typing import NamedTuple
+
+from redis_ha.guard import rules
+from redis_ha.guard.mark import Mark
+from redis_ha.guard.memory import NOTE_LAG_S, Memory
+from redis_ha.guard.rules import Step
+from redis_ha.guard.view import Report, Sentinel, Server, View
+
+DOWN_AFTER_S, FAILOVER_S, MAX_LAG_S, TILT_S = 2, 10, 2, 30
+UNSYNCED_S = 2
+"""A power cut takes at most so much from the end of the append-only file."""
+
+
+class Data(NamedTuple):
+    writes: int = 0
+    mark: Mark | None = None
+    marked: int = 0
+    """The writes before the mark."""
+
+    @property
+    def unmarked(self):
+        return self.writes & ~self.marked
+
+
+class Redis:
+    """A server with its disk. It is always held: only its guard lets it copy."""
+
+    def __init__(self, world, address):
+        self.world, self.address = world, address
+        self.is_up = self.is_hung = self.is_slow = False
+        self.data = Data()
+        self.disk = [(0, self.data, self.data)]
+        """Each state of the append-only file: its time, its data, and those of its base file."""
+        self.missing = 0
+        self.stop()
+
+    def stop(self):
+        self.is_up = self.is_hung = self.is_master = self.is_running = False
+        self.master = self.link = self.copy = self.down_s = None
+        self.offsets, self.acks, self.priority, self.rewritten_s = (), {}, 0, None
+
+    def start(self, loading_s=0):
+        if not self.is_up:
+            self.is_up, self.author = True, self.world.new_id()
+            self.loaded_s = self.world.now + loading_s
+            _, data, self.base = self.disk[-1]
+            self.missing |= self.data.writes & ~data.writes
+            self.data = data
+
+    @property
+    def is_loading(self):
+        return self.world.now < self.loaded_s
+
+    @property
+    def held_writes(self):
+        return self.disk[-1][1].writes | (self.data.writes if self.is_up else 0)
+
+    def store(self, data):
+        self.data = data
+        if self.rewritten_s is None:
+            self.disk.append((self.world.now, data, self.base))
+
+    def rewrite(self):
+        self.base, self.rewritten_s = self.data, None
+        self.store(self.data)
+
+    def replicas(self):
+        now = self.world.now
+        return [replica for replica, ack_s in self.acks.items() if now - ack_s <= MAX_LAG_S]
+
+    def append(self, data):
+        """Take a write as master; return how many replicas confirm it, None if it is refused."""
+        if not self.is_master or len(self.replicas()) < self.world.min_replicas:
+            return None
+        self.store(data)
+        if self.offsets:
+            (history, offset), *earlier = self.offsets
+            self.offsets = ((history, offset + 1), *earlier)
+        return sum(replica.receive() for replica in list(self.acks))
+
+    def write_mark(self, mark):
+        self.append(Data(self.data.writes, mark, self.data.writes))
+
+    def receive(self):
+        master = self.link
+        if self.is_slow or not self.world.reaches(self, master) or self.is_hung:
+            return False
+        if self.data is not master.data:
+            self.store(master.data)
+        self.offsets = (master.offsets[0], *self.offsets[1:])
+        master.acks[self] = self.world.now
+        return True
+
+    def unlink(self):
+        if self.link:
+            self.link.acks.pop(self, None)
+            self.link, self.down_s = None, self.world.now
+        self.copy = None
+
+    def drop_replicas(self):
+        for replica in self.world.servers:
+            if replica.link is self or (replica.copy and replica.master is self):
+                replica.unlink()
+
+    def promote(self):
+        if not self.is_master:
+            self.unlink()
+            self.is_master, self.master, self.down_s = True, None, None
+            if self.offsets:
+                self.offsets = ((self.world.new_id(), self.offsets[0][1]), self.offsets[0])
+
+    def follow(self, master):
+        if self.is_master or self.master is not master:
+            self.drop_replicas()
+            self.unlink()
+            self.is_master, self.master = False, master
+
+    def handshake(self, master):
+        self.follow(master)
+        self.unlink()
+        if not (master.is_master and self.world.reaches(self, master)):
+            return
+        history, offset = self.offsets[0] if self.offsets else ("", 0)
+        if offset <= dict(master.offsets).get(history, -1):
+            if history != master.offsets[0][0]:
+                self.offsets = ((master.offsets[0][0], offset), self.offsets[0])
+            self.attach()
+            return
+        if not master.is_running:
+            master.is_running, master.offsets = True, ((self.world.new_id(), 1),)
+        self.copy = master.data, master.offsets[:1]
+
+    def attach(self):
+        self.link, self.down_s = self.master, None
+        self.link.acks[self] = self.world.now
+
+    def step(self):
+        if self.rewritten_s is not None and self.world.now >= self.rewritten_s:
+            self.rewrite()
+        if self.link:
+            if not self.receive() and self.world.now - self.link.acks[self] > 60:
+                self.unlink()
+        elif self.copy and not self.is_slow and self.world.reaches(self, self.master):
+            self.world.replace(self, self.copy[0])
+            (self.data, self.offsets), self.copy = self.copy, None
+            self.is_running, self.missing = True, 0
+            self.rewritten_s = self.world.now + self.world.random.choice((0, 0, 1, 6))
+            self.attach()
+            self.guard.attached()
+
+    def tail(self, mark):
+        """Return what the guard would measure in the append-only file."""
+        if mark is None or self.rewritten_s is not None:
+            return -1, False
+        if self.data.marked == self.base.marked and self.base.mark:
+            return (self.data.writes & ~self.base.writes).bit_count(), False
+        return self.data.unmarked.bit_count(), True
+
+    def info(self, report):
+        if self.is_loading:
+            return Server(self.address, self.author, is_loading=True, report=report)
+        syncing = [one.address for one in self.world.servers if one.copy and one.master is self]
+        return Server(
+            self.address,
+            self.author,
+            self.is_master,
+            False,
+            self.data.mark,
+            self.data.writes != 0,
+            self.world.is_large,
+            self.master.address if self.master else "",
+            self.link is not None,
+            self.copy is not None,
+            len(self.acks),
+            tuple(syncing),
+            self.offsets,
+            self.is_running,
+            report,
+        )
+
+
+class Guard:
+    """Does what redis_ha/guard/main.py does, with the model's servers."""
+
+    def __init__(self, world, redis):
+        self.world, self.redis, redis.guard = world, redis, self
+        self.note, self.watched = None, 0
+        """The note on the disk, and the writes that it should vouch for."""
+        self.is_chosen = False
+        self.stop()
+
+    def stop(self):
+        self.memory = self.report = self.situation = self.late = self.first_mark = None
+        self.is_hung = self.is_named = self.keeps = False
+        self.marks = deque()
+
+    def start(self):
+        self.memory = self.memory or Memory(self.note)
+
+    def step(self):
+        redis, world = self.redis, self.world
+        if not self.memory or self.is_hung or not redis.is_up or redis.is_hung:
+            return
+        if self.late:
+            (action, author), self.late = self.late, None
+            if author == redis.author:
+                self.act(action)
+        own = self.look()
+        if own.is_linked:
+            redis.priority = rules.CANDIDATE
+            return
+        action = rules.decide(self.view(own))
+        redis.priority = action.priority
+        if action.step is not Step.WAIT and world.is_rough and world.random.random() < 0.2:
+            self.late = action, redis.author
+            world.late.append(self)
+        else:
+            self.act(action)
+
+    def look(self):
+        redis, now, memory = self.redis, self.world.now, self.memory
+        own = redis.info(None)
+        situation = own.author, own.is_master, own.is_linked, own.is_loading
+        if situation != self.situation:
+            self.situation, self.since_s, self.is_named = situation, now, False
+        if not own.is_loading:
+            memory.observe(own, now, is_rewriting=redis.rewritten_s is not None)
+            self.note = memory.note
+        takes_writes = own.is_master and own.replicas >= self.world.min_replicas
+        is_moving = own.is_linked or takes_writes
+        if is_moving:
+            self.watch()
+        self.is_chosen &= not (own.is_linked or (takes_writes and own.replicas > 0))
+        had, lost = memory.had(own), memory.lost(own)
+        tail = (-1, False) if is_moving or own.is_loading else redis.tail(had or own.loaded)
+        self.report = Report("", lost, had, *tail, is_chosen=self.is_chosen)
+        if not (own.is_running or own.is_loading or lost) and own.loaded:
+            self.world.excuse(redis, redis.missing & ~self.watched)
+            if not tail[1]:
+                self.world.excuse(redis, redis.data.unmarked, "rewritten")
+        return Server(*own[:-1], self.report)
+
+    def watch(self):
+        self.marks.append((self.world.now, self.redis.data.marked))
+        while self.marks[0][0] < self.world.now - NOTE_LAG_S:
+            self.watched = self.marks.popleft()[1]
+
+    def view(self, own):
+        redis, world = self.redis, self.world
+        servers, sentinels = (own,), ()
+        is_calm = self.is_named and own.replicas >= world.min_replicas
+        if not own.is_loading and not (is_calm and world.now - self.surveyed_s < 5):
+            self.surveyed_s = world.now
+            servers = tuple(
+                own if one is redis else one.info(one.guard.report)
+                for one in world.servers
+                if one is redis or world.reaches(redis, one)
+            )
+            sentinels = tuple(one.info() for one in world.sentinels if world.reaches(redis, one))
+        size, waited_s = len(world.servers), world.now - self.since_s
+        now_ms = int((world.now + world.clocks[redis.address]) * 1000)
+        view = View(
+            *(servers, size, world.min_replicas, sentinels, len(world.sentinels)),
+            *(own.address, waited_s, DOWN_AFTER_S, now_ms),
+        )
+        if sentinels:
+            self.is_named = own.is_master and rules.is_agreed(view, own)
+        return view
+
+    def act(self, action):
+        redis, world = self.redis, self.world
+        if action.step is not Step.WAIT and action.step is not Step.LEAD:
+            world.log(f"  {redis.address} {action.step.value} {action.target}")
+        if action.step is Step.LEAD:
+            if rules.is_due(action.mark, redis.data.mark) or redis.data.unmarked:
+                redis.write_mark(action.mark)
+        elif action.step in (Step.JOIN, Step.COPY):
+            self.join(action, world.named[action.target])
+        elif action.step is Step.RESUME:
+            redis.promote()
+        elif action.step is Step.STEP_DOWN and len(redis.acks) < max(1, world.min_replicas):
+            redis.follow(None)
+        elif action.step is Step.RESET:
+            world.sentinels[int(action.target)].reset()
+        elif action.step is Step.ANNOUNCE:
+            world.sentinels[int(action.target)].hear(redis, action.epoch)
+        elif action.step is Step.ASK:
+            world.sentinels[int(action.target)].force()
+            if redis.down_s is not None and world.now - redis.down_s > 10 * DOWN_AFTER_S:
+                redis.promote()
+                redis.follow(None)
+
+    def join(self, action, master):
+        self.first_mark = action.mark
+        if action.step is Step.JOIN:
+            self.keeps, self.alarms = action.keeps, action.alarms
+            self.memory.join()
+            self.report = self.report._replace(tail=-1, is_exact=False)
+            self.redis.handshake(master)
+            if self.redis.link:
+                self.attached()
+
+    def attached(self):
+        """The first mark waits on the master for this moment."""
+        self.redis.receive()
+        if self.memory and not self.is_hung and not self.redis.is_hung:
+            master, mark = self.redis.link, self.first_mark
+            if mark is None and (action := rules.decide(self.copying_view(master))):
+                mark = action.mark
+            if mark:
+                master.write_mark(mark)
+        self.first_mark = None
+
+    def copying_view(self, master):
+        """Return what it saw a moment before its link was up."""
+        redis = self.redis
+        redis.link, ack_s = None, master.acks.pop(redis)
+        view = self.view(redis.info(self.report)._replace(is_running=False))
+        redis.link, master.acks[redis] = master, ack_s
+        return view
+
+
+class Watcher:
+    """A Sentinel. It reads the replicas with a delay, and hears of other Sentinels with one."""
+
+    def __init__(self, world, number, address):
+        self.world, self.number, self.address = world, number, address
+        self.is_up = self.is_hung = False
+        self.forget(world.servers[0])
+
+    def forget(self, master):
+        self.master, self.promoted, self.epoch, self.current = master, None, 0, 0
+        self.stop()
+
+    def stop(self):
+        self.is_up = self.is_hung = False
+        self.master = self.promoted or self.master
+        self.reset()
+        self.tilt_s = 0
+
+    def start(self):
+        if not self.is_up:
+            self.is_up = True
+            self.reset()
+
+    def reset(self):
+        self.seen_s = self.was_master_s = self.world.now
+        self.down_s = self.failover = self.promoted = None
+        self.retry_s, self.ranks = 0, {}
+
+    def is_down(self):
+        others = (one for one in self.world.sentinels if one.master is self.master)
+        agreeing = sum(one.down_s is not None and self.world.reaches(self, one) for one in others)
+        return self.down_s is not None and agreeing > len(self.world.sentinels) // 2
+
+    def info(self):
+        return Sentinel(
+            str(self.number),
+            (self.promoted or self.master).address,
+            self.epoch,
+            self.promoted not in self.ranks if self.promoted else self.down_s is not None,
+            self.master.address if self.failover else "",
+            False,
+            tuple(one.address for one, rank in self.ranks.items() if rank[0] == rules.PREFERRED),
+            len(self.world.sentinels) // 2 + 1,
+        )
+
+    def step(self):
+        world, now = self.world, self.world.now
+        if not (world.is_rough and world.random.random() < 0.3):
+            self.read()
+        if now < self.tilt_s:
+            return
+        is_down = now - self.seen_s >= DOWN_AFTER_S or now - self.was_master_s > DOWN_AFTER_S + 4
+        self.down_s = (self.down_s or now) if is_down else None
+        if self.failover:
+            self.reconfigure() if self.promoted else self.select()
+        elif is_down and now >= self.retry_s and self.is_down():
+            self.elect()
+        elif not is_down and self.was_master_s == now and now >= self.retry_s:
+            self.correct()
+
+    def read(self):
+        world, now = self.world, self.world.now
+        for other in world.sentinels:
+            if other.current >= self.current and other is not self and world.reaches(self, other):
+                self.current = other.current
+            if other.epoch > self.epoch and world.reaches(self, other):
+                self.hear(other.promoted or other.master, other.epoch)
+        for server in world.servers:
+            if not world.reaches(self, server):
+                self.ranks.pop(server, None)
+            elif server is self.master:
+                self.seen_s = now
+                self.was_master_s = now if server.is_master else min(self.was_master_s, now - 0.01)
+            elif not server.is_master or server is self.promoted:
+                self.ranks[server] = server.priority, -(server.offsets or ((0, 0),))[0][1]
+
+    def hear(self, master, epoch):
+        if epoch > self.epoch:
+            self.epoch, self.current = epoch, max(epoch, self.current)
+            self.switch(master)
+
+    def switch(self, master):
+        if master is not self.master:
+            self.master = master
+            self.reset()
+
+    def elect(self):
+        world = self.world
+        self.current += 1
+        self.retry_s = world.now + 2 * FAILOVER_S
+        voters = [
+            one
+            for one in world.sentinels
+            if world.reaches(self, one) and one.master is self.master and one.current < self.current
+        ]
+        for voter in voters:
+            voter.current, voter.retry_s = self.current, self.retry_s
+        if len(voters) + 1 > len(world.sentinels) // 2:
+            self.failover = self.current, world.now
+
+    def force(self):
+        if self.is_up and not self.failover and self.candidates():
+            self.current += 1
+            self.failover, self.retry_s = (self.current, self.world.now), self.world.now + 20
+
+    def candidates(self):
+        now = self.world.now
+        longest_s = 10 * DOWN_AFTER_S + now - (self.down_s or now)
+        return [
+            server
+            for server, (priority, _) in self.ranks.items()
+            if priority and now - (server.down_s or now) <= longest_s
+        ]
+
+    def select(self):
+        best = min(self.candidates(), key=self.ranks.get, default=None)
+        if best and self.world.reaches(self, best) and not best.is_loading:
+            self.world.log(f"  Sentinel {self.number} promotes {best.address}")
+            best.promote()
+            self.promoted, self.epoch, self.told = best, self.failover[0], {best}
+        else:
+            self.failover = None
+
+    def reconfigure(self):
+        world, new = self.world, self.promoted
+        others = [one for one in self.ranks if one is not new]
+        for server in others:
+            if server not in self.told and world.reaches(self, server):
+                self.told.add(server)
+                server.follow(new)
+        is_over = world.now - self.failover[1] > FAILOVER_S
+        if world.reaches(self, new) and (is_over or all(one.link is new for one in others)):
+            self.switch(new)
+
+    def correct(self):
+        """Make other masters and their replicas follow, if they stay as they are for a while."""
+        world = self.world
+        for server in world.servers:
+            is_wrong = server is not self.master and server.master is not self.master
+            if is_wrong and world.reaches(self, server) and world.random.random() < 0.15:
+                server.follow(self.master)
+
+
+class World:
+    """The nodes, the network, and the writes of clients."""
+
+    def __init__(self, random, size, min_replicas):
+        self.random, self.min_replicas = random, min_replicas
+        self.now, self.ids, self.lines, self.late = 1000.0, 0, [], []
+        self.is_rough, self.is_large = False, random.random() < 0.3
+        self.servers = [Redis(self, f"redis{number + 1}") for number in range(size)]
+        self.named = {server.address: server for server in self.servers}
+        self.clocks = dict.fromkeys(self.named, 0)
+        self.guards = [Guard(self, server) for server in self.servers]
+        places = [*self.named, "witness"][: size | 1]
+        self.sentinels = [Watcher(self, number, place) for number, place in enumerate(places)]
+        self.actors = [*self.guards, *self.sentinels, *self.servers]
+        self.cut = frozenset()
+        self.next_write, self.confirmed = 1, 0
+        self.excused = {}
+        """By reason: the confirmed writes that may be lost."""
+        self.unkept = self.unreported = 0
+
+    def log(self, text):
+        self.lines.append((self.now, text))
+
+    def new_id(self):
+        self.ids += 1
+        return str(self.ids)
+
+    def reaches(self, one, other):
+        return (
+            other.is_up
+            and not other.is_hung
+            and (not self.cut or (one.address, other.address) not in self.cut)
+        )
+
+    def excuse(self, server, writes, reason="unnoticed"):
+        if writes:
+            self.excused[reason] = self.excused.get(reason, 0) | writes
+
+    def replace(self, server, data):
+        """Note the confirmed writes that a copy replaces without a trace."""
+        lost = server.data.writes & ~server.master.data.writes & self.confirmed
+        self.unkept |= 0 if server.guard.keeps else lost
+        self.unreported |= 0 if server.guard.keeps and server.guard.alarms else lost
+
+    def write(self):
+        """Let a client write to every master; say whether one write was confirmed."""
+        before = self.confirmed
+        for server in self.servers:
+            if server.is_master and not server.is_hung:
+                bit, data = self.next_write, server.data
+                self.next_write <<= 1
+                copies = server.append(Data(data.writes | bit, data.mark, data.marked))
+                if copies is not None and copies >= self.min_replicas:
+                    self.confirmed |= bit
+                    self.log(f"  {server.address} confirms write {bit.bit_length()}")
+        return self.confirmed != before
+
+    def run(self, actors):
+        for actor in actors:
+            if type(actor) is Guard or (actor.is_up and not actor.is_hung):
+                actor.step()
+
+    def advance(self, seconds):
+        """Let time pass. A guard does not act on a decision that is older than a second."""
+        self.now += seconds
+        while self.late:
+            guard = self.late.pop()
+            guard.late = guard.late if seconds <= 1 and not guard.is_hung else None
+        for server in self.servers:
+            if server.is_master and not server.is_hung:
+                for replica in server.acks:
+                    replica.receive()
