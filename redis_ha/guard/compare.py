@@ -33,14 +33,22 @@ def _covers_by_offsets(one: Server, other: Server) -> bool | None:
 
 
 def _covers_tail(one: Server, other: Server) -> bool:
-    """Compare the writes after the same mark. Offsets also count pings, and tails do not."""
+    """Compare the writes after the same mark. Offsets also count pings, and tails do not.
+
+    A file that was rewritten since the mark may hide writes. It counts as the longer one, unless
+    only the other file shows any.
+    """
     by_offsets = _covers_by_offsets(one, other)
     own, theirs = one.report or NO_REPORT, other.report or NO_REPORT
     if by_offsets or (own.is_exact and theirs.is_exact):
         return by_offsets or own.tail >= theirs.tail
-    if by_offsets is False or (own.is_exact and own.tail < theirs.tail):
+    if by_offsets is False:
         return False
-    return theirs.tail >= 0 or one.is_running or not other.is_running
+    if theirs.tail < 0:
+        return one.is_running or not other.is_running
+    if own.is_exact:
+        return own.tail > theirs.tail == 0
+    return own.tail > 0 or theirs.tail == 0
 
 
 def enough(size: int, min_replicas: int) -> int:
@@ -138,19 +146,18 @@ def next_mark(view: View, master: Server) -> Mark:
 
 def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, bool]:
     """Say whether a copy of a master may replace writes that it lacks, and confirmed ones."""
-    mark, own = master.mark, server.mark
+    mark, own, report = master.mark, server.mark, server.report or NO_REPORT
     if server.is_empty or _covers_by_offsets(master, server):
         return False, False
     if mark is None or own is None:
         return not covers(master, server), False
-    if mark.set_id != own.set_id:
-        return True, True
+    if mark.set_id != own.set_id or own.author == master.author:
+        return (mark.set_id != own.set_id,) * 2
+    if mark.author != master.author:
+        mark = next_mark(view, master)
+    position, start = (own.reign, own.time_ms), (mark.parent_reign, mark.parent_ms)
+    is_lacking = (position, report.tail) > (start, mark.parent_tail)
+    # A mark does not tell where earlier reigns ended, nor a rewritten file its tail.
+    is_unknown = own.reign < mark.parent_reign or (position == start and not report.is_exact)
     is_promised = view.min_replicas >= max(1, view.size // 2)
-    if mark.author != master.author or (mark.reign, mark.author) == (own.reign, own.author):
-        is_lacking = not covers(master, server)
-        return is_lacking, is_lacking and is_promised and not is_proven(view, master)
-    position = own.reign, own.time_ms, (server.report or NO_REPORT).tail
-    is_lacking = position > (mark.parent_reign, mark.parent_ms, mark.parent_tail)
-    # A mark does not tell where earlier reigns ended.
-    may_lack = is_lacking or own.reign < mark.parent_reign
-    return may_lack, is_lacking and is_promised and not mark.is_sure
+    return is_lacking or is_unknown, is_lacking and is_promised and not mark.is_sure

@@ -171,10 +171,17 @@ class Guard:
         info = self.own.info
         if int(info.get("aof_buffer_length", 0)):
             return -1, False
-        state = mark, self.author, info[CHANGES], info.get("aof_current_size")
+        state = (
+            mark,
+            self.author,
+            info[CHANGES],
+            info.get("aof_current_size"),
+            self.own.is_rewriting,
+        )
         if state != self.tail[0]:
             self.tail = state, disk.measure_tail(self.own.settings, mark)
-        return self.tail[1]
+        # The file that follows a full copy is not in the manifest before its rewrite has ended.
+        return (-1, False) if self.own.is_rewriting and not self.tail[1][1] else self.tail[1]
 
     def _is_chosen(self, server: Server) -> bool:
         """An operator's choice holds for one Redis process, until it is master or replica."""

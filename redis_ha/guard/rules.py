@@ -105,7 +105,9 @@ def _correct_sentinel(view: View, own: Server) -> Action | None:
 
     Two failovers that overlap lead there. It also never ends one while the new master is down.
     """
-    if view.named != own.address or own.replicas < max(1, view.min_replicas):
+    named = view.server(view.named)
+    is_ours = named is own or (named and named.is_linked and named.follows == own.address)
+    if not is_ours or own.replicas < max(1, view.min_replicas):
         return None
     for one in view.sentinels:
         if one.epoch == view.epoch and one.master != own.address:
@@ -218,7 +220,7 @@ def _is_master_gone(view: View, own: Server) -> bool:
         return True
     if named and own.is_running and not compare.is_patient(view):
         return view.waited_s >= view.down_after_s / 2
-    votes = sum(sentinel.is_down for sentinel in view.sentinels if sentinel.master == view.named)
+    votes = sum(sentinel.is_down for sentinel in view.sentinels if sentinel.epoch == view.epoch)
     is_down = votes >= view.sentinels[0].quorum
     return is_down and view.waited_s >= view.down_after_s + SENTINEL_S
 

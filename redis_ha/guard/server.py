@@ -25,7 +25,8 @@ class OwnServer:
         self.info: dict[str, str] = {}
         self.settings: dict[str, str] = {}
         self._config = config
-        self._marked_changes = ""
+        self._online = 0
+        self._marked = "", 0
 
     def read(self) -> Server:
         """Read its state and settings."""
@@ -33,7 +34,9 @@ class OwnServer:
         info, settings, reply = self.connection.pipeline(*commands)
         checked([info, settings])
         self.info, self.settings = parse_info(info), pairs(settings)
-        return parse_server(self._config.address, self.info, reply)
+        server = parse_server(self._config.address, self.info, reply)
+        self._online = server.replicas
+        return server
 
     def publish(self, report: Report) -> None:
         """Tell the other guards a report, if it is new."""
@@ -85,8 +88,12 @@ class OwnServer:
 
     @property
     def has_changed(self) -> bool:
-        """Say whether data have changed since the last mark. A snapshot resets the count."""
-        return self.info[CHANGES] not in ("0", self._marked_changes)
+        """Say whether data have changed since the last mark, or a replica has copied them.
+
+        A copy has the mark in its base file, which hides later writes. A snapshot resets the count.
+        """
+        changes, online = self._marked
+        return self.info[CHANGES] not in ("0", changes) or self._online != online
 
     @property
     def is_rewriting(self) -> bool:
@@ -95,7 +102,7 @@ class OwnServer:
     def write_mark(self, new: mark.Mark) -> None:
         """Write a mark."""
         _, info = checked(self.connection.pipeline(new.command, ("INFO", "persistence")))
-        self._marked_changes = parse_info(info)[CHANGES]
+        self._marked = parse_info(info)[CHANGES], self._online
 
     def transaction(self, *commands: Command) -> None:
         """Run commands without others in between."""

@@ -68,7 +68,7 @@ class Redis:
             self.disk.append((self.world.now, data, self.base))
 
     def rewrite(self):
-        self.base, self.rewritten_s = self.data, None
+        self.base = self.data
         self.store(self.data)
 
     def replicas(self):
@@ -143,14 +143,14 @@ class Redis:
 
     def step(self):
         if self.rewritten_s is not None and self.world.now >= self.rewritten_s:
-            self.rewrite()
+            self.rewritten_s = None
+            self.store(self.data)
         if self.link:
             if not self.receive() and self.world.now - self.link.acks[self] > 60:
                 self.unlink()
         elif self.copy and not self.is_slow and self.world.reaches(self, self.master):
-            self.world.replace(self, self.copy[0])
             (self.data, self.offsets), self.copy = self.copy, None
-            self.is_running, self.missing = True, 0
+            self.is_running, self.missing, self.base = True, 0, self.data
             self.rewritten_s = self.world.now + self.world.random.choice((0, 0, 1, 6))
             self.attach()
             self.guard.attached()
@@ -159,7 +159,7 @@ class Redis:
         """Return what the guard would measure in the append-only file."""
         if mark is None or self.rewritten_s is not None:
             return -1, False
-        if self.data.marked == self.base.marked and self.base.mark:
+        if mark == self.base.mark:
             return (self.data.writes & ~self.base.writes).bit_count(), False
         return self.data.unmarked.bit_count(), True
 
@@ -198,8 +198,8 @@ class Guard:
 
     def stop(self):
         self.memory = self.report = self.situation = self.late = self.first_mark = None
-        self.is_hung = self.is_named = self.keeps = False
-        self.marks = deque()
+        self.is_hung = self.is_named = False
+        self.marks, self.online = deque(), 0
 
     def start(self):
         self.memory = self.memory or Memory(self.note)
@@ -243,8 +243,8 @@ class Guard:
         self.report = Report("", lost, had, *tail, is_chosen=self.is_chosen)
         if not (own.is_running or own.is_loading or lost) and own.loaded:
             self.world.excuse(redis, redis.missing & ~self.watched)
-            if not tail[1]:
-                self.world.excuse(redis, redis.data.unmarked, "rewritten")
+        if not (is_moving or own.is_loading or tail[1]):
+            self.world.excuse(redis, redis.data.unmarked, "rewritten")
         return Server(*own[:-1], self.report)
 
     def watch(self):
@@ -279,8 +279,10 @@ class Guard:
         if action.step is not Step.WAIT and action.step is not Step.LEAD:
             world.log(f"  {redis.address} {action.step.value} {action.target}")
         if action.step is Step.LEAD:
-            if rules.is_due(action.mark, redis.data.mark) or redis.data.unmarked:
+            changes = redis.data.unmarked, len(redis.acks)
+            if rules.is_due(action.mark, redis.data.mark) or changes != (0, self.online):
                 redis.write_mark(action.mark)
+                self.online = len(redis.acks)
         elif action.step in (Step.JOIN, Step.COPY):
             self.join(action, world.named[action.target])
         elif action.step is Step.RESUME:
@@ -300,7 +302,8 @@ class Guard:
     def join(self, action, master):
         self.first_mark = action.mark
         if action.step is Step.JOIN:
-            self.keeps, self.alarms = action.keeps, action.alarms
+            self.world.kept |= self.redis.data.writes * action.keeps
+            self.world.reported |= self.redis.data.writes * action.alarms
             self.memory.join()
             self.report = self.report._replace(tail=-1, is_exact=False)
             self.redis.handshake(master)
@@ -400,7 +403,9 @@ class Watcher:
             elif server is self.master:
                 self.seen_s = now
                 self.was_master_s = now if server.is_master else min(self.was_master_s, now - 0.01)
-            elif not server.is_master or server is self.promoted:
+            elif server.is_master:  # its INFO has no priority
+                self.ranks.setdefault(server, (rules.CANDIDATE, 0))
+            else:
                 self.ranks[server] = server.priority, -(server.offsets or ((0, 0),))[0][1]
 
     def hear(self, master, epoch):
@@ -488,7 +493,8 @@ class World:
         self.next_write, self.confirmed = 1, 0
         self.excused = {}
         """By reason: the confirmed writes that may be lost."""
-        self.unkept = self.unreported = 0
+        self.kept = self.reported = 0
+        """The writes in files that guards have kept, and in those with an alarm."""
 
     def log(self, text):
         self.lines.append((self.now, text))
@@ -507,12 +513,6 @@ class World:
     def excuse(self, server, writes, reason="unnoticed"):
         if writes:
             self.excused[reason] = self.excused.get(reason, 0) | writes
-
-    def replace(self, server, data):
-        """Note the confirmed writes that a copy replaces without a trace."""
-        lost = server.data.writes & ~server.master.data.writes & self.confirmed
-        self.unkept |= 0 if server.guard.keeps else lost
-        self.unreported |= 0 if server.guard.keeps and server.guard.alarms else lost
 
     def write(self):
         """Let a client write to every master; say whether one write was confirmed."""

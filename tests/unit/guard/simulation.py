@@ -287,16 +287,20 @@ def check_writes(world, outcomes):
     if world.min_replicas < max(1, len(world.servers) // 2):
         return
     lost = world.confirmed & ~world.sentinels[0].master.data.writes
-    for reason in ("destroyed", "chosen", "unnoticed", "rewritten"):
+    lost &= ~world.excused.get("destroyed", 0)
+    replaced = lost
+    for reason in ("chosen", "unnoticed", "rewritten"):
         if lost & world.excused.get(reason, 0):
             outcomes[f"lost: {reason}"] += 1
             lost &= ~world.excused[reason]
     if lost:
         raise Violation(f"the confirmed write {lost.bit_length()} is lost")
-    if world.unkept:
-        outcomes["unkept"] += 1
-    if world.unreported:
-        outcomes["unreported"] += 1
+    if replaced & ~world.kept:
+        outcomes["lost without kept files"] += 1
+        if not replaced & world.excused.get("rewritten", 0):
+            raise Violation(f"a copy replaced write {replaced.bit_length()}, and kept no files")
+    if replaced & ~world.reported:
+        outcomes["lost without an alarm"] += 1
 
 
 def check_healthy_is_true(world):

@@ -1,0 +1,116 @@
+"""The guard's rules lose no confirmed write in the simulation, and simpler ones do."""
+
+from collections import Counter
+
+import pytest
+
+from redis_ha.guard import compare, rules
+from redis_ha.guard.memory import Memory
+from redis_ha.guard.rules import NEVER, Action, Step
+from redis_ha.guard.view import Server
+from tests.unit.guard import simulation
+from tests.unit.guard.simulation import Violation
+
+SEQUENCES = 600
+
+
+def search(count):
+    for seed in range(count):
+        simulation.run(seed, Counter())
+
+
+def test_no_sequence_violates_a_check():
+    search(SEQUENCES)
+
+
+def newer_server_deposes_the_master(monkeypatch):
+    """The set goes back to a server that returns with writes that the master lacks."""
+    covers = compare.covers
+
+    def by_parent(one, other):
+        mark, own = one.mark, other.mark
+        if mark and own and own.reign == mark.parent_reign and own.time_ms > mark.parent_ms:
+            return False
+        if mark and own and mark.reign == own.parent_reign and mark.time_ms > own.parent_ms:
+            return True
+        return covers(one, other)
+
+    def as_master(view, own, real=rules._as_master):
+        is_behind = not all(by_parent(own, other) for other in view.servers)
+        return Action(Step.STEP_DOWN, NEVER) if is_behind else real(view, own)
+
+    monkeypatch.setattr(compare, "covers", by_parent)
+    monkeypatch.setattr(rules, "_as_master", as_master)
+
+
+def every_server_counts_as_intact(monkeypatch):
+    monkeypatch.setattr(Server, "is_intact", property(lambda server: not server.is_loading))
+
+
+def mark_has_no_reign(monkeypatch):
+    monkeypatch.setattr(compare.Mark, "order", property(lambda mark: (mark.time_ms,)))
+
+
+def mark_starts_again_after_function_flush(monkeypatch):
+    def lead(view, own):
+        mark = compare.next_mark(view, own)
+        is_flushed = own.mark and not own.loaded
+        return Action(Step.LEAD, mark=mark._replace(reign=0, time_ms=0) if is_flushed else mark)
+
+    monkeypatch.setattr(rules, "_lead", lead)
+    monkeypatch.setattr(Memory, "_is_new", lambda memory, server, mark: server.is_running)
+
+
+def equal_marks_are_equal_data(monkeypatch):
+    monkeypatch.setattr(compare, "_covers_tail", lambda one, other: True)
+
+
+def replica_joins_any_master(monkeypatch):
+    """So it is without holds, or with a hold only at the start. It loses writes in a stall."""
+    monkeypatch.setattr(rules, "may_lead", lambda view, master: True)
+
+
+def failovers_overlap(monkeypatch):
+    """The guard asks while a Sentinel still runs one, and does not correct the Sentinels."""
+
+    def any_sentinel(view, own):
+        return next((one.name for one in view.sentinels if not one.replaces), "")
+
+    monkeypatch.setattr(rules, "_sentinel_to_ask", any_sentinel)
+    monkeypatch.setattr(rules, "_correct_sentinel", lambda view, own: None)
+
+
+def guard_never_asks_for_a_failover(monkeypatch):
+    monkeypatch.setattr(rules, "_sentinel_to_ask", lambda view, own: "")
+
+
+@pytest.mark.parametrize(
+    ("simplify", "violation"),
+    [
+        (newer_server_deposes_the_master, "is lost"),
+        (every_server_counts_as_intact, "is lost"),
+        (mark_has_no_reign, "is lost"),
+        (mark_starts_again_after_function_flush, "is lost"),
+        (equal_marks_are_equal_data, "is lost"),
+        (replica_joins_any_master, "is lost"),
+        (failovers_overlap, "up asks"),
+        (guard_never_asks_for_a_failover, "no master takes writes"),
+    ],
+)
+def test_simulation_finds_the_fault_of_a_simpler_rule(simplify, violation, monkeypatch):
+    simplify(monkeypatch)
+
+    def has_it(seed):
+        try:
+            simulation.run(seed, Counter())
+        except Violation as error:
+            return violation in str(error).splitlines()[0]
+        return False
+
+    assert any(map(has_it, range(5000)))
+
+
+def test_violation_names_the_seed_and_the_steps(monkeypatch):
+    replica_joins_any_master(monkeypatch)
+    with pytest.raises(Violation, match=r"(?s)^seed \d+ \(\d nodes.*redis\d confirms write"):
+        search(SEQUENCES)
