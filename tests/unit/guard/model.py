@@ -289,13 +289,18 @@ class Guard:
             redis.promote()
         elif action.step is Step.STEP_DOWN and len(redis.acks) < max(1, world.min_replicas):
             redis.follow(None)
-        elif action.step is Step.RESET:
-            world.sentinels[int(action.target)].reset()
+        elif action.step in (Step.RESET, Step.ANNOUNCE, Step.ASK):
+            self.tell(action, world.sentinels[int(action.target)])
+
+    def tell(self, action, sentinel):
+        redis = self.redis
+        if action.step is Step.RESET:
+            sentinel.reset()
         elif action.step is Step.ANNOUNCE:
-            world.sentinels[int(action.target)].hear(redis, action.epoch)
-        elif action.step is Step.ASK:
-            world.sentinels[int(action.target)].force()
-            if redis.down_s is not None and world.now - redis.down_s > 10 * DOWN_AFTER_S:
+            sentinel.hear(redis, action.epoch)
+        else:
+            sentinel.force()
+            if redis.down_s is not None and self.world.now - redis.down_s > 10 * DOWN_AFTER_S:
                 redis.promote()
                 redis.follow(None)
 

@@ -158,15 +158,16 @@ def reset_sentinels(world, node):
             sentinel.start()
 
 
-FAULTS = {
-    **{crash: 4, restart: 5, stop_machine: 3, cut_power: 3, cut_all_power: 2},
-    **{boot: 14, boot_with_wrong_clock: 1, wake: 6, mend_network: 3},
-    **{empty_disk: 2, reinstall: 1, set_disk_back: 2, lose_note: 0.5},
-    **{hang: 4, hang_machine: 1, lag: 4, kill_guard: 1, hang_guard: 1},
-    **{cut_off: 2, cut_one_link: 1, flush_functions: 1, rewrite_file: 1},
-    **{tilt_sentinels: 0.3, reset_sentinels: 0.3},
-}
-"""With their weights."""
+FAULTS = (
+    *(crash, restart, hang, lag) * 8,
+    *(stop_machine, cut_power) * 6,
+    *(cut_all_power, empty_disk, set_disk_back, cut_off) * 4,
+    *(reinstall, hang_machine, kill_guard, hang_guard, cut_one_link) * 2,
+    *(flush_functions, rewrite_file, boot_with_wrong_clock) * 2,
+    *(lose_note, tilt_sentinels, reset_sentinels),
+    *(boot, boot, boot, boot, boot, wake, wake, mend_network) * 6,
+)
+"""The more often one is listed, the more often it is drawn."""
 REPAIRS = (boot, boot_with_wrong_clock, wake)
 
 
@@ -194,7 +195,7 @@ def disturb(world, faults):
     """Let all act in any order, with faults and writes at any moment in between."""
     random, actors = world.random, world.actors[:]
     world.is_rough = True
-    for fault in random.choices(list(faults), faults.values(), k=FAULT_COUNT):
+    for fault in random.choices(faults, k=FAULT_COUNT):
         random.shuffle(actors)
         moment = random.randrange(len(actors))
         world.run(actors[:moment])

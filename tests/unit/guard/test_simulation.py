@@ -85,29 +85,33 @@ def guard_never_asks_for_a_failover(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("simplify", "violation"),
+    ("simplify", "faults", "violation"),
     [
-        (newer_server_deposes_the_master, "is lost"),
-        (every_server_counts_as_intact, "is lost"),
-        (mark_has_no_reign, "is lost"),
-        (mark_starts_again_after_function_flush, "is lost"),
-        (equal_marks_are_equal_data, "is lost"),
-        (replica_joins_any_master, "is lost"),
-        (failovers_overlap, "up asks"),
-        (guard_never_asks_for_a_failover, "no master takes writes"),
+        (newer_server_deposes_the_master, "cut_off mend_network", "is lost"),
+        (every_server_counts_as_intact, "lag empty_disk crash boot", "is lost"),
+        (mark_has_no_reign, "cut_off cut_all_power boot_with_wrong_clock boot", "is lost"),
+        (mark_starts_again_after_function_flush, "flush_functions lag restart", "is lost"),
+        (equal_marks_are_equal_data, "kill_guard lag restart wake", "is lost"),
+        (replica_joins_any_master, "lag hang wake", "is lost"),
+        (failovers_overlap, "lag hang wake", "up asks"),
+        (guard_never_asks_for_a_failover, "tilt_sentinels crash", "no master takes writes"),
     ],
 )
-def test_simulation_finds_the_fault_of_a_simpler_rule(simplify, violation, monkeypatch):
-    simplify(monkeypatch)
+def test_simulation_finds_the_fault_of_a_simpler_rule(simplify, faults, violation, monkeypatch):
+    faults = [getattr(simulation, name) for name in faults.split()]
 
     def has_it(seed):
         try:
-            simulation.run(seed, Counter())
+            simulation.run(seed, Counter(), faults)
         except Violation as error:
             return violation in str(error).splitlines()[0]
         return False
 
-    assert any(map(has_it, range(5000)))
+    with monkeypatch.context() as patch:
+        simplify(patch)
+        seed = next(filter(has_it, range(SEQUENCES)), None)
+    assert seed is not None
+    simulation.run(seed, Counter(), faults)
 
 
 def test_violation_names_the_seed_and_the_steps(monkeypatch):
