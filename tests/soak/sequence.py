@@ -76,10 +76,12 @@ class Plan:
 
     def _take_steps(self, trial: Trial) -> None:
         with trial.writer.running():
-            for step in ("write", *self.steps, "up", "status"):
+            for step in ("write", *self.steps, "up"):
                 _shorten_periods(trial.nodes)
                 trial.nodes.log(step)
                 take(trial, step)
+            trial.check_whole()
+            trial.check_healthy()
         trial.check_writes()
 
 

@@ -57,6 +57,12 @@ def test_up_that_fails_does_not_end_the_state(trial: Trial) -> None:
         trial.check_up()
 
 
+def test_set_that_stays_unhealthy_has_not_reached_its_end(trial: Trial) -> None:
+    trial.nodes.kill(["redis1"], REDIS)
+    with pytest.raises(Violation, match=r"`up` does not end the state: .*redis1"):
+        trial.check_whole(timeout_s=0)
+
+
 def test_up_may_not_ask_about_a_whole_set(trial: Trial, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Nodes, "run", lambda *_: Result(2, "", "redis-ha: `up --data-from NODE`"))
     with pytest.raises(Violation, match="`up` asks without need"):

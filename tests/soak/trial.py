@@ -12,7 +12,7 @@ from tests.soak.disk import Disk
 from tests.soak.nodes import MACHINE, REDIS, Nodes, Setup
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 
-QUESTION = "--data-from"
+QUESTION, ACKNOWLEDGE = "--data-from", "--acknowledge"
 
 
 class Violation(Exception):
@@ -104,6 +104,18 @@ class Trial:
         if result.status:
             raise Violation("`up` does not end the state", _last_lines(result))
         self.damaged.clear()
+
+    def check_whole(self, timeout_s: float = RETURNS_S) -> None:
+        """Check that `status` is healthy after `up`, once an operator has acknowledged alarms."""
+
+        def problems() -> list[str]:
+            found = self.run("status", "--json").record["problems"]
+            if any(ACKNOWLEDGE in problem for problem in found):
+                self.run("heal", ACKNOWLEDGE)
+            return found
+
+        if found := poll(problems, accept=[].__eq__, timeout_s=timeout_s, interval_s=1):
+            raise Violation("`up` does not end the state", "; ".join(found))
 
     def check_healthy(self, timeout_s: float = RETURNS_S) -> None:
         """Check that a set that `status` calls healthy replaces its master."""

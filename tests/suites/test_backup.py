@@ -7,7 +7,7 @@ import pytest
 
 from redis_ha import report
 from redis_ha.backup import rdb, restore
-from redis_ha.cluster import query
+from redis_ha.cluster import query, wait
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
@@ -16,6 +16,7 @@ from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes.environment import Environment
 from tests.suites.output import print_round
+from tests.suites.without_guards import without_guards
 from tests.suites.writes_under_load import under_load
 
 KEYS, PREFIX = 500, "backup:"
@@ -137,16 +138,11 @@ def test_no_backup_comes_from_the_master(environment: Environment, tmp_path: Pat
     replicas = [
         environment.node(server.name) for server in query.read_snapshot(environment).replicas
     ]
-    before = {}
-    for node in replicas:
-        with redis_client(environment, node) as client:
-            before[node.name] = send(client, "ROLE")[1:3]
-            send(client, "REPLICAOF", "127.0.0.1", "1")
-    try:
-        with pytest.raises(CheckFailed, match="no replica is in sync"):
-            rdb.take(environment, tmp_path)
-    finally:
+    with without_guards(*replicas):
         for node in replicas:
             with redis_client(environment, node) as client:
-                send(client, "REPLICAOF", *map(str, before[node.name]))
+                send(client, "REPLICAOF", "127.0.0.1", "1")
+        with pytest.raises(CheckFailed, match="no replica is in sync"):
+            rdb.take(environment, tmp_path)
+    wait.wait_healthy(environment)
     assert list(tmp_path.iterdir()) == []

@@ -207,6 +207,7 @@ def sentinel_user(environment: Environment) -> str:
 def second_master(target: Target) -> Iterator[float]:
     """Turn the target into a second master that refuses commands of Sentinels, also afterwards."""
     (replica,) = target.nodes
+    hold_and_kill(replica.node, "guard")
     with redis_client(target.environment, replica.node) as client:
         send(client, "REPLICAOF", "NO", "ONE")
         send(client, "ACL", "SETUSER", sentinel_user(target.environment), "-replicaof", "-slaveof")
@@ -261,13 +262,14 @@ def two_masters(environment: Environment) -> Iterator[Callable[[str], Round]]:
 
 
 def restore_roles(environment: Environment, master: Node) -> None:
-    """Let every node replicate from the master again, and start the Sentinels."""
+    """Let every node replicate from the master again, and start guards and Sentinels."""
     for node in environment.redis_nodes:
         with redis_client(environment, node) as client:
             right = "+slaveof" if environment.accounts.has_users else "+@all"
             send(client, "ACL", "SETUSER", sentinel_user(environment), right)
             if node is not master:
                 send(client, "REPLICAOF", master.address, str(environment.topology.redis.port))
+        node.units.start("guard")
     on_sentinels(environment, lambda node, unit: node.units.start(unit))
 
 

@@ -2,7 +2,6 @@
 
 import os
 import re
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -13,7 +12,6 @@ from redis_ha import recover
 from redis_ha import report as report_module
 from redis_ha.cluster import config_file, processes, query, wait
 from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.data import ReplicationNote
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import NotStarted, RedisHaError, Unreachable
@@ -24,7 +22,6 @@ from redis_ha.providers import supervisor
 from redis_ha.provision import apply, plan
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.scripts import Step
-from redis_ha.roles.redis import NOTES
 from redis_ha.wait import wait_until
 from tests.alike import addressed, elsewhere
 
@@ -135,13 +132,6 @@ def damage_replica(environment: Environment, command: str) -> Node:
     """Stop Redis on a replica, and run a command that damages its newest data file, `FILE`."""
     node = environment.node(wait.wait_healthy(environment).replicas[0].name)
     folder = node.path("/var/lib/redis/appendonlydir")
-    path, start_s = node.path(NOTES), time.time()
-    wait_until(  # otherwise the snapshot of the last copy could come from an operator
-        lambda: ReplicationNote.read(node.read(path)[path] or ""),
-        accept=lambda note: note is not None and note.time > start_s,
-        what="a note about the data",
-        timeout_s=30,
-    )
     node.units.hold("redis")
     node.units.kill("redis")
     kind = "base.rdb" if "base" in command else "incr.aof"

@@ -8,6 +8,7 @@ from redis_ha.errors import TimedOut
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import checks
 from tests.suites.conftest import SaveRecord
+from tests.suites.without_guards import without_guards
 
 
 def test_write_and_read_measures_every_replica(
@@ -27,12 +28,8 @@ def test_write_and_read_fails_if_a_replica_does_not_replicate(
 ) -> None:
     monkeypatch.setattr(checks, "ARRIVES_S", 1)
     replica = environment.node(query.read_snapshot(environment).replicas[0].name)
-    with redis_client(environment, replica) as client:
-        master_host, master_port = send(client, "ROLE")[1:3]
+    with without_guards(replica), redis_client(environment, replica) as client:
         send(client, "REPLICAOF", "127.0.0.1", "1")
-        try:
-            with pytest.raises(TimedOut, match=replica.name):
-                checks.write_and_read(environment, writes=4)
-        finally:
-            send(client, "REPLICAOF", master_host, str(master_port))
+        with pytest.raises(TimedOut, match=replica.name):
+            checks.write_and_read(environment, writes=4)
     wait.wait_healthy(environment)
