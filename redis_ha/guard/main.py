@@ -12,7 +12,6 @@ from pathlib import Path
 
 from . import disk, watchdog
 from .config import Config
-from .connection import Refused
 from .mark import Mark
 from .memory import Memory
 from .rules import NEVER, Action, Step, decide, is_agreed, is_due
@@ -80,8 +79,8 @@ class Guard:
             if str(error) != self.error:
                 log(f"cannot go on: {error}")
             self.error = str(error)
-            if isinstance(error, Refused) and self.action.step is Step.LEAD:
-                time.sleep(SLOW_S)  # such as at the memory limit
+            if self.error.startswith("OOM"):  # each refused mark counts as an error in INFO
+                self.own.connection.wait_closed(SLOW_S)
 
     def end(self) -> None:
         """Release a server that is part of the set: then it fails over as with Sentinel alone."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 import select
 import signal
 import socket
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
 HANG_S = 15
 """The same as `WatchdogSec` in the unit."""
@@ -18,7 +20,7 @@ BEAT_S = 2
 def start() -> Callable[[], None]:
     """Return the function that the guard calls while it works."""
     address = os.environ.get("NOTIFY_SOCKET") if "WATCHDOG_USEC" in os.environ else None
-    send = _for_systemd(address) if address else _for_child()
+    send = partial(_notify_systemd, address) if address else _for_child()
     last_s = 0.0
 
     def beat() -> None:
@@ -31,9 +33,9 @@ def start() -> Callable[[], None]:
     return beat
 
 
-def _for_systemd(address: str) -> Callable[[bytes], object]:
-    channel = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    return lambda data: channel.sendto(data, address.replace("@", "\0", 1))
+def _notify_systemd(address: str, data: bytes) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
+        channel.sendto(data, re.sub("^@", "\0", address))
 
 
 def _for_child() -> Callable[[bytes], object]:

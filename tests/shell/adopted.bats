@@ -1,11 +1,11 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC2154  # variables of the helpers
-# leave.sh and block-promotion.sh with test folders.
+# leave.sh and hold.sh with test folders.
 
 load stubs
 
 PROJECT=$BATS_TEST_DIRNAME/../..
-OURS=(etc/{sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf,redis-ha/guard.conf} usr/local/lib/redis-ha/guard.sh
+OURS=(etc/{sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf,redis-ha/guard.conf} usr/local/lib/redis-ha/redis-guard
 	etc/systemd/system/{redis-guard.service,redis_6379.service.d/{10-redis-ha,20-redis-ha-limits}.conf})
 OTHERS=(etc/{redis-ha/tls/node.pem,redis/redis.conf,systemd/system/redis_6379.service.d/override.conf})
 
@@ -36,8 +36,17 @@ files() { find "$root" -type f -printf '%P\n' | LC_ALL=C sort | paste -sd ' '; }
 	[ ! -s "$calls" ]
 }
 
-@test "an adopted Redis starts with one priority, which is 0" {
-	for _ in 1 2; do bash "$PROJECT/files/adopted/block-promotion.sh" "$config"; done
-	[ "$(tail -n +2 "$config")" = $'port 1\nreplica-priority 0' ]
+hold() { for _ in 1 2; do bash "$PROJECT/files/adopted/hold.sh" "$config"; done; }
+HELD=$'replica-priority 0\nreplicaof 127.0.0.1 0\nmasteruser held:'
+
+@test "an adopted Redis without a password starts held" {
+	hold
+	[ "$(tail -n +2 "$config")" = $'port 1\nmasterauth held\n'"$HELD" ]
 	[ "$(stat -c %a "$config")" = 640 ]
+}
+
+@test "an adopted Redis starts held, and keeps its login" {
+	printf 'slaveof 10.0.0.1 6379\nmasterauth "secret"\nmasteruser "copier"\n' >"$config"
+	hold
+	[ "$(cat "$config")" = $'masterauth "secret"\n'"${HELD}copier" ]
 }

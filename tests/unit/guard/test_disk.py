@@ -1,0 +1,99 @@
+"""What the guard reads of the files of Redis, and what it keeps of them."""
+
+import os
+import time
+
+import pytest
+
+from redis_ha.guard import disk
+from redis_ha.guard.disk import Replaced
+from redis_ha.guard.mark import Mark
+from tests.unit import resp
+
+MARK = Mark("set", 1, 2, 3, "author")
+
+
+def command(*words):
+    return resp.array(*map(resp.bulk, words))
+
+
+WRITE, SELECT = command("SET", "key", "value"), command("SELECT", "12")
+
+
+@pytest.fixture
+def settings(tmp_path):
+    (tmp_path / "aof").mkdir()
+    return {
+        "dir": str(tmp_path),
+        "appendonly": "yes",
+        "appenddirname": "aof",
+        "appendfilename": "a",
+        "dbfilename": "dump.rdb",
+    }
+
+
+def append_only(folder, *files):
+    lines = ["file a.1.base.rdb seq 1 type b"]
+    for number, content in enumerate(files):
+        (folder / "aof" / f"a.{number}.incr.aof").write_bytes(content)
+        lines.append(f"file a.{number}.incr.aof seq {number} type i")
+    (folder / "aof" / "a.manifest").write_text("\n".join(lines))
+
+
+@pytest.mark.parametrize(
+    ("files", "tail"),
+    [
+        ([WRITE + command(*MARK.command)], (0, True)),
+        ([command(*MARK.command) + SELECT + WRITE], (len(WRITE), True)),
+        ([command(*MARK.command) + WRITE, SELECT + WRITE], (2 * len(WRITE), True)),
+        ([SELECT + WRITE], (len(WRITE), False)),
+        ([b""], (0, False)),
+    ],
+    ids=["idle", "a write", "during a rewrite", "after a rewrite", "empty"],
+)
+def test_tail_is_the_writes_after_the_mark(files, tail, settings, tmp_path):
+    append_only(tmp_path, *files)
+    assert disk.measure_tail(settings, MARK) == tail
+
+
+def test_tail_is_unknown_without_an_append_only_file(settings, tmp_path):
+    append_only(tmp_path, command(*MARK.command))
+    assert disk.measure_tail({**settings, "appendonly": "no"}, MARK) == (-1, False)
+
+
+@pytest.fixture
+def keep(settings, tmp_path, monkeypatch):
+    append_only(tmp_path, WRITE)
+    dates = iter("123456789")
+    monkeypatch.setattr(time, "strftime", lambda _: next(dates))
+    return lambda alarms=False: Replaced(tmp_path).keep(settings, alarms=alarms)
+
+
+def test_kept_files_are_hard_links(keep, tmp_path):
+    assert (keep() / "a.0.incr.aof").samefile(tmp_path / "aof" / "a.0.incr.aof")
+
+
+def test_snapshot_is_kept_without_an_append_only_file(settings, tmp_path):
+    replaced, settings["appendonly"] = Replaced(tmp_path), "no"
+    assert replaced.keep(settings, alarms=True) is None
+    (tmp_path / "dump.rdb").write_bytes(b"data")
+    assert replaced.keep(settings, alarms=True).read_bytes() == b"data"
+
+
+def test_only_the_newest_stay_and_those_with_an_alarm(keep, tmp_path):
+    alarm, oldest, *newest = keep(alarms=True), *(keep() for _ in range(disk.KEPT_COUNT + 1))
+    assert list(Replaced(tmp_path).prune()) == [oldest]
+    assert sorted(tmp_path.glob("*.replaced-*")) == [alarm, *newest]
+    assert Replaced(tmp_path).counts() == (disk.KEPT_COUNT + 1, 1)
+
+
+def test_old_files_are_removed(keep, tmp_path):
+    old, _ = keep(), keep()
+    os.utime(tmp_path / disk.REPLACED / old.name, (0, time.time() - disk.KEPT_S - 1))
+    assert list(Replaced(tmp_path).prune()) == [old]
+
+
+def test_files_are_removed_if_they_exceed_the_free_space(keep, tmp_path, monkeypatch):
+    kept = keep()
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((1,) * 10))
+    assert list(Replaced(tmp_path).prune()) == [kept]
