@@ -162,6 +162,17 @@ def enough_replicas(settings: Settings) -> Iterator[Finding]:
     yield Finding("min-replicas-to-write", Severity.RISKY, str(now), better, why)
 
 
+def guarantee(settings: Settings) -> Iterator[Finding]:
+    """Check that guards can find all confirmed writes; servers of other tools have no guards."""
+    if settings.redis and settings.min_replicas < (half := len(settings.redis) // 2):
+        why = (
+            "the guards give no guarantee: the servers that take over may lack a write that fewer "
+            "than half the nodes have confirmed"
+        )
+        now = str(settings.min_replicas)
+        yield Finding("min-replicas-to-write", Severity.NOTE, now, str(half), why)
+
+
 def cut_off(settings: Settings) -> int:
     """Return how many Redis nodes a partition can separate from Sentinels that can still elect.
 

@@ -192,7 +192,8 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     topology = environment.topology
 
     def check_files(texts: ConfigTexts) -> list[Finding]:
-        return rules.check_settings(read_settings(topology, texts))
+        settings = read_settings(topology, texts)
+        return [*rules.check_settings(settings), *rules.guarantee(settings)]
 
     # The inventory has only a part of the settings of adopted servers.
     planned = [] if is_adopted(topology) else check_files(provision_files.planned_texts(topology))

@@ -9,7 +9,7 @@ from redis_ha.cluster import config_file
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import NodeFile
-from redis_ha.roles import guard, redis, sentinel
+from redis_ha.roles import redis, sentinel
 from redis_ha.roles.file import Then
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -165,8 +165,7 @@ def plan_stages(
 ) -> list[Stage]:
     """Return the tasks in order: Redis and the Sentinels first, then role by role.
 
-    A switchover needs every Sentinel, and guards that let restarted replicas be promoted. So these
-    come before the restarts if the master is among them.
+    A switchover needs every Sentinel. So that of the master's node comes before the restarts.
 
     Args:
         running: whether a master is running.
@@ -177,14 +176,11 @@ def plan_stages(
     clustered = [task for task in tasks if task.is_clustered]
     stages = list(_cluster_stages(clustered, master, running=running, down=down))
     by_roles = groupby((task for task in tasks if not task.is_clustered), lambda task: task.roles)
-    others = [Stage(tuple(group)) for _, group in by_roles]
-    if last := next((stage for stage in stages if stage.restarts_master), None):
-        sentinels = Stage((last.tasks[0].for_sentinels,), waits=True)
-        guards = [stage for stage in others if guard.ROLE in stage.tasks[0].roles]
-        others = [stage for stage in others if stage not in guards]
+    last = next((stage for stage in stages if stage.restarts_master), None)
+    if last and lacks_sentinel:
         first = next(number for number, stage in enumerate(stages) if stage.is_rolling)
-        stages[first:first] = [sentinels, *guards] if lacks_sentinel else guards
-    return [*stages, *others]
+        stages.insert(first, Stage((last.tasks[0].for_sentinels,), waits=True))
+    return [*stages, *(Stage(tuple(group)) for _, group in by_roles)]
 
 
 def _cluster_stages(

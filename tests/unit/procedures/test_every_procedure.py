@@ -14,7 +14,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.operations import adoption, lifecycle, renewal, rotation
 from redis_ha.provision import upgrade
 from redis_ha.provision.access.certificates import store_of
-from redis_ha.roles.redis import NOTES
+from redis_ha.roles.guard import NOTE
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb, tls
 from tests.unit.procedures.fake.acl import digest
@@ -141,9 +141,9 @@ def everything(fake):
     """Return the files of all machines and of the state folder, and what servers have in memory."""
     world, *_, files = fake.save()
     servers = [(one.pid, one.settings, one.users) for one in world.servers()]
-    # The guard writes the time to its notes.
+    # The guard's note follows the mark some seconds later.
     return (
-        [machine.files | {NOTES: b""} for machine in world.machines.values()],
+        [machine.files | {NOTE: b""} for machine in world.machines.values()],
         servers,
         files,
         world.changes,

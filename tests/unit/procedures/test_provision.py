@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.errors import CheckFailed, DataUnclear, NotApplicable, RedisHaError, TimedOut
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError, TimedOut
 from redis_ha.inventory.access import Access
 from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
@@ -47,11 +47,10 @@ def test_master_restarts_last_as_a_replica(restarting):
 def test_check_lists_the_order(restarting, in_place):
     restarting.provision(is_check=True, in_place=in_place)
     assert [line for line in restarting.lines if line[0].isdigit()] == [
-        "1. redis1, redis2, redis3: no file changes",
-        "2. redis2: redis.conf changes; redis restarts",
-        "3. redis3: redis.conf changes; redis restarts",
-        *([] if in_place else ["4. a switchover: redis1 is restarted as a replica"]),
-        "4. redis1 (master): redis.conf changes; redis restarts",
+        "1. redis2: redis.conf changes; redis restarts",
+        "2. redis3: redis.conf changes; redis restarts",
+        *([] if in_place else ["3. a switchover: redis1 is restarted as a replica"]),
+        "3. redis1 (master): redis.conf changes; redis restarts",
     ]
 
 
@@ -126,51 +125,17 @@ def test_default_user_gets_its_rights_back_without_a_restart(empty):
     assert (fake.problems(), fake.restarts()) == ([], [])
 
 
-NEWER = {**KEYS, "order": "paid"}
-
-
-def with_outdated_master(fake):
-    """redis2 is master, and lacks a write that the stopped redis1 has acknowledged."""
-    for name in ("redis2", "redis3"):
-        fake.machine(name).is_behind = True
-    fake.master.offset += 2 << 20  # more than a failover may lose
+def with_stopped_replica(fake):
+    """The stopped redis2 lacks a write of the running master."""
+    fake.machine("redis2").stop("redis")
     fake.write(order="paid")
-    fake.machine("redis1").stop("redis")
-    for name in ("redis2", "redis3"):
-        fake.machine(name).is_behind = False
-    fake.sleep(10)
-    fake.forget_events()
-    assert (fake.master.machine.name, fake.keys()) == ("redis2", [KEYS] * 2)
-
-
-def with_new_master_elsewhere(fake):
-    """redis1 runs as master with old data; redis2 was master after it, and is stopped."""
-    fake.machine("redis1").stop("redis")
-    fake.sleep(10)
-    fake.write(order="paid")
-    for process in ("sentinel", "redis"):
-        for machine in fake.world.machines.values():
-            machine.stop(process)
-    fake.machine("redis1").start("redis")
     fake.forget_events()
 
 
-def test_running_master_is_replaced_only_on_request(fake):
-    with_new_master_elsewhere(fake)
-    with pytest.raises(DataUnclear, match="--data-from redis2"):
-        fake.provision()
-    assert fake.events == []
+def test_running_master_is_replaced_on_request(fake):
+    with_stopped_replica(fake)
     fake.provision(data_from="redis2")
-    assert (fake.master.machine.name, fake.keys()) == ("redis2", [NEWER] * 3)
-
-
-def test_data_that_the_chosen_master_lacks_are_kept(fake):
-    with_outdated_master(fake)
-    with pytest.raises(DataUnclear):
-        fake.provision()
-    fake.provision(data_from="redis2")
-    assert fake.keys() == [KEYS] * 3
-    assert fake.events.index("redis1 keep data") < fake.events.index("redis1 start redis")
+    assert (fake.master.machine.name, fake.keys()) == ("redis2", [KEYS] * 3)
 
 
 def with_user_of_others(fake):
@@ -201,7 +166,7 @@ REFUSALS = {
 @pytest.mark.parametrize(("change", "message"), REFUSALS.values(), ids=REFUSALS)
 def test_refusal_comes_before_servers_stop_and_data_move(empty, change, message):
     fake = sets.with_one_password(empty)
-    with_new_master_elsewhere(fake)
+    with_stopped_replica(fake)
     change(fake)
     with pytest.raises(RedisHaError, match=message):
         fake.provision(data_from="redis2")

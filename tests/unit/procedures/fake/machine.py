@@ -1,13 +1,14 @@
-"""A fake machine: its files, its processes, and the guard of its Redis."""
+"""A fake machine: its files and its processes."""
 
+from tests.unit.procedures.fake import guard
 from tests.unit.procedures.fake.redis_server import Redis
 from tests.unit.procedures.fake.sentinel_server import Sentinel
 from tests.unit.procedures.fake.server import Server
 from tests.unit.procedures.fake.world import Refused
 
 DATA = "/var/lib/redis"
+HOLD = "/usr/local/lib/redis-ha/hold.sh"
 DROP_IN = "/10-redis-ha.conf"
-GUARD_CONFIGS = ("/etc/redis/guard.conf", "/etc/redis-ha/guard.conf")
 
 
 class Machine:
@@ -67,7 +68,7 @@ class Machine:
 
     def _program(self, process):
         if process == "guard":
-            return Guard(self)
+            return guard.Guard(self)
         if process != "redis" and not process.startswith("sentinel"):
             return None
         if (text := self.text(self.config_path(process))) is None:
@@ -76,7 +77,11 @@ class Machine:
             return Sentinel(self, process, text)
         redis = Redis(self, process, text)
         if any(path.endswith(DROP_IN) for path in self.files):
-            redis.settings["replica-priority"] = "0"
+            redis.settings |= {"replica-priority": "0", "replicaof": "127.0.0.1 0"}
+            if HOLD in self.files:
+                guard.hold(redis)
+            else:
+                redis.settings["masteruser"] = "held"
         redis.save()
         return redis
 
@@ -94,47 +99,3 @@ class Machine:
             if program := self.running.pop(process):
                 program.stop()
             self.world.record(f"{self.name} stop {process}")
-
-
-class Guard:
-    """Gives a Redis its priority after the first sync, and writes the notes about its data."""
-
-    def __init__(self, machine):
-        text = next(filter(None, map(machine.text, GUARD_CONFIGS)))
-        self.machine, self.client, self.decided_for = machine, None, None
-        self.settings = dict(line.partition(" ")[::2] for line in text.splitlines())
-
-    def tick(self):
-        redis = self.machine.running.get("redis")
-        if not redis or not self._is_connected(redis) or (redis.follows and not redis.has_synced):
-            return False
-        self._write_notes(redis)
-        if self.decided_for is redis:
-            return False
-        self.decided_for, redis.settings["replica-priority"] = redis, self.settings["priority"]
-        return True
-
-    def stop(self):
-        if self.client:
-            self.client.close()
-
-    def _is_connected(self, redis):
-        if not (self.client and self.client.is_open):
-            login = self.settings.get("user"), self.settings["password"]
-            is_able = "ca" in self.settings or not redis.has_tls
-            self.client = redis.accept(self.machine.address, *login) if is_able else None
-            if self.client:
-                self.client.name = "redis-ha"
-        return self.client is not None
-
-    def _write_notes(self, redis):
-        path = self.settings["notes"]
-        old = dict(word.split("=") for word in (self.machine.text(path) or "").split())
-        earlier = old.get("earlier", "")
-        if old and old["history"] != redis.history:
-            earlier = "" if redis.follows else f"{old['history']}:{old['offset']},{earlier}"
-        self.machine.files[path] = (
-            f"time={int(redis.world.epoch_s)} role={'replica' if redis.follows else 'master'} "
-            f"synced=yes history={redis.history} offset={redis.offset} parent={redis.parent[0]} "
-            f"parent_offset={redis.parent[1]} keys={len(redis.keys)} earlier={earlier}\n"
-        ).encode()

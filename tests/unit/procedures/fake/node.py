@@ -78,11 +78,11 @@ class FakeNode(Node):
                 self.machine.files[target.removeprefix("of=")] = content.getvalue()
                 self.machine.record("upload")
             case ["install", *_, source, target]:
-                self.machine.files[target] = self._uploads[source]
+                self.machine.files[target] = {**self._uploads, "/dev/null": b""}[source]
                 self.machine.record("install", target.rpartition("/")[2])
-            case ["rm", "-rf", path]:
-                if self.machine.remove(path):
-                    self.machine.record("remove", path)
+            case ["rm", "-rf" | "-f", *paths]:
+                if removed := [path for path in paths if self.machine.remove(path)]:
+                    self.machine.record("remove", *removed)
             case ["mkdir", *_]:
                 pass  # the fake has no empty folders
             case words:
@@ -102,8 +102,10 @@ class FakeNode(Node):
                 return ["1"]
             case ["df", "-m", "--output=avail", _]:
                 return ["Avail", str(machine.free_mib)]
-            case ["find", folder, "-maxdepth", "2", *_] if folder == DATA:
-                return self._data_files()
+            case ["ls", folder]:
+                return sorted(path.removeprefix(f"{folder}/") for path in machine.below(folder))
+            case ["find", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
+                return self._data_files(note, old_note)
             case ["setpriv", *_, "!", "-writable"] | ["test", "-x", "/usr/bin/redis-server"]:
                 return []
             case ["journalctl", unit]:
@@ -117,12 +119,12 @@ class FakeNode(Node):
                 return [str(one.pid) for one in machine.servers() if UNITS[one.process] == unit]
         raise Unknown(f"{self.name}: {' '.join(words)}")
 
-    def _data_files(self):
-        machine, time_s = self.machine, self.machine.written_s
+    def _data_files(self, *notes):
+        machine = self.machine
+        yield from (f"{machine.written_s - 1} {note}" for note in notes if note in machine.files)
         for path in machine.below(DATA):
-            if path.endswith(".rdb") and ".replaced-" not in path:
-                name = path.removeprefix(f"{DATA}/")
-                yield f"{len(machine.files[path])} {time_s} {time_s} {name}"
+            if path.endswith(".rdb") and ".replaced-" not in path and "/restore/" not in path:
+                yield f"{machine.written_s} {path}"
 
     def path(self, absolute):
         return absolute

@@ -1,5 +1,5 @@
 """A fake Redis: settings, keys and replication. A replica with a link has all data at once."""
-# ruff: noqa: C901 - one branch for each command
+# ruff: noqa: C901, PLR0911 - one branch for each command
 
 from fnmatch import fnmatch
 
@@ -14,11 +14,13 @@ WRITE_BYTES = 50
 class Redis(Server):
     def __init__(self, machine, process, text):
         super().__init__(machine, process, text)
-        self.keys = rdb.load(machine.files.get(self.data_path, rdb.dump({})))
+        content = machine.files.get(self.data_path, rdb.dump({}))
+        self.keys = rdb.load(content)
         if self.keys is None:
             raise Refused("Can't handle RDB format version")
         self.history, self.offset, self.parent = self._new_history(), 0, (NO_HISTORY, -1)
         self.has_synced, self.paused_until_s = False, 0
+        self.mark, self.is_dirty, self.has_backlog = rdb.mark_of(content), False, False
 
     def _new_history(self):
         return f"f{self.world.next_id():039}"
@@ -31,7 +33,7 @@ class Redis(Server):
         return f"{settings['dir']}/{name}"
 
     def save(self):
-        self.machine.files[self.data_path] = rdb.dump(self.keys)
+        self.machine.files[self.data_path] = rdb.dump(self.keys, self.mark)
         self.machine.written_s = self.world.epoch_s
 
     @property
@@ -49,6 +51,10 @@ class Redis(Server):
         return bool(client and client.is_open)
 
     @property
+    def is_held(self):
+        return self.settings["masteruser"].partition(":")[0] == "held"
+
+    @property
     def replicas(self):
         return [client for client in self.clients if client.flags == "S"]
 
@@ -63,7 +69,7 @@ class Redis(Server):
 
     def tick(self):
         """Copy the data of the master; say whether anything has changed."""
-        if not self.follows:
+        if not self.follows or (self.is_held and not self.is_linked):
             return False
         login = self.settings["masteruser"], self.settings["masterauth"]
         if not (client := self.link(self.follows, *login, needs="PSYNC")):
@@ -74,7 +80,8 @@ class Redis(Server):
             return False
         if self.history == master.parent[0]:  # a partial resync
             self.parent = master.parent
-        client.flags, self.has_synced = "S", True
+        client.flags, self.has_synced, self.mark = "S", True, master.mark
+        self.has_backlog = master.has_backlog = True
         self.keys, self.history, self.offset = dict(master.keys), master.history, master.offset
         self.save()
         return True
@@ -85,6 +92,11 @@ class Redis(Server):
         if len(self.replicas) < int(self.settings["min-replicas-to-write"]):
             raise Refused("NOREPLICAS Not enough good replicas to write.")
         self.keys[key] = value
+        self.write_mark(self.mark)
+        self.is_dirty = True
+
+    def write_mark(self, mark):
+        self.mark, self.is_dirty = mark, False
         self.offset += WRITE_BYTES
         self.save()
 
@@ -121,9 +133,12 @@ class Redis(Server):
             case ["SET", key, value]:
                 self.write(key, value)
                 self.record("SET", key)
+            case ["FUNCTION", "DELETE", "redis_ha"]:
+                self.write_mark(None)
+                self.record(*words)
             case ["BGSAVE"]:
                 path = f"{self.settings['dir']}/{self.settings['dbfilename']}"
-                self.machine.files[path] = rdb.dump(self.keys)
+                self.machine.files[path] = rdb.dump(self.keys, self.mark)
                 self.record(*words)
             case _:
                 return self._read(client, words)
@@ -139,11 +154,17 @@ class Redis(Server):
                 return ["master", self.offset, [[one.address, *place] for one in self.replicas]]
             case ["PUBSUB", "NUMSUB", channel]:
                 return [channel, sum(one.flags == "P" for one in self.clients)]
+            case ["FCALL_RO", "redis_ha_mark", "0"]:
+                if not self.mark:
+                    raise Refused("ERR Function not found")
+                return self.mark
+            case ["FUNCTION", "LIST", "LIBRARYNAME", "redis_ha"]:
+                return [["library_name", "redis_ha"]] if self.mark else []
             case ["REPLCONF", "rdb-only", "1"]:
                 return "OK"
             case ["SYNC"]:
                 self.record("SYNC")
-                return rdb.dump(self.keys)
+                return rdb.dump(self.keys, self.mark)
         return super().answer(client, words)
 
     def _reply_or_error(self, client, words):
@@ -183,6 +204,9 @@ class Redis(Server):
         keys = {"db0": f"keys={len(self.keys)},expires=0"} if self.keys else {}
         return {
             **super().info(),
+            "run_id": f"a{self.pid:07}{'0' * 32}",
+            "used_memory_dataset": 0,
+            "repl_backlog_active": int(self.has_backlog),
             "loading": 0,
             **dict.fromkeys(("aof_rewrite_in_progress", "aof_rewrite_scheduled"), 0),
             **dict.fromkeys(("aof_last_bgrewrite_status", "rdb_last_bgsave_status"), "ok"),

@@ -1,7 +1,8 @@
 """What the scripts of provision/ do on a fake machine. Each yields the lines of its output."""
 
 from tests.unit.procedures.fake import rdb
-from tests.unit.procedures.fake.machine import DATA, DROP_IN, GUARD_CONFIGS
+from tests.unit.procedures.fake.guard import GUARD_CONFIGS
+from tests.unit.procedures.fake.machine import DATA, DROP_IN
 from tests.unit.procedures.fake.redis_server import Redis
 from tests.unit.procedures.fake.sentinel_server import Sentinel
 from tests.unit.procedures.fake.world import Refused
@@ -160,6 +161,7 @@ def leave(machine, call):
 
 SCRIPTS = {
     "redis/1-provision.sh": prepare,
+    "guard/1-provision.sh": lambda *_: (),  # its machines have Python
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
     "common/replaced.sh": lambda *_: (),  # nothing reads its copies
