@@ -24,11 +24,12 @@ def covers(one: Server, other: Server) -> bool:
 
 
 def _covers_by_offsets(one: Server, other: Server) -> bool | None:
-    """Compare within a common replication history; None without one, as after a restart."""
+    """Compare within a replication history; None if that does not tell, as after a restart."""
     offsets = dict(one.offsets)
     for history, offset in other.offsets:
         if history in offsets:
-            return offsets[history] >= offset
+            has_gone_on = offset < other.offsets[0][1] and offsets[history] >= offset
+            return None if has_gone_on else offsets[history] >= offset
     return None
 
 

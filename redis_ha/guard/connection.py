@@ -5,10 +5,15 @@ from __future__ import annotations
 import select
 import socket
 from collections.abc import Sequence
-from typing import Any, BinaryIO
+from functools import lru_cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .config import Config, Login
 from .view import NAME
+
+if TYPE_CHECKING:
+    import ssl
 
 TIMEOUT_S = 1.0
 Command = Sequence[object]
@@ -113,13 +118,18 @@ def pairs(reply: Sequence[str]) -> dict[str, str]:
 
 
 def _encrypt(plain: socket.socket, ca: str) -> socket.socket:
+    with plain:
+        return _context(Path(ca).read_text(encoding="ascii")).wrap_socket(plain)
+
+
+@lru_cache(maxsize=1)
+def _context(trusted: str) -> ssl.SSLContext:
     import ssl  # needs 5 MB
 
-    with plain:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False  # like the servers among each other
-        context.load_verify_locations(ca)
-        return context.wrap_socket(plain)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False  # like the servers among each other
+    context.load_verify_locations(cadata=trusted)
+    return context
 
 
 def _encode(command: Command) -> bytes:

@@ -15,12 +15,14 @@ from .config import Config
 from .mark import Mark
 from .memory import Memory
 from .rules import NEVER, Action, Step, decide, is_agreed, is_due
-from .server import CHANGES, DROP_REPLICAS, OwnServer
+from .server import DROP_REPLICAS, OwnServer
 from .survey import Survey
-from .view import Report, Server, View
+from .view import CHANGES, Report, Server, View
 
 TICK_S = 0.1
 """The time between two looks at the own server, and between two marks."""
+IDLE_S = 0.25
+"""The same for a replica with a link, and for a master without writes."""
 SLOW_S = 1.0
 """The time between two notes, and between two surveys in a state that lasts."""
 LASTING_S = 60
@@ -64,7 +66,7 @@ class Guard:
         self.error = ""
         self.situation: tuple[object, ...] = ()
         self.is_agreed = False
-        self.since_s = self.surveyed_s = self.saved_s = 0.0
+        self.since_s = self.surveyed_s = self.saved_s = self.marked_s = 0.0
         self.author = ""
         self.wanted = self.priority = -1
         self.tail: tuple[object, tuple[int, bool]] = None, (-1, False)
@@ -81,6 +83,12 @@ class Guard:
             self.error = str(error)
             if self.error.startswith("OOM"):  # each refused mark counts as an error in INFO
                 self.own.connection.wait_closed(SLOW_S)
+
+    @property
+    def pause_s(self) -> float:
+        is_idle = self.action.step is Step.LEAD and time.monotonic() - self.marked_s > SLOW_S
+        is_calm = not self.error and (is_idle or self.action.step is Step.FOLLOW)
+        return IDLE_S if is_calm else TICK_S
 
     def end(self) -> None:
         """Release a server that is part of the set: then it fails over as with Sentinel alone."""
@@ -161,6 +169,7 @@ class Guard:
             is_chosen=self._is_chosen(server),
             kept=self.counts[0],
             alarms=self.counts[1],
+            changes=0 if is_moving else int(self.own.info[CHANGES]),
         )
 
     def _takes_writes(self, server: Server) -> bool:
@@ -254,6 +263,7 @@ class Guard:
     def _lead(self, mark: Mark | None, server: Server) -> None:
         if mark and (is_due(mark, server.loaded) or self.own.has_changed):
             self.own.write_mark(mark)
+            self.marked_s = time.monotonic()
 
     def _join(self, action: Action, server: Server, report: Report) -> None:
         if action.keeps and self.kept != (server.author, server.loaded, report.tail):
@@ -302,5 +312,5 @@ def main(path: str) -> None:
     while not signals and os.getppid() == parent:
         guard.tick()
         is_alive()
-        guard.own.connection.wait_closed(TICK_S)
+        guard.own.connection.wait_closed(guard.pause_s)
     guard.end()

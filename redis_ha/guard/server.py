@@ -8,10 +8,9 @@ from . import disk, mark
 from .config import Config
 from .connection import Command, Connection, checked, pairs
 from .survey import INFO, parse_info, parse_server
-from .view import HELD, NO_MASTER, Report, Server, released_user
+from .view import CHANGES, HELD, NO_MASTER, Report, Server, released_user
 
 SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
-CHANGES = "rdb_changes_since_last_save"
 HANDSHAKE_S = 1.0
 """The longest time for which a server is released."""
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")

@@ -13,6 +13,7 @@ NO_MASTER = ("127.0.0.1", "0")
 """The master with which a server starts. No program can listen on this port."""
 NAME = "redis-ha-guard"
 """The beginning of the names of a guard's connections."""
+CHANGES = "rdb_changes_since_last_save"
 LARGE_BYTES = 32 << 20
 """From this size, a full copy to all replicas takes longer than a failover."""
 
@@ -35,6 +36,7 @@ class Report(NamedTuple):
         is_chosen: an operator has selected its data.
         kept: the number of replaced data sets on the node.
         alarms: how many of them may have confirmed writes, and are not acknowledged.
+        changes: `CHANGES` when the tail was measured. The report of a guard that hangs is old.
     """
 
     state: str = "waiting"
@@ -46,6 +48,11 @@ class Report(NamedTuple):
     is_chosen: bool = False
     kept: int = 0
     alarms: int = 0
+    changes: int = 0
+
+    def at(self, changes: int) -> Report:
+        """Return it without a tail that later writes have outdated."""
+        return self if changes == self.changes else self._replace(tail=-1, is_exact=False)
 
     @classmethod
     def parse(cls, name: str) -> Report | None:
@@ -64,6 +71,7 @@ class Report(NamedTuple):
                 words["is_chosen"] == "True",
                 int(words["kept"]),
                 int(words["alarms"]),
+                int(words["changes"]),
             )
         except (KeyError, ValueError):
             return None
@@ -115,6 +123,7 @@ class Server(NamedTuple):
             (str(info["master_replid"]), int(info["master_repl_offset"])),
             (str(info["master_replid2"]), int(info["second_repl_offset"]) - 1),
         )
+        report = next(filter(None, map(Report.parse, names)), None)
         return cls(
             address=address,
             author=str(info["run_id"])[:8],
@@ -130,7 +139,7 @@ class Server(NamedTuple):
             syncing=tuple(replica["ip"] for replica in replicas if replica["state"] != "online"),
             offsets=tuple(point for point in offsets if point[1] > 0),
             is_running=bool(int(info["repl_backlog_active"])),
-            report=next(filter(None, map(Report.parse, names)), None),
+            report=report and report.at(int(info.get(CHANGES, 0))),
         )
 
     @property

@@ -182,7 +182,7 @@ class Redis:
             tuple(syncing),
             self.offsets,
             self.is_running,
-            report,
+            report and report.at(self.data.writes),
         )
 
 
@@ -240,7 +240,7 @@ class Guard:
         self.is_chosen &= not (own.is_linked or (takes_writes and own.replicas > 0))
         had, lost = memory.had(own), memory.lost(own)
         tail = (-1, False) if is_moving or own.is_loading else redis.tail(had or own.loaded)
-        self.report = Report("", lost, had, *tail, is_chosen=self.is_chosen)
+        self.report = Report("", lost, had, *tail, True, self.is_chosen, 0, 0, redis.data.writes)
         if not (own.is_running or own.is_loading or lost) and own.loaded:
             self.world.excuse(redis, redis.missing & ~self.watched)
         if not (is_moving or own.is_loading or tail[1]):

@@ -57,7 +57,7 @@ def test_mark_outlives_function_flush():
 
 
 def test_report_survives_as_the_name_of_a_connection():
-    report = Report("waiting", mark(1), None, 12, True, False, True, 2, 1)
+    report = Report("waiting", mark(1), None, 12, True, False, True, 2, 1, 7)
     assert Report.parse(str(report)) == report
     assert " " not in str(report)
     assert Report.parse("redis-ha-guard:state=") is Report.parse("redis-ha-guard-peer") is None
