@@ -180,12 +180,12 @@ class Nodes:
 
     def master(self) -> str | None:
         """Return the master as applications find it: a Sentinel names it, and it has that role."""
-        by_address = {self.address(name): name for name in self.names}
+        by_address = {self.address(name): name for name in self.answering(REDIS)}
         question = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)
         for machine in self.answering(SENTINEL):
             address, _ = self.ask(machine, *question, role=SENTINEL) or (None, None)
             name = by_address.get(address)
-            if name in self.answering(REDIS) and self.info(name).get("role") == "master":
+            if name and (self.ask(name, "ROLE") or [""])[0] == "master":
                 return name
         return None
 

@@ -16,7 +16,7 @@ KEY = re.compile(rb"soak:(\d+)\.")
 """A key, also in the files of Redis: it is too short for their compression."""
 PADDING_MB = 20
 """More than the buffers between a master and a replica that hangs."""
-INTERVAL_S = 0.05
+INTERVAL_S, RETRY_S = 0.05, 0.2
 WRITES_OF_A_CONNECTION = 20
 PATIENCE_S = 5
 """The writer waits so long for a reply, so that it still writes to a master that has stalled."""
@@ -50,7 +50,11 @@ class Writer:
 
     def write(self, keys: int = 1000, timeout_s: float = RETURNS_S) -> bool:
         """Write to the master until it confirms; say whether it has in time."""
-        return poll(lambda: self.write_to(self.nodes.master(), keys), timeout_s=timeout_s)
+        return poll(
+            lambda: self.write_to(self.nodes.master(), keys),
+            timeout_s=timeout_s,
+            interval_s=RETRY_S,
+        )
 
     def write_to(self, name: str | None, keys: int) -> bool:
         """Write to a node once; say whether it has confirmed."""
@@ -83,7 +87,7 @@ class Writer:
             thread.join()
 
     def _write_until(self, ended: Event) -> None:
-        while not ended.wait(2 * INTERVAL_S):
+        while not ended.wait(RETRY_S):
             with suppress(redis.RedisError, OSError):
                 if master := self.nodes.master():
                     self._write_some(master, ended)
