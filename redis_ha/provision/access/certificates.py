@@ -159,7 +159,7 @@ def reload(environment: Environment, node: Node) -> None:
     if not node.processes.of(REDIS):
         return
     path = node.path(CONFIG.format(process=REDIS))
-    if not has_tls(node.read(path)[path] or ""):
+    if not has_tls(node.read(path)[path] or "") or not node.units.is_active(REDIS):
         return
     pair, trusted = node.path(NODE_CERTIFICATE), node.path(NODE_CA)
     with redis_client(environment, node) as client:

@@ -50,6 +50,12 @@ def test_way_back(with_tls):
     assert (with_tls.environment.tls.phase, nodes_with(with_tls, "stop redis")) == ("plain", [])
 
 
+def test_stopped_redis_starts_again(with_tls):
+    with_tls.machine("redis2").stop("redis")
+    with_tls.provision()
+    assert (with_tls.keys(), with_tls.problems()) == ([sets.KEYS] * 3, [])
+
+
 def test_other_clients_need_a_confirmation_and_lose_their_plain_connections(fake):
     plain = fake.add_application("app", fake.environment.secrets["user_app"]).client
     fake.sleep(5)
