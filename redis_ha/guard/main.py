@@ -10,14 +10,15 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from . import disk, watchdog
+from . import watchdog
 from .config import Config
 from .mark import Mark
-from .memory import Memory
+from .priority import Priority
+from .reporter import Reporter
 from .rules import NEVER, Action, Step, decide, is_agreed, is_due
 from .server import DROP_REPLICAS, OwnServer
 from .survey import Survey
-from .view import CHANGES, Report, Server, View
+from .view import Report, Server, View
 
 TICK_S = 0.1
 """The time between two looks at the own server, and between two marks."""
@@ -26,6 +27,7 @@ IDLE_S = 0.25
 SLOW_S = 1.0
 """The time between two notes, and between two surveys in a state that lasts."""
 LASTING_S = 60
+"""A state lasts if it is this old."""
 CALM_S = 5
 """The time between two surveys of a master that takes writes."""
 STALE_S = 1.0
@@ -57,20 +59,15 @@ class Guard:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.own, self.survey = OwnServer(config), Survey(config)
-        self.replaced = disk.Replaced(config.state)
-        self.saved_note = Mark.parse(disk.read(config.state / disk.NOTE))
-        self.memory = Memory(self.saved_note)
-        self.is_barred = (config.state / disk.NEVER).exists()
-        self.counts = (0, 0)
+        self.reporter = Reporter(self.own, config.state)
+        self.priority = Priority(self.own, config.state)
         self.action = Action(Step.WAIT, target="it starts")
         self.error = ""
         self.situation: tuple[object, ...] = ()
         self.is_agreed = False
         self.since_s = self.surveyed_s = self.saved_s = self.marked_s = 0.0
-        self.author = ""
-        self.wanted = self.priority = -1
-        self.tail: tuple[object, tuple[int, bool]] = None, (-1, False)
         self.kept: object = None
+        """The data that were kept last: a join may need several attempts."""
 
     def tick(self) -> None:
         """Look, decide and act once; log an error if it is new."""
@@ -102,109 +99,33 @@ class Guard:
         start_s, server = time.monotonic(), self.own.read()
         self.own.hold()
         self._observe(server)
-        report = self._report(server)
+        is_eligible = self.config.is_eligible and not self.priority.is_barred
+        state = STATES.get(self.action.step, "waiting")
+        report = self.reporter.report(server, state, is_eligible=is_eligible)
         self.own.publish(report)
         action = self._decide(server._replace(report=report))
         if (action.step, action.target) != (self.action.step, self.action.target):
             separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
             log(separator.join(filter(None, (action.step.value, action.target))))
         self.action = action
-        self._set_priority(action.priority if report.is_eligible or report.is_chosen else NEVER)
+        self.priority.set(action.priority if is_eligible or report.is_chosen else NEVER)
         if time.monotonic() - start_s < STALE_S:
             self._act(action, server, report)
 
     def _observe(self, server: Server) -> None:
-        now_s, info = time.monotonic(), self.own.info
+        now_s = time.monotonic()
         situation = server.author, server.is_master, server.is_linked, server.is_loading
         if situation != self.situation:
             self.situation, self.since_s, self.is_agreed = situation, now_s, False
-        self._observe_priority(server)
-        if not server.is_loading:
-            is_rewriting = self.own.is_rewriting or info["aof_enabled"] == "0"
-            self.memory.observe(server, now_s, is_rewriting=is_rewriting)
+        self.priority.observe(server.author)
+        self.reporter.observe(server, now_s)
         if now_s - self.saved_s >= SLOW_S or now_s == self.since_s:
             self.saved_s = now_s
             with suppress(OSError):  # a full disk must not stop the guard
-                self._save()
-
-    def _save(self) -> None:
-        for path in self.replaced.prune():
-            log(f"removes {path}")
-        self.counts = self.replaced.counts()
-        if (note := self.memory.note) != self.saved_note:
-            disk.write(self.config.state / disk.NOTE, f"{note}\n")
-            self.saved_note = note
-
-    def _observe_priority(self, server: Server) -> None:
-        """Remember a priority of 0 that an operator has set, also after a restart."""
-        priority = int(self.own.settings["replica-priority"])
-        if server.author != self.author:
-            self.author, self.wanted = server.author, -1
-        elif priority != self.priority and self.is_barred != (priority == NEVER):
-            self.is_barred, path = priority == NEVER, self.config.state / disk.NEVER
+                for path in self.reporter.replaced.prune():
+                    log(f"removes {path}")
             with suppress(OSError):
-                disk.write(path, "") if self.is_barred else path.unlink()
-        self.priority = priority
-
-    def _set_priority(self, priority: int) -> None:
-        """Set it only if the decision is new: a switchover sets it in between."""
-        if priority != self.wanted:
-            self.priority, before = priority, self.priority
-            try:
-                self.own.connection.call("CONFIG", "SET", "replica-priority", priority)
-            except OSError:
-                self.author, self.priority = "", before
-                raise
-            self.wanted = priority
-
-    def _report(self, server: Server) -> Report:
-        had = self.memory.had(server)
-        is_moving = server.is_linked or server.is_loading or self._takes_writes(server)
-        return Report(
-            STATES.get(self.action.step, "waiting"),
-            self.memory.lost(server),
-            had,
-            *((-1, False) if is_moving else self._measure_tail(had or server.loaded)),
-            is_eligible=self.config.is_eligible and not self.is_barred,
-            is_chosen=self._is_chosen(server),
-            kept=self.counts[0],
-            alarms=self.counts[1],
-            changes=0 if is_moving else int(self.own.info[CHANGES]),
-        )
-
-    def _takes_writes(self, server: Server) -> bool:
-        return server.is_master and server.replicas >= self.own.min_replicas
-
-    def _measure_tail(self, mark: Mark | None) -> tuple[int, bool]:
-        info = self.own.info
-        if int(info.get("aof_buffer_length", 0)):
-            return -1, False
-        state = (
-            mark,
-            self.author,
-            info[CHANGES],
-            info.get("aof_current_size"),
-            self.own.is_rewriting,
-        )
-        if state != self.tail[0]:
-            self.tail = state, disk.measure_tail(self.own.settings, mark)
-        # The file that follows a full copy is not in the manifest before its rewrite has ended.
-        return (-1, False) if self.own.is_rewriting and not self.tail[1][1] else self.tail[1]
-
-    def _is_chosen(self, server: Server) -> bool:
-        """An operator's choice holds for one Redis process, until it is master or replica."""
-        path = self.config.state / disk.CHOSEN
-        author = disk.read(path)
-        if author is None:
-            return False
-        is_leading = self.action.step is Step.LEAD and self._takes_writes(server)
-        if server.is_linked or is_leading or author.strip() not in ("", server.author):
-            path.unlink()
-            return False
-        if not author.strip():
-            with suppress(OSError):
-                disk.write(path, server.author)
-        return True
+                self.reporter.save()
 
     def _decide(self, own: Server) -> Action:
         """Ask the others only if the own server alone does not tell that all is well."""
@@ -274,7 +195,7 @@ class Guard:
             master.send(("WAIT", self.own.min_replicas, ATTACH_MS), action.mark.command)
         try:
             if action.step is Step.JOIN:
-                self.memory.join()
+                self.reporter.memory.join()
                 self.own.publish(report._replace(state=STATES[Step.JOIN], tail=-1, is_exact=False))
                 self.own.join(action.target)
         finally:
@@ -284,7 +205,7 @@ class Guard:
     def _keep(self, *, alarms: bool) -> None:
         """Without an alarm, the copy is more important than the old files."""
         try:
-            path = self.replaced.keep(self.own.settings, alarms=alarms)
+            path = self.reporter.replaced.keep(self.own.settings, alarms=alarms)
         except OSError as error:
             if alarms:
                 raise
@@ -292,7 +213,7 @@ class Guard:
             return
         if path:
             log(f"keeps its data as {path}" + ": confirmed writes may be among them" * alarms)
-        self._save()
+        self.saved_s = 0
 
     def _ask(self, sentinel: str) -> None:
         command = ("SENTINEL", "FAILOVER", self.config.master_name)
