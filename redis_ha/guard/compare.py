@@ -77,9 +77,11 @@ def is_backed(view: View, server: Server) -> bool:
 
 def is_proven(view: View, server: Server) -> bool:
     """Say whether servers without a restart back a server: a power cut loses the last second."""
+    has_resumed = server.is_master and not server.offsets[1:]
     running = [other for other in view.servers if other.is_running and other.is_intact]
     needed = enough(view.size, view.min_replicas)
-    return not server.is_chosen and sum(covers(server, other) for other in running) >= needed
+    is_covered = sum(covers(server, other) for other in running) >= needed
+    return is_covered and not (has_resumed or server.is_chosen)
 
 
 def has_newer(view: View, server: Server) -> bool:

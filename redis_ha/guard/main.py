@@ -7,7 +7,6 @@ import signal
 import sys
 import time
 from contextlib import suppress
-from datetime import datetime
 from pathlib import Path
 
 from . import watchdog
@@ -48,7 +47,8 @@ STATES = {
 
 def log(message: str) -> None:
     """Write a line in the format of Redis, so that logs can be merged by time."""
-    stamp = datetime.now().strftime("%d %b %Y %H:%M:%S.%f")[:-3]
+    seconds, milliseconds = divmod(int(time.time() * 1000), 1000)
+    stamp = time.strftime(f"%d %b %Y %H:%M:%S.{milliseconds:03}", time.localtime(seconds))
     sys.stdout.write(f"{os.getpid()}:G {stamp} * {message}\n")
     sys.stdout.flush()
 

@@ -148,8 +148,8 @@ def _lead(view: View, own: Server) -> Action:
 
 def _join(view: View, own: Server, master: Server) -> Action:
     """The replica begins the master's reign: its first confirmation must not precede the mark."""
-    is_new = view.min_replicas and master.is_running and not _has_reign(view, master)
-    mark = compare.next_mark(view, master) if is_new and not master.replicas else None
+    is_new = master.replicas < view.min_replicas and not _has_reign(view, master)
+    mark = compare.next_mark(view, master) if is_new and master.is_running else None
     if own.follows == master.address and (own.is_copying or own.address in master.syncing):
         return Action(Step.COPY, NEVER, master.address, mark)
     keeps, alarms = compare.replaced_writes(view, master, own)
