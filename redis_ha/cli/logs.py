@@ -42,7 +42,7 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
 def events(
     environment: Environment, lines: int = 200, follow: bool = False, json: bool = False
 ) -> None:
-    """Explain the events that the Sentinels and the guards logged.
+    """Explain the events of the Sentinels and the guards.
 
     With --sentinels: the servers that they do not reach, and since when.
     """

@@ -29,7 +29,7 @@ RIGHTS = {
 """The rights of the guard on Redis, each with a command that needs it."""
 SENTINEL_RIGHTS = (
     "+client|setname +sentinel|get-master-addr-by-name +sentinel|master +sentinel|replicas "
-    "+sentinel|failover +sentinel|reset +sentinel|sentinels +publish"
+    "+sentinel|failover +sentinel|reset +sentinel|sentinels +publish &__sentinel__:hello"
 )
 
 

@@ -185,6 +185,14 @@ def test_every_event_has_a_text(event: str) -> None:
     assert "redis1" in event_text(event, MASTER, server_name) or "{it}" not in TEXTS[event]
 
 
+def test_replaced_data_are_an_event(tmp_path: Path) -> None:
+    lines = ("is a replica", "keeps its data as /data/appendonlydir.replaced-1")
+    log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {line}") for line in lines]
+    (event,) = logs.read_events(builders.folders(tmp_path), log)
+    assert (event.sentinel, event.event) == ("redis1", "guard-keeps")
+    assert event.says == f"its guard {lines[1]}"
+
+
 def test_other_log_lines_are_ignored(tmp_path: Path) -> None:
     log = [
         ("redis1", "464:X 26 Nov 2026 01:02:03.004 * Sentinel new configuration saved on disk"),

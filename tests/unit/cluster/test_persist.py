@@ -85,10 +85,10 @@ def test_saved_settings_are_logged_without_values(
     environment: Environment, servers: dict[str, Server]
 ) -> None:
     text = servers["redis"].path.read_text()
-    servers["redis"].rewritten = f"{text}{DEFAULT}\n{APP}\nmasteruser pw\nreplicaof a 1\n"
+    servers["redis"].rewritten = f"{text}{DEFAULT}\n{APP}\nmasterauth pw\nreplicaof a 1\n"
     log: list[str] = []
-    assert save(environment, log) == ["user app", "masteruser"]
-    assert log == ["redis2: redis: user app, masteruser was only in memory and is saved now"]
+    assert save(environment, log) == ["user app", "masterauth"]
+    assert log == ["redis2: redis: user app, masterauth was only in memory and is saved now"]
     assert ("SENTINEL", "FLUSHCONFIG") not in servers["sentinel"].sent
 
 
@@ -96,12 +96,12 @@ def test_log_has_settings_that_the_restart_changes_back(
     environment: Environment, servers: dict[str, Server]
 ) -> None:
     server = servers["redis"]
-    server.path.write_text(f"{server.path.read_text()}masteruser a\nsave 1 2\n")
-    server.settings |= {"maxmemory": "6", "masteruser": "b", "save": ""}
+    server.path.write_text(f"{server.path.read_text()}masterauth a\nsave 1 2\n")
+    server.settings |= {"maxmemory": "6", "masterauth": "b", "save": ""}
     log: list[str] = []
     assert save(environment, log) == []
     assert log == [
-        "redis2: redis: masteruser was set at run time and will change; "
+        "redis2: redis: masterauth was set at run time and will change; "
         "maxmemory runs with 6 and will be 5; save runs with nothing and will be 1 2, "
         "as its file says"
     ]

@@ -192,7 +192,7 @@ DONE = "1:S 19 Dec 2026 00:00:00.002 * MASTER <-> REPLICA sync: Finished with su
 @pytest.mark.parametrize(
     ("lines", "text"),
     [
-        ([STARTS, NO_LOGIN, STARTS], "refuses its `masterauth`; `./inv provision` sets it"),
+        ([FULL, STARTS, NO_LOGIN], "its disk is full"),  # the guard holds it again
         ([NO_LOGIN, OLD_FORMAT, STARTS], "its server is older than its master"),
         ([OLD_FORMAT, FULL], "its disk is full"),
     ],
@@ -201,9 +201,16 @@ def test_last_error_counts(lines: list[str], text: str) -> None:
     assert text in str(processes.copy_cause(lines))
 
 
-@pytest.mark.parametrize("lines", [[], [STARTS], [NO_LOGIN, DONE, STARTS]])
+@pytest.mark.parametrize("lines", [[], [STARTS], [FULL, DONE, STARTS]])
 def test_error_before_the_last_copy_does_not_count(lines: list[str]) -> None:
     assert processes.copy_cause(lines) is None
+
+
+def test_wrong_login_of_a_replica_is_named(tmp_path: Path) -> None:
+    master = redis_view("redis1", "master", users=("user default on >right +@all",))
+    replica = redis_view("redis2", link="down", settings={"masterauth": "wrong"})
+    causes = processes.copy_problems(folders(tmp_path), snapshot([master, replica]))
+    assert causes == {"redis2": processes.REFUSED}
 
 
 def test_only_logs_of_replicas_without_a_link_are_read(

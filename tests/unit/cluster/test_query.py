@@ -23,7 +23,7 @@ INFO = {
     ),
 }
 
-REFUSED_LOGIN = resp.pairs(reason="auth", age_seconds="4.5", client_info="id=1 name=")
+REFUSED_LOGIN = resp.pairs(reason="auth", username="x", age_seconds="4.5", client_info="id=1 name=")
 
 
 def redis_server(role: str, password: str) -> resp.Answer:

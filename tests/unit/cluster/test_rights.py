@@ -138,4 +138,5 @@ def test_user_without_subscribe_is_found_in_the_acl_log(
 
 def test_last_refused_login_counts(query: Query) -> None:
     entries = [log_entry("auth", 90.0, "x", ""), log_entry("auth", 7.5, "x", "")]
+    entries += [log_entry("auth", 1.0, user, "") for user in ("held", "held:replica")]
     assert query({"ACL LOG 10": resp.array(*entries)}).refused_login_s == 7.5

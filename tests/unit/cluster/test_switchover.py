@@ -154,16 +154,16 @@ def test_replicaof_is_repeated_after_a_closed_connection(
         if node.name == "redis1" and cuts_left[0]:
             cuts_left[0] -= 1
             raise Unreachable("redis1 does not answer: Connection reset by peer")
-        yield as_namespace(execute_command=lambda *words: sent.append(f"{node.name} {words[0]}"))
+        pipeline = as_namespace(
+            execute_command=lambda *words: sent.append(f"{node.name} {words[0]}"), execute=list
+        )
+        yield as_namespace(pipeline=lambda: pipeline)
 
     monkeypatch.setattr(switchover, "redis_client", redis_client)
-    environment, (one, two) = (
-        builders.folders(tmp_path),
-        (redis_view("redis1"), redis_view("redis2")),
-    )
     with nullcontext() if is_sent else pytest.raises(Unreachable):
-        switchover._replicate_from(environment, one, two)
-    assert sent == (["redis1 REPLICAOF", "redis3 REPLICAOF"] if is_sent else [])
+        switchover._replicate_from(builders.folders(tmp_path), snapshot(), TWO)
+    released = ["redis1 CONFIG", "redis1 REPLICAOF", "redis3 CONFIG", "redis3 REPLICAOF"]
+    assert sent == (released if is_sent else [])
 
 
 def test_clients_are_disconnected_from_the_old_master(

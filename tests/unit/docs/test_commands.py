@@ -19,6 +19,8 @@ PLACEHOLDER = re.compile(r"[A-Z]{2}|…")
 OF_INVOKE = {"--list", "--help", "--version", "--print-completion-script", "help"}
 OF_OTHERS = {
     "--keep": "tests/suites",
+    "--shrink-minutes": "tests/soak",
+    "--checkout": "tests/soak",
     "--upgrade": "requirements/lock.sh",
     "--root": "provision/",
     "--no-recreate": "docker compose",

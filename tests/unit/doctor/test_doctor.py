@@ -155,3 +155,11 @@ def test_redis_that_does_not_answer_blocks(tmp_path: Path) -> None:
     state = snapshot([redis_view("redis1", "master"), redis_view("redis2", "down")])
     silent = checks(environment(tmp_path), state)["answer of Redis on redis2"]
     assert (silent.is_blocking, silent.mend) == (True, "`./inv status` says why")
+
+
+@pytest.mark.parametrize(("replicas", "notes"), [(0, 1), (1, 0)])
+def test_too_few_replicas_give_no_guarantee(tmp_path: Path, replicas: int, notes: int) -> None:
+    built = environment(tmp_path)
+    built = built.with_tables(replace(built.topology.redis, min_replicas_to_write=replicas))
+    findings = doctor.examine_settings(built, None)
+    assert sum("no guarantee" in finding.why for finding in findings) == notes

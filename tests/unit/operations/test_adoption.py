@@ -55,7 +55,7 @@ def test_contradictions_are_refused(old: str, new: str, message: str, tmp_path: 
         ),
         ("maxmemory 3", "maxmemory 1;# mine;maxmemory 2", "maxmemory 3;# mine"),
         ("databases 32", "timeout 5", "timeout 5;databases 32"),
-        ("databases 16", "slaveof a 1;timeout 5", "timeout 5"),
+        ("databases 16", "slaveof a 1;timeout 5", "slaveof a 1;timeout 5"),
         (
             "sentinel monitor m b 1 2",
             "sentinel monitor m a 1 2;sentinel known-replica m b 1;sentinel myid x",

@@ -32,7 +32,11 @@ def test_first_provision_adds_the_guard_and_changes_no_server(foreign):
     before = [(server.pid, dict(server.settings)) for server in foreign.world.servers()]
     sets.adopt(foreign)
     foreign.provision()
-    assert [(server.pid, server.settings) for server in foreign.world.servers()] == before
+    assert foreign.master.settings["masteruser"] == "held:"
+    after = [
+        (server.pid, server.settings | {"masteruser": ""}) for server in foreign.world.servers()
+    ]
+    assert after == before
     assert all("guard" in machine.running for machine in foreign.world.machines.values())
     assert (foreign.keys(), foreign.problems()) == ([KEYS] * 3, [])
 

@@ -62,7 +62,9 @@ def test_emptied_master_copies_the_newest_replica(fake):
 
 
 def test_node_with_priority_0_becomes_master_if_only_it_has_all_data(fake):
-    nodes = (replace(one, priority=0) if one.name == "redis2" else one for one in fake.topology.nodes)
+    nodes = (
+        replace(one, priority=0) if one.name == "redis2" else one for one in fake.topology.nodes
+    )
     fake.topology = replace(fake.topology, nodes=tuple(nodes))
     fake.provision()
     with_write_on_two(fake).machine("redis1").remove(DATA)
@@ -121,7 +123,10 @@ def test_status_is_unhealthy_until_replaced_writes_are_acknowledged(fake):
     assert "confirmed writes may be among them; check, then `./inv heal --ack" in status.verdict
     guards.acknowledge(fake.environment)
     record = read_status(fake.environment).as_json(fake.environment)
-    assert (record["healthy"], [one["is_alarm"] for one in record["replaced"]]) == (True, [False] * 2)
+    assert (record["healthy"], [one["is_alarm"] for one in record["replaced"]]) == (
+        True,
+        [False] * 2,
+    )
 
 
 def test_status_names_a_guard_that_cannot_log_in(fake):

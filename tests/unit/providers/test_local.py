@@ -101,6 +101,7 @@ def test_supervisord_conf_has_every_process(
     assert not config.has_section("group:web1")
     root = own_state / "two-nodes/local/redis2"
     started = f"/usr/bin/redis-server {root}/etc/redis/redis.conf --replica-priority 0"
+    started += " --masteruser held --replicaof 127.0.0.1 0"
     assert config["program:redis2-redis"]["command"].endswith(started)
     sentinel = config["program:redis2-sentinel-26380"]
     assert sentinel["command"] == (

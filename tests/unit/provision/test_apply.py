@@ -14,7 +14,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
 from redis_ha.proc import OnLine, Result
 from redis_ha.providers import Log
-from redis_ha.provision import apply, files
+from redis_ha.provision import apply, files, first_master
 from redis_ha.provision.scripts import OnStep, Step
 from tests.unit.builders import (
     NAMES,
@@ -52,7 +52,7 @@ class Scripts:
         timeout_s: float = 60,
         on_line: OnLine | None = None,
     ) -> Result:
-        if argv[0] in ("find", "tail"):  # data, and a log
+        if argv[0] in ("find", "tail", "rm"):  # data, a log, and files of earlier releases
             return Result(argv, 0, "")
         shell, script, *flags = argv
         name = Path(script).name
@@ -88,6 +88,7 @@ def scripts(monkeypatch: pytest.MonkeyPatch) -> Scripts:
 
     monkeypatch.setattr(LocalNode, "run", run)
     monkeypatch.setattr(persist, "persist", keep)
+    monkeypatch.setattr(first_master, "DECIDE_S", 0)  # no server starts
     return fake
 
 

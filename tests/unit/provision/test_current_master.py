@@ -1,4 +1,3 @@
-import os
 from pathlib import Path
 
 import pytest
@@ -77,63 +76,3 @@ def test_first_node_is_master_without_data(tmp_path: Path) -> None:
     bare = folders(tmp_path)
     make_folders(bare)
     assert current_master(bare, snapshot(DOWN, SILENT)) == "redis1"
-
-
-def with_data(environment: Environment, *names: str) -> None:
-    """Let these nodes have data, each older than the one before."""
-    for age, name in enumerate(names):
-        folder = Path(environment.node(name).path("/var/lib/redis/appendonlydir"))
-        folder.mkdir()
-        file = folder / "appendonly.aof.1.incr.aof"
-        file.write_text("*1")
-        os.utime(file, (1000 - age, 1000 - age))
-
-
-CASES: dict[str, tuple[tuple[str, ...], str]] = {
-    "the one named has data": (("redis1", "redis3"), "redis3"),
-    "nobody has data": ((), "redis3"),
-    "another one has": (("redis2",), "redis2"),
-    "the newest of others": (("redis2", "redis1"), "redis2"),
-}
-
-
-@pytest.mark.parametrize(("has_data", "master"), CASES.values(), ids=CASES)
-def test_master_without_its_data_is_replaced(
-    has_data: tuple[str, ...], master: str, environment: Environment
-) -> None:
-    with_data(environment, *has_data)
-    assert current_master(environment, snapshot(DOWN, SILENT)) == master
-
-
-def replica_info(offset: int) -> dict[str, object]:
-    """Return the INFO of a replica whose master is gone."""
-    return {
-        "role": "slave",
-        "master_link_status": "down",
-        "master_link_down_since_seconds": 9,
-        "master_replid": "a" * 40,
-        "master_repl_offset": offset,
-    }
-
-
-def test_running_replica_with_the_newest_data_becomes_master(environment: Environment) -> None:
-    with_data(environment, "redis1", "redis2")
-    lost = redis_view("redis3", "down", link=None, follows=None, offset=None)
-    ahead = redis_view("redis2", link="down", follows="127.0.0.13", info=replica_info(1001))
-    behind = redis_view("redis1", link="down", follows="127.0.0.13", info=replica_info(1000))
-    sentinels = [sentinel_view(name, master="redis3") for name in NAMES]
-    assert current_master(environment, snapshot([behind, ahead, lost], sentinels)) == "redis2"
-
-
-def test_files_of_a_benchmark_are_no_data(environment: Environment) -> None:
-    with_data(environment, "redis2")
-    for name, file in (("redis3", "vendor-6390/dump.rdb"), ("redis1", "appendonly.aof")):
-        path = Path(environment.node(name).path(f"/var/lib/redis/{file}"))
-        path.parent.mkdir(exist_ok=True)
-        path.write_text("x" if name == "redis3" else "")
-    assert current_master(environment, snapshot(DOWN, SILENT)) == "redis2"
-
-
-def test_running_master_stays_master(environment: Environment) -> None:
-    with_data(environment, "redis2")
-    assert current_master(environment, snapshot()) == "redis1"

@@ -82,5 +82,5 @@ def test_redis_that_was_started_to_find_databases_stops_after_a_refusal(
     run = ScriptRun(environment, (), lambda _: None, lambda _: None)
     down = builders.snapshot([builders.redis_view("redis2", "down")])
     with pytest.raises(NotApplicable) if is_stopped else nullcontext():
-        inventory_changes.require_databases(run, down, files, "redis2")
+        inventory_changes.require_databases(run, down, files)
     assert stopped == ["redis2"] * is_stopped

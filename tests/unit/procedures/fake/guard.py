@@ -135,7 +135,11 @@ class Guard:
     def _act(self, redis, action):
         if action.step is Step.LEAD:
             old = Mark.parse(redis.mark)
-            if redis.is_dirty or not old or old._replace(time_ms=action.mark.time_ms) != action.mark:
+            if (
+                redis.is_dirty
+                or not old
+                or old._replace(time_ms=action.mark.time_ms) != action.mark
+            ):
                 redis.write_mark(str(action.mark))
         elif action.step is Step.JOIN:
             self._join(redis, action)
