@@ -154,7 +154,7 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         offset=info["slave_repl_offset"] if is_replica else info["master_repl_offset"],
         version=server.number,
         server=server.product,
-        follows=info["master_host"] if is_replica and info["master_port"] else None,
+        follows=info["master_host"] if is_replica and info.get("master_port") != 0 else None,
         is_syncing=bool(is_replica and info["master_sync_in_progress"]),
         running_priority=replies.number("replica-priority"),
         refusal=replace(error, server=down.name, node=down.name) if error else None,

@@ -175,6 +175,8 @@ def end_of(fake):
     store = store_of(environment)
 
     def named(text):
+        if text == "masteruser held":  # until its first copy: the user of the guard's file
+            return f"{text}:{environment.accounts.of('redis', 'replica').user}"
         for name, password in passwords.items():
             text = text.replace(password or name, name).replace(digest(password), name)
         return text

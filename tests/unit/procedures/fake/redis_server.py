@@ -1,5 +1,5 @@
 """A fake Redis: settings, keys and replication. A replica with a link has all data at once."""
-# ruff: noqa: C901, PLR0911 - one branch for each command
+# ruff: noqa: C901, PLR0911, PLR0912 - one branch for each command
 
 from fnmatch import fnmatch
 
