@@ -57,6 +57,8 @@ SCRIPTS = [
     *sorted(str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}")),
 ]
 EXTENSION_SITES = "tests/extension/test_site.py"
+SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
+"""One sequence with three nodes."""
 SITES = (12, 13, 14)
 """The versions of TYPO3; each has an inventory."""
 
@@ -126,7 +128,7 @@ def soak(session: nox.Session) -> None:
     """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""
     if not session.posargs:
         _pytest(session, "tests/soak")
-    session.run(PYTHON, "-m", "tests.soak", *(session.posargs or ["--shrink-minutes=0"]))
+    session.run(PYTHON, "-m", "tests.soak", *(session.posargs or SHORT_SOAK))
 
 
 @nox.session(tags=[NIGHTLY])

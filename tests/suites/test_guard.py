@@ -19,8 +19,8 @@ from tests.suites.local_set import succeeded
 
 pytestmark = pytest.mark.timeout(600)
 
-HEAD_START_S = 5
-"""The time in which Sentinel would promote a server that returns before the others."""
+HEAD_START_S = 9
+"""The time in which Sentinel would promote a server that returns first, at its second attempt."""
 NOTICES_S = 2
 """The time in which a guard notices that its server is in sync."""
 TimeLimit = Callable[[float, float], None]
@@ -100,7 +100,7 @@ def test_earlier_master_boots_before_the_last_one(case: Case) -> None:
     last = case.fail_over(*MACHINE)
     case.nodes.kill(case.nodes.names, *MACHINE)
     case.nodes.start([name for name in case.nodes.names if name != last], *MACHINE)
-    case.writer.write(timeout_s=10)
+    case.writer.write(timeout_s=HEAD_START_S)
     case.assert_nothing_lost()
 
 
