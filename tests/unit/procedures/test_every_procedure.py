@@ -10,6 +10,7 @@ import pytest
 from redis_ha import secrets, state
 from redis_ha.backup import restore
 from redis_ha.backup.rdb import BackupFile
+from redis_ha.cluster import query
 from redis_ha.inventory.access import Access
 from redis_ha.operations import adoption, lifecycle, renewal, rotation
 from redis_ha.provision import upgrade
@@ -164,8 +165,10 @@ def test_check_changes_nothing(empty, procedure):
         assert everything(empty) == before
 
 
-OF_THE_MOMENT = re.compile(r"replicaof|replica-priority|sentinel (monitor|known-|config-epoch)")
-"""Which node is master may depend on the moment of Ctrl-C."""
+OF_THE_MOMENT = re.compile(
+    r"replicaof|replica-priority|masteruser|sentinel (monitor|known-|config-epoch)"
+)
+"""Which node is master may depend on the moment of Ctrl-C, and so may how a server is held."""
 
 
 def end_of(fake):
@@ -175,8 +178,6 @@ def end_of(fake):
     store = store_of(environment)
 
     def named(text):
-        if text == "masteruser held":  # until its first copy: the user of the guard's file
-            return f"{text}:{environment.accounts.of('redis', 'replica').user}"
         for name, password in passwords.items():
             text = text.replace(password or name, name).replace(digest(password), name)
         return text
@@ -194,6 +195,7 @@ def end_of(fake):
     return {
         "problems": fake.problems(),
         "keys": fake.keys(),
+        "replicas' user": [one.login[1] for one in query.read_snapshot(environment).nodes],
         "phases": (environment.phase, environment.tls.phase),
         "passwords": sorted(passwords),
         "priorities": [one.settings["replica-priority"] for one in fake.world.servers()],
