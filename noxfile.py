@@ -29,6 +29,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from hashlib import sha256
+from tempfile import TemporaryDirectory
 
 import nox
 from filelock import FileLock
@@ -139,6 +140,20 @@ def extension(session: nox.Session) -> None:
 def extension_sites(session: nox.Session) -> None:
     """Install the TYPO3 extension in every version of TYPO3. Nightly."""
     _pytest(session, EXTENSION_SITES)
+
+
+@nox.session(tags=[NIGHTLY])
+@nox.parametrize("version", SITES, ids=map(str, SITES))
+def typo3_core(session: nox.Session, version: int) -> None:
+    """Run TYPO3's tests of its Redis backends against those of the extension. Nightly."""
+    from redis_ha.providers.local import locate_server
+
+    _require(session)
+    with TemporaryDirectory() as core:
+        source = ("--prefer-source", "--no-install", f"typo3/cms-core:^{version}", core)
+        session.run("composer", "create-project", "--no-interaction", *source)
+        server = {"REDIS_HA_SERVER": str(locate_server())}
+        session.run("php", "tests/extension/core/run.php", core, env=server)
 
 
 @nox.session(tags=[REST])

@@ -22,18 +22,18 @@ function install(string $core, string $packages): array
     $project = [
         'repositories' => [
             ['type' => 'path', 'url' => $core, 'options' => ['versions' => ['typo3/cms-core' => $version]]],
-            ['type' => 'artifact', 'url' => $packages],
-            ['packagist.org' => false],
+            ...($packages === '' ? [] : [['type' => 'artifact', 'url' => $packages], ['packagist.org' => false]]),
         ],
         'replace' => array_fill_keys(MISSING, '*'),
         'require' => ['typo3/cms-core' => '*', 'phpunit/phpunit' => $version < '13' ? '^10.5' : '^11.5'],
-        'config' => ['allow-plugins' => false],
+        'config' => ['allow-plugins' => false, 'audit' => ['block-insecure' => false]], // 12.4 has advisories
         'minimum-stability' => 'dev',
     ];
     file_put_contents("{$folder}/composer.json", json_encode($project, JSON_PRETTY_PRINT));
     passthru('composer update --quiet --no-interaction --working-dir ' . escapeshellarg($folder), $status);
     if ($status !== 0) {
-        exit("Composer cannot install the packages: see its message above\n");
+        fwrite(STDERR, "Composer cannot install the packages: see its message above\n");
+        exit(2);
     }
 
     return [$folder, $version];

@@ -6,10 +6,11 @@ declare(strict_types=1);
  * Runs TYPO3's own tests for its Redis backends against those of the extension: directly and through Sentinels,
  * before and after a failover.
  *
- *     php tests/extension/core/run.php CORE PACKAGES [own|coverage]
+ *     php tests/extension/core/run.php CORE [PACKAGES [own|coverage]]
  *
  * CORE: a source checkout of typo3/cms-core. Its folder Tests is not in released packages.
  * PACKAGES: a folder with the packages that it needs, as zip files with a version in their composer.json.
+ *     Without it Composer uses its own repositories.
  * own tests TYPO3's own backends instead.
  * coverage tests the library too, and prints which lines ran. PHP needs the extension pcov.
  *
@@ -38,10 +39,11 @@ function report(string $folder): void
 }
 
 [, $core, $packages, $purpose] = $argv + [1 => '', '', ''];
-if (!is_dir("{$core}/Tests") || !is_dir($packages) || !in_array($purpose, ['', 'own', 'coverage'], true)) {
-    exit("usage: php run.php CORE PACKAGES [own|coverage]; CORE needs the folder Tests\n");
+if (!is_dir("{$core}/Tests") || ($packages !== '' && !is_dir($packages)) || !in_array($purpose, ['', 'own', 'coverage'], true)) {
+    fwrite(STDERR, "usage: php run.php CORE [PACKAGES [own|coverage]]; CORE needs the folder Tests\n");
+    exit(2);
 }
-[$core, $packages] = array_map('realpath', [$core, $packages]);
+[$core, $packages] = [realpath($core), $packages === '' ? '' : realpath($packages)];
 [$folder, $version] = install($core, $packages);
 $set = new RedisSet('');
 $failed = 0;

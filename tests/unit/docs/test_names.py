@@ -35,7 +35,7 @@ FILE_ENDINGS = {
 }
 VARIABLE = re.compile(r"\b([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)(?==|$)")
 OURS = re.compile(r"\bREDIS_HA_[A-Z_]+\b")
-INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SESSIONS"}
+INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SERVER", "REDIS_HA_SESSIONS"}
 """Variables that `./inv` and its rendered files pass to other programs."""
 PASSWORDS = {f"REDIS_HA_{name.upper()}_PASSWORD" for name in secrets.names()}
 FOLDERS = ("benchmarks", "docker", "docs", "files", "inventories", "provision", "redis_ha")
