@@ -75,12 +75,14 @@ def test_documentation_lists_all_fields(name: str, expected: str) -> None:
 
 
 STATUS_TYPES = {
+    "Diagnosis",
     "KnownServer",
     "MissingPermission",
     "RedisState",
     "SentinelState",
     "Snapshot",
     "UnexpectedServer",
+    "Version",
 }
 """They are documented with the record of `status`."""
 
