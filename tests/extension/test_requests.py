@@ -70,11 +70,12 @@ def keys(server: Server, number: int, pattern: str = "*") -> list[str]:
         return client.keys(pattern)
 
 
+@pytest.mark.timeout(900)
 def test_random_calls_have_the_results_of_typo3s_backends(site: Path, start: Start) -> None:
     server = start()
     with pool(site, on(server)) as web:
         for seed in range(10):
-            assert web.act("compare", core_options(server), seed) == [], seed
+            assert web.act("compare", core_options(server), seed, timeout_s=300) == [], seed
 
 
 def test_a_missing_database_is_reported_and_ends_no_session(site: Path, start: Start) -> None:
@@ -162,7 +163,7 @@ def test_many_old_sessions_are_removed_in_little_memory(site: Path, start: Start
         for first in range(0, 150_000, 10_000):
             client.mset({f"{key}{number}": old for number in range(first, first + 10_000)})
 
-        assert web.act("collectSessions") < 1_000_000
+        assert web.act("collectSessions", timeout_s=300) < 1_000_000
 
         assert client.dbsize() == 1
         assert member.session()[0] == "visitor"

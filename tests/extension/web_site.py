@@ -8,8 +8,9 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from http.client import HTTPConnection
 from pathlib import Path
 from secrets import token_hex
 from typing import Any
@@ -56,6 +57,7 @@ http {{
         location ~ \\.php$ {{
             include /etc/nginx/fastcgi.conf;
             fastcgi_param HTTP_HOST $http_host;
+            fastcgi_read_timeout 300;
             fastcgi_pass unix:{folder}/php.sock;
         }}
     }}
@@ -103,10 +105,18 @@ class Pool:
         status, _ = user.request(path)
         return status, time.monotonic() - start
 
-    def act(self, name: str, *arguments: object) -> Any:
-        """Run a method of `web/Actions.php` as a web request."""
+    def act(self, name: str, *arguments: object, timeout_s: float = 45) -> Any:
+        """Run a method of `web/Actions.php` as a web request.
+
+        Args:
+            timeout_s: by default less than the 50 s for which MariaDB waits for a row.
+        """
         query = urlencode({"name": name, "arguments": json.dumps(arguments)})
-        return json.loads(self.user().load(f"action.php?{query}"))
+        with closing(HTTPConnection(self.address, timeout=timeout_s)) as connection:
+            connection.request("GET", f"/action.php?{query}")
+            response = connection.getresponse()
+            assert response.status == 200, (self.folder / "php.log").read_text()
+            return json.load(response)
 
     def edit(self, number: int) -> str:
         """Give a story a new text, and return that."""

@@ -14,7 +14,7 @@ if (!class_exists(Greedy::class)) {
         public function show(): string
         {
             while (true) {
-                $texts[] = str_repeat('x', 3000);
+                $texts[] = random_bytes(3000);
             }
         }
     }
