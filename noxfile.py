@@ -82,7 +82,13 @@ def lint(session: nox.Session) -> None:
 @nox.session(tags=[QUICK])
 def unit(session: nox.Session) -> None:
     """Test the library without nodes, and the procedures on a fake set."""
-    _pytest(session, "tests/unit", "--quiet", "--numprocesses=auto", "--dist=worksteal")
+    _pytest(session, "tests/unit", "-m", "not long", "-q", "-n", "auto", "--dist=worksteal")
+
+
+@nox.session(tags=[REST])
+def long_unit(session: nox.Session) -> None:
+    """Interrupt the long procedures at each of their events, on the fake set."""
+    _pytest(session, "tests/unit", "-m", "long", "-q")
 
 
 @nox.session(tags=[NIGHTLY])

@@ -201,11 +201,11 @@ def end_of(fake):
 
 
 def moments():
-    """Each event of a long procedure costs a third of a second, so only the night tries all."""
+    """Each event of a long procedure costs a third of a second, so the quick tier tries some."""
     for name, procedure in PROCEDURES.items():
         if name in LONG:
             yield pytest.param(procedure, 13, id=f"{name}, every 13th event")
-        yield pytest.param(procedure, 1, id=name, marks=[pytest.mark.night] * (name in LONG))
+        yield pytest.param(procedure, 1, id=name, marks=[pytest.mark.long] * (name in LONG))
 
 
 @pytest.mark.parametrize(("procedure", "interval"), list(moments()))
