@@ -57,7 +57,7 @@ SCRIPTS = [
     ".ci/run",
     *sorted(str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}")),
 ]
-EXTENSION_SITES = "tests/extension/test_site.py"
+EXTENSION_SITES = [f"tests/extension/test_{name}.py" for name in ("site", "requests", "drill")]
 SITES = (12, 13, 14)
 """The versions of TYPO3; each has an inventory."""
 
@@ -136,16 +136,17 @@ def php(session: nox.Session) -> None:
 
 @nox.session(tags=[REST])
 def extension(session: nox.Session) -> None:
-    """The Sentinel library for PHP and the TYPO3 extension, which is written to `dist`."""
-    others = f"--deselect={EXTENSION_SITES}::test_an_administrator_sees_redis_and_no_password[12.4]"
-    _pytest(session, "tests/extension", others)
+    """Test the Sentinel library for PHP and the TYPO3 extension, which is written to `dist`."""
+    site, *with_mariadb = EXTENSION_SITES
+    others = f"--deselect={site}::test_an_administrator_sees_redis_and_no_password[12.4]"
+    _pytest(session, "tests/extension", others, *(f"--ignore={path}" for path in with_mariadb))
     session.run(PYTHON, "-m", "redis_ha.typo3.extension", "dist")
 
 
 @nox.session(tags=[NIGHTLY])
 def extension_sites(session: nox.Session) -> None:
-    """Install the TYPO3 extension in every version of TYPO3. Nightly."""
-    _pytest(session, EXTENSION_SITES)
+    """Install the TYPO3 extension in every version of TYPO3, and drill two web servers. Nightly."""
+    _pytest(session, *EXTENSION_SITES)
 
 
 @nox.session(tags=[NIGHTLY])
