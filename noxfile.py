@@ -29,6 +29,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from hashlib import sha256
+from tempfile import TemporaryDirectory
 
 import nox
 from filelock import FileLock
@@ -56,9 +57,9 @@ SCRIPTS = [
     ".ci/run",
     *sorted(str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}")),
 ]
-EXTENSION_SITES = "tests/extension/test_site.py"
 SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
 """One sequence with three nodes."""
+EXTENSION_SITES = [f"tests/extension/test_{name}.py" for name in ("site", "requests", "drill")]
 SITES = (12, 13, 14)
 """The versions of TYPO3; each has an inventory."""
 
@@ -83,7 +84,13 @@ def lint(session: nox.Session) -> None:
 @nox.session(tags=[QUICK])
 def unit(session: nox.Session) -> None:
     """Test the library without nodes, and the procedures on a fake set."""
-    _pytest(session, "tests/unit", "--quiet", "--numprocesses=auto", "--dist=worksteal")
+    _pytest(session, "tests/unit", "-m", "not long", "-q", "-n", "auto", "--dist=worksteal")
+
+
+@nox.session(tags=[REST])
+def long_unit(session: nox.Session) -> None:
+    """Interrupt the long procedures at each of their events, on the fake set."""
+    _pytest(session, "tests/unit", "-m", "long", "-q")
 
 
 @nox.session(tags=[NIGHTLY])
@@ -146,16 +153,31 @@ def php(session: nox.Session) -> None:
 
 @nox.session(tags=[REST])
 def extension(session: nox.Session) -> None:
-    """The Sentinel library for PHP and the TYPO3 extension, which is written to `dist`."""
-    others = f"--deselect={EXTENSION_SITES}::test_an_administrator_sees_redis_and_no_password[12.4]"
-    _pytest(session, "tests/extension", others)
+    """Test the Sentinel library for PHP and the TYPO3 extension, which is written to `dist`."""
+    site, *with_mariadb = EXTENSION_SITES
+    others = f"--deselect={site}::test_an_administrator_sees_redis_and_no_password[12.4]"
+    _pytest(session, "tests/extension", others, *(f"--ignore={path}" for path in with_mariadb))
     session.run(PYTHON, "-m", "redis_ha.typo3.extension", "dist")
 
 
 @nox.session(tags=[NIGHTLY])
 def extension_sites(session: nox.Session) -> None:
-    """Install the TYPO3 extension in every version of TYPO3. Nightly."""
-    _pytest(session, EXTENSION_SITES)
+    """Install the TYPO3 extension in every version of TYPO3, and drill two web servers. Nightly."""
+    _pytest(session, *EXTENSION_SITES)
+
+
+@nox.session(tags=[NIGHTLY])
+@nox.parametrize("version", SITES, ids=map(str, SITES))
+def typo3_core(session: nox.Session, version: int) -> None:
+    """Run TYPO3's tests of its Redis backends against those of the extension. Nightly."""
+    from redis_ha.providers.local import locate_server
+
+    _require(session)
+    with TemporaryDirectory() as core:
+        source = ("--prefer-source", "--no-install", f"typo3/cms-core:^{version}", core)
+        session.run("composer", "create-project", "--no-interaction", *source)
+        server = {"REDIS_HA_SERVER": str(locate_server())}
+        session.run("php", "tests/extension/core/run.php", core, env=server)
 
 
 @nox.session(tags=[REST])
