@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     import ssl
 
 TIMEOUT_S = 1.0
+PEER = f"{NAME}-peer"
 Command = Sequence[object]
 
 
@@ -27,7 +28,7 @@ class Connection:
     """A connection that opens when it is needed, and again after an error."""
 
     def __init__(self, config: Config, address: str, port: int, login: Login) -> None:
-        self.name = f"{NAME}-peer"
+        self.name = PEER
         self._config, self._place, self._login = config, (address, port), login
         self._kinds = [True] * bool(config.ca) + [False] * config.may_be_plain
         self._open: tuple[socket.socket, BinaryIO] | None = None
@@ -71,10 +72,10 @@ class Connection:
         return True
 
     def close(self) -> None:
-        """Close it if it is open."""
+        """Close it if it is open. Its name may not be true for the next server process."""
         for part in self._open or ():
             part.close()
-        self._open = None
+        self._open, self.name = None, PEER
 
     def _parts(self) -> tuple[socket.socket, BinaryIO]:
         if not self._open:

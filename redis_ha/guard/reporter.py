@@ -9,7 +9,7 @@ from . import disk
 from .mark import Mark
 from .memory import Memory
 from .server import OwnServer
-from .view import CHANGES, Report, Server
+from .view import CHANGES, LOADING, Report, Server
 
 UNKNOWN = (-1, False)
 
@@ -44,6 +44,7 @@ class Reporter:
         takes_writes = server.is_master and server.replicas >= self._own.min_replicas
         is_moving = server.is_linked or server.is_loading or takes_writes
         has_joined = server.is_linked or (takes_writes and state == "master")
+        changes = 0 if is_moving else int(self._own.info[CHANGES])
         return Report(
             state,
             self.memory.lost(server),
@@ -53,7 +54,7 @@ class Reporter:
             is_chosen=self._is_chosen(server.author, has_joined=has_joined),
             kept=self._counts[0],
             alarms=self._counts[1],
-            changes=0 if is_moving else int(self._own.info[CHANGES]),
+            changes=LOADING if server.is_loading else changes,
         )
 
     def _measure_tail(self, author: str, mark: Mark | None) -> tuple[int, bool]:

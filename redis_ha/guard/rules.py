@@ -105,17 +105,24 @@ def _correct_sentinel(view: View, own: Server) -> Action | None:
 
     Two failovers that overlap lead there. It also never ends one while the new master is down.
     """
-    named = view.server(view.named)
-    is_ours = named is own or (named and named.is_linked and named.follows == own.address)
-    if not is_ours or own.replicas < max(1, view.min_replicas):
+    if own.replicas < max(1, view.min_replicas) or not _has_no_rival(view, own):
         return None
+    is_busy = any(one.is_promoting or (one.replaces and not one.is_down) for one in view.sentinels)
     for one in view.sentinels:
         if one.epoch == view.epoch and one.master != own.address:
-            if one.replaces == own.address:
+            if one.replaces == own.address and view.named == own.address:
                 return Action(Step.RESET, target=one.name)
-            if not any(other.replaces for other in view.sentinels):
+            if not is_busy and one.replaces != own.address:
                 return Action(Step.ANNOUNCE, target=one.name, epoch=view.epoch + 1)
     return None
+
+
+def _has_no_rival(view: View, own: Server) -> bool:
+    """Say whether the Sentinels name this master, one of its replicas, or a server that is down."""
+    if named := view.server(view.named):
+        return named is own or (named.is_linked and named.follows == own.address)
+    is_down = all(one.is_down for one in view.sentinels if one.master == view.named)
+    return is_down and view.has_majority and not compare.has_newer(view, own)
 
 
 def is_agreed(view: View, master: Server) -> bool:

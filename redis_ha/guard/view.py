@@ -14,6 +14,7 @@ NO_MASTER = ("127.0.0.1", "0")
 NAME = "redis-ha-guard"
 """The beginning of the names of a guard's connections."""
 CHANGES = "rdb_changes_since_last_save"
+LOADING = -1
 LARGE_BYTES = 32 << 20
 """From this size, a full copy to all replicas takes longer than a failover."""
 
@@ -36,7 +37,7 @@ class Report(NamedTuple):
         is_chosen: an operator has selected its data.
         kept: the number of replaced data sets on the node.
         alarms: how many of them may have confirmed writes, and are not acknowledged.
-        changes: `CHANGES` when the tail was measured. The report of a guard that hangs is old.
+        changes: `CHANGES` when the tail was measured, or `LOADING`.
     """
 
     state: str = "waiting"
@@ -50,9 +51,11 @@ class Report(NamedTuple):
     alarms: int = 0
     changes: int = 0
 
-    def at(self, changes: int) -> Report:
-        """Return it without a tail that later writes have outdated."""
-        return self if changes == self.changes else self._replace(tail=-1, is_exact=False)
+    def at(self, changes: int) -> Report | None:
+        """Return what is still valid. A report from before the data were loaded is not."""
+        if changes == self.changes:
+            return self
+        return None if self.changes == LOADING else self._replace(tail=-1, is_exact=False)
 
     @classmethod
     def parse(cls, name: str) -> Report | None:
@@ -123,12 +126,13 @@ class Server(NamedTuple):
             (str(info["master_replid"]), int(info["master_repl_offset"])),
             (str(info["master_replid2"]), int(info["second_repl_offset"]) - 1),
         )
+        is_loading = bool(int(info["loading"]) or int(info.get("async_loading", 0)))
         report = next(filter(None, map(Report.parse, names)), None)
         return cls(
             address=address,
             author=str(info["run_id"])[:8],
             is_master=info["role"] == "master",
-            is_loading=bool(int(info["loading"]) or int(info.get("async_loading", 0))),
+            is_loading=is_loading,
             loaded=Mark.parse(mark),
             has_keys=any(name.startswith("db") for name in info),
             is_large=int(info["used_memory_dataset"]) > LARGE_BYTES,
@@ -139,7 +143,7 @@ class Server(NamedTuple):
             syncing=tuple(replica["ip"] for replica in replicas if replica["state"] != "online"),
             offsets=tuple(point for point in offsets if point[1] > 0),
             is_running=bool(int(info["repl_backlog_active"])),
-            report=report and report.at(int(info.get(CHANGES, 0))),
+            report=report and report.at(LOADING if is_loading else int(info.get(CHANGES, 0))),
         )
 
     @property

@@ -11,7 +11,7 @@ from redis_ha.guard import rules
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.memory import NOTE_LAG_S, Memory
 from redis_ha.guard.rules import Step
-from redis_ha.guard.view import Report, Sentinel, Server, View
+from redis_ha.guard.view import LOADING, Report, Sentinel, Server, View
 
 DOWN_AFTER_S, FAILOVER_S, MAX_LAG_S, TILT_S = 2, 10, 2, 30
 UNSYNCED_S = 2
@@ -240,7 +240,8 @@ class Guard:
         self.is_chosen &= not (own.is_linked or (takes_writes and own.replicas > 0))
         had, lost = memory.had(own), memory.lost(own)
         tail = (-1, False) if is_moving or own.is_loading else redis.tail(had or own.loaded)
-        self.report = Report("", lost, had, *tail, True, self.is_chosen, 0, 0, redis.data.writes)
+        changes = LOADING if own.is_loading else redis.data.writes
+        self.report = Report("", lost, had, *tail, True, self.is_chosen, 0, 0, changes)
         if not (own.is_running or own.is_loading or lost) and own.loaded:
             self.world.excuse(redis, redis.missing & ~self.watched)
         if not (is_moving or own.is_loading or tail[1]):

@@ -239,8 +239,8 @@ def is_healthy(world):
 
 
 def count_intact(world):
-    guards = [guard for guard in world.guards if guard.redis.is_up]
-    return sum(guard.redis.info(guard.report).is_intact for guard in guards)
+    servers = [guard.redis.info(guard.report) for guard in world.guards if guard.redis.is_up]
+    return sum(server.is_intact and server.mark is not None for server in servers)
 
 
 def check_failover_comes(world):
@@ -268,6 +268,7 @@ def check_up_ends_it(world, outcomes):
         boot(world, node)
     if settle(world, is_healthy):
         return
+    world.write()
     sets = [server.data.writes for server in world.servers]
     has_diverged = any(one & ~other and other & ~one for one in sets for other in sets)
     is_short = count_intact(world) < compare.enough(len(sets), world.min_replicas)
