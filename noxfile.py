@@ -140,7 +140,7 @@ def extension(session: nox.Session) -> None:
     site, *with_mariadb = EXTENSION_SITES
     others = f"--deselect={site}::test_an_administrator_sees_redis_and_no_password[12.4]"
     _pytest(session, "tests/extension", others, *(f"--ignore={path}" for path in with_mariadb))
-    session.run(PYTHON, "-m", "redis_ha.typo3.extension", "dist")
+    session.run("./inv", "typo3.extension", external=True)
 
 
 @nox.session(tags=[NIGHTLY])

@@ -2,13 +2,15 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from redis_ha.roles.connection import ConnectionFunction, no_connections
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
 from redis_ha.tool import Tool
-from redis_ha.values import Contradiction
+
+if TYPE_CHECKING:  # the task list must not wait for pydantic
+    from redis_ha.values import Contradiction
 
 Table = TypeVar("Table")
 
@@ -39,7 +41,7 @@ class Topology(Protocol):
 
 
 ProcessFunction = Callable[[Spec, Topology], tuple[Process, ...]]
-CheckFunction = Callable[[Any], Iterator[Contradiction | str]]
+CheckFunction = Callable[[Any], Iterator["Contradiction | str"]]
 """Yields an error for each contradiction in an inventory. It starts with the key."""
 
 

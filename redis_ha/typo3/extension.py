@@ -3,7 +3,6 @@
 import json
 import re
 import stat
-import sys
 from collections.abc import Iterator
 from io import BytesIO
 from pathlib import Path
@@ -68,7 +67,3 @@ def _content(path: Path) -> str:
     if path.name == "guides.xml":
         return re.sub(r'release="[^"]*"', f'release="{__version__}"', text)
     return text
-
-
-if __name__ == "__main__":
-    sys.stdout.write(f"{build(Path(sys.argv[1]))}\n")
