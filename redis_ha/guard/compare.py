@@ -13,10 +13,10 @@ def covers(one: Server, other: Server) -> bool:
     if one.address == other.address or (other.is_linked and other.follows == one.address):
         return True
     mark, other_mark = one.mark, other.mark
+    is_unmarked = mark is None or other_mark is None or other_mark != other.loaded
+    if is_unmarked and (by_offsets := _covers_by_offsets(one, other)) is not None:
+        return by_offsets
     if mark is None or other_mark is None:
-        by_offsets = _covers_by_offsets(one, other)
-        if by_offsets is not None:
-            return by_offsets
         return other.is_empty or (mark is other_mark and one.has_keys)
     if mark.order != other_mark.order or mark.set_id != other_mark.set_id:
         return reaches(mark, other_mark)
@@ -162,5 +162,7 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
     is_lacking = (position, report.tail) > (start, mark.parent_tail)
     # A mark does not tell where earlier reigns ended, nor a rewritten file its tail.
     is_unknown = own.reign < mark.parent_reign or (position == start and not report.is_exact)
+    # Each replica that joins may write the first mark of a reign, also after a later one.
+    is_unknown |= own.time_ms == own.parent_ms + 1 and report.tail > 0
     is_promised = view.min_replicas >= max(1, view.size // 2)
     return is_lacking or is_unknown, is_lacking and is_promised and not mark.is_sure

@@ -22,7 +22,7 @@ class Reporter:
         self._saved_note = Mark.parse(disk.read(state / disk.NOTE))
         self.memory, self.replaced = Memory(self._saved_note), disk.Replaced(state)
         self._counts = (0, 0)
-        self._measured: object = None
+        self._measured: tuple[object, ...] = ()
         self._tail = UNKNOWN
 
     def observe(self, server: Server, now_s: float) -> None:
@@ -45,11 +45,15 @@ class Reporter:
         is_moving = server.is_linked or server.is_loading or takes_writes
         has_joined = server.is_linked or (takes_writes and state == "master")
         changes = 0 if is_moving else int(self._own.info[CHANGES])
+        origin = server.author, had or server.loaded
+        tail = UNKNOWN if is_moving else self._measure_tail(*origin)
+        if takes_writes and self._measured[:2] == origin:  # its first mark records where it began
+            tail = self._tail[0], False
         return Report(
             state,
             self.memory.lost(server),
             had,
-            *(UNKNOWN if is_moving else self._measure_tail(server.author, had or server.loaded)),
+            *tail,
             is_eligible=is_eligible,
             is_chosen=self._is_chosen(server.author, has_joined=has_joined),
             kept=self._counts[0],

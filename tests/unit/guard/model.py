@@ -86,6 +86,7 @@ class Redis:
         return sum(replica.receive() for replica in list(self.acks))
 
     def write_mark(self, mark):
+        self.world.marked[mark] = self.data.writes
         self.append(Data(self.data.writes, mark, self.data.writes))
 
     def receive(self):
@@ -159,6 +160,8 @@ class Redis:
         """Return what the guard would measure in the append-only file."""
         if mark is None or self.rewritten_s is not None:
             return -1, False
+        if mark != self.data.mark and mark in self.world.marked:
+            return (self.data.writes & ~self.world.marked[mark]).bit_count(), mark != self.base.mark
         if mark == self.base.mark:
             return (self.data.writes & ~self.base.writes).bit_count(), False
         return self.data.unmarked.bit_count(), True
@@ -497,6 +500,7 @@ class World:
         self.actors = [*self.guards, *self.sentinels, *self.servers]
         self.cut = frozenset()
         self.next_write, self.confirmed = 1, 0
+        self.marked = {}
         self.excused = {}
         """By reason: the confirmed writes that may be lost."""
         self.kept = self.reported = 0
