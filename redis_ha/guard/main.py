@@ -185,6 +185,7 @@ class Guard:
         if mark and (is_due(mark, server.loaded) or self.own.has_changed):
             self.own.write_mark(mark)
             self.marked_s = time.monotonic()
+            self.reporter.observe(server._replace(loaded=mark), self.marked_s)
 
     def _join(self, action: Action, server: Server, report: Report) -> None:
         if action.keeps and self.kept != (server.author, server.loaded, report.tail):

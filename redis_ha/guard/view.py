@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from .mark import Mark
+from .mark import Mark, reaches
 
 HELD = "held"
 """As `masteruser`, this unknown user keeps a server from copying. `held:USER` has the real one."""
@@ -149,7 +149,8 @@ class Server(NamedTuple):
     @property
     def mark(self) -> Mark | None:
         """Return the age of its data."""
-        return (self.report and self.report.had) or self.loaded
+        had = self.report.had if self.report else None
+        return had if had and not reaches(self.loaded, had) else self.loaded
 
     @property
     def note(self) -> Mark | None:

@@ -234,8 +234,7 @@ class Guard:
         if situation != self.situation:
             self.situation, self.since_s, self.is_named = situation, now, False
         if not own.is_loading:
-            memory.observe(own, now, is_rewriting=redis.rewritten_s is not None)
-            self.note = memory.note
+            self.observe(own)
         takes_writes = own.is_master and own.replicas >= self.world.min_replicas
         is_moving = own.is_linked or takes_writes
         if is_moving:
@@ -250,6 +249,10 @@ class Guard:
         if not (is_moving or own.is_loading or tail[1]):
             self.world.excuse(redis, redis.data.unmarked, "rewritten")
         return Server(*own[:-1], self.report)
+
+    def observe(self, own):
+        self.memory.observe(own, self.world.now, is_rewriting=self.redis.rewritten_s is not None)
+        self.note = self.memory.note
 
     def watch(self):
         self.marks.append((self.world.now, self.redis.data.marked))
@@ -287,6 +290,7 @@ class Guard:
             if rules.is_due(action.mark, redis.data.mark) or changes != (0, self.online):
                 redis.write_mark(action.mark)
                 self.online = len(redis.acks)
+                self.observe(redis.info(None))
         elif action.step in (Step.JOIN, Step.COPY):
             self.join(action, world.named[action.target])
         elif action.step is Step.RESUME:
