@@ -63,13 +63,14 @@ class Writer:
                 return self._send(client, keys)
         return False
 
-    def pad(self) -> None:
-        """Write so much that a replica that hangs gets none of the later writes."""
+    def pad(self) -> bool:
+        """Write so much that a replica that hangs gets no later write; say whether that worked."""
         if master := self.nodes.master():
             with suppress(redis.RedisError, OSError), self._client(master) as client:
                 for _ in range(PADDING_MB):
                     client.set("padding", bytes(2**20))
-                client.delete("padding")
+                return bool(client.delete("padding"))
+        return False
 
     def sent_since(self, moment_s: float) -> set[int]:
         return {number for number, at_s in self.sent.copy().items() if at_s >= moment_s}

@@ -38,6 +38,9 @@ class Case:
     def write(self) -> None:
         assert self.writer.write(), "no master confirms a write"
 
+    def pad(self) -> None:
+        wait_until(self.writer.pad, what="the master takes the padding", timeout_s=RETURNS_S)
+
     def give_head_start(self, *names: str, timeout_s: float = HEAD_START_S) -> None:
         """Wait until one of these nodes is the master, if it ever will be."""
         poll(lambda: self.nodes.master() in names, timeout_s=timeout_s, interval_s=0.3)
@@ -121,7 +124,7 @@ def test_replica_that_has_not_saved_its_full_copy_starts_first(case: Case) -> No
     copies = nodes.info(case.master)["sync_full"]
     nodes.signal(SIGSTOP, [replica], REDIS)
     assert nodes.ask(case.master, "CLIENT", "KILL", "TYPE", "replica")
-    case.writer.pad()
+    case.pad()
     case.write()
     nodes.signal(SIGCONT, [replica], REDIS)
     wait_until(
@@ -188,7 +191,7 @@ def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
 def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, fault: str) -> None:
     nodes, (complete, stale) = case.nodes, case.replicas
     nodes.signal(SIGSTOP, [stale], REDIS)
-    case.writer.pad()
+    case.pad()
     case.write()
     nodes.signal(SIGSTOP, [complete], REDIS)
     nodes.kill([case.master], REDIS)
