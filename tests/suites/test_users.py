@@ -44,7 +44,7 @@ class Result:
 
 
 def acl_log(environment: Environment, *words: str) -> list[str]:
-    """Return the refused logins and commands of every Redis and Sentinel."""
+    """Return the refused logins and commands of all servers, without those of held ones."""
     entries = []
     for node in environment.redis_nodes:
         for role, port in (("redis", 6379), ("sentinel", node.spec.sentinels[0])):
@@ -52,7 +52,7 @@ def acl_log(environment: Environment, *words: str) -> list[str]:
             with connection(node.name, node.address, port, **options) as client:
                 reply = send(client, "ACL", "LOG", *words)
                 entries += [f"{node.name} {role}: {entry}" for entry in reply if entry != "O"]
-    return [] if words else entries
+    return [] if words else [entry for entry in entries if "'username', 'held" not in entry]
 
 
 def kill_master(environment: Environment) -> None:

@@ -37,8 +37,9 @@ from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import observed
 from redis_ha.provision.live_settings import LiveFiles
+from redis_ha.provision.plan import Stage, Task
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import users
+from redis_ha.roles import guard, users
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.version import Version
@@ -155,6 +156,8 @@ def change(
     _enter(run, phase)
     if phase is not Phase.USERS and not run.is_check:
         _change_logins(run, snapshot, planned)
+    if phase is Phase.REMOVING and not run.is_check:
+        _change_guards(run, master)
     return _read_again(run, snapshot, files, master)
 
 
@@ -344,6 +347,16 @@ def _change_logins(run: ScriptRun, snapshot: Snapshot, planned: Environment) -> 
     for sentinel in snapshot.sentinels:
         if sentinel.users:
             _set_sentinel_login(planned, environment.nodes[sentinel.node], sentinel.port)
+
+
+def _change_guards(run: ScriptRun, master: str) -> None:
+    """Give all guards their new login: a server that restarts next no longer has their user."""
+
+    def task(node: Node) -> Task:
+        files = provision_files.read_files(run.environment, node, master, [guard.ROLE])
+        return Task(node.name, (guard.ROLE,), (guard.NAME,), tuple(files))
+
+    run.configure(Stage(tuple(for_each(run.environment.redis_nodes, task).values())))
 
 
 def _set_master_login(environment: Environment, node: Node, replica: Account) -> None:
