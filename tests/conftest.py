@@ -1,5 +1,6 @@
 """Settings of every run of pytest in this project."""
 
+import gc
 from collections.abc import Callable
 
 import pytest
@@ -29,6 +30,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if not config.getoption("--night"):
         config.hook.pytest_deselected(items=[item for item in items if _is_nightly(item)])
         items[:] = [item for item in items if not _is_nightly(item)]
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector off the collected tests: its pauses exceed short timeouts."""
+    gc.freeze()
 
 
 def _is_nightly(item: pytest.Item) -> bool:

@@ -15,7 +15,8 @@ from redis_ha.templates import PROJECT
 from tests.runner import run
 from tests.runner.sessions import NIGHTLY, QUICK, REST, list_sessions
 
-WORKFLOWS = sorted((PROJECT / ".github" / "workflows").glob("*.yml"))
+*WORKFLOWS, RELEASE = sorted((PROJECT / ".github" / "workflows").glob("*.yml"))
+"""The workflows that run tests, and the one that publishes."""
 SESSION = re.compile(r"nox -s ['\"]?([\w(),]+|\$SESSION)['\"]?")
 PREPARES = ("./inv --version", "./inv vagrant.install", "sudo apt-get ", "apt-get ")
 PINNED = re.compile(r"^[\w./-]+@[0-9a-f]{40}$")
@@ -111,7 +112,7 @@ def test_invalid_workflow_is_reported(job: Any, problem: str, known: set[str]) -
 
 
 def test_the_workflows_are_found() -> None:
-    assert [path.name for path in WORKFLOWS] == ["checks.yml", "nightly.yml"]
+    assert [path.stem for path in (*WORKFLOWS, RELEASE)] == ["checks", "nightly", "release"]
 
 
 def test_the_night_runs_all_tiers_with_their_limits_on_time(tagged, matrices) -> None:

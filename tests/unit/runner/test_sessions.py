@@ -43,7 +43,7 @@ def test_a_missing_program_comes_with_its_fix(machine: set[str]) -> None:
 
 def test_the_table_has_only_existing_sessions_and_programs() -> None:
     table = sessions.read_requirements()
-    listed = sessions.list_sessions(sessions.QUICK, sessions.REST)
+    listed = sessions.list_sessions(sessions.QUICK, sessions.REST, sessions.NIGHTLY)
     assert set(table.sessions) <= {*listed, *(name.partition("(")[0] for name in listed)}
     assert {name for names in table.sessions.values() for name in names} == set(table.programs)
 
