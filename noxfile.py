@@ -100,6 +100,12 @@ def anything(session: nox.Session) -> None:
     _pytest(session, *files, "--hypothesis-profile=night", "--timeout=3000")
 
 
+@nox.session(tags=[NIGHTLY])
+def simulation(session: nox.Session) -> None:
+    """Run the guard's rules against 100,000 sequences of faults; `-- FIRST COUNT`. Nightly."""
+    session.run(PYTHON, "-m", "tests.unit.guard.simulation", *(session.posargs or ("0", "100000")))
+
+
 @nox.session(tags=[QUICK])
 def shell(session: nox.Session) -> None:
     """Test the shell scripts with bats, one file on each core."""

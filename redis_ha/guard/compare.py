@@ -13,11 +13,12 @@ def covers(one: Server, other: Server) -> bool:
     if one.address == other.address or (other.is_linked and other.follows == one.address):
         return True
     mark, other_mark = one.mark, other.mark
-    is_unmarked = mark is None or other_mark is None or other_mark != other.loaded
+    is_unmarked = not (mark and other_mark) or (mark, other_mark) != (one.loaded, other.loaded)
     if is_unmarked and (by_offsets := _covers_by_offsets(one, other)) is not None:
         return by_offsets
     if mark is None or other_mark is None:
-        return other.is_empty or (mark is other_mark and one.has_keys)
+        is_before_marks = mark is other_mark and not (one.note or other.note)
+        return other.is_empty or (is_before_marks and one.has_keys)
     if mark.order != other_mark.order or mark.set_id != other_mark.set_id:
         return reaches(mark, other_mark)
     return _covers_tail(one, other)
@@ -36,8 +37,8 @@ def _covers_by_offsets(one: Server, other: Server) -> bool | None:
 def _covers_tail(one: Server, other: Server) -> bool:
     """Compare the writes after the same mark. Offsets also count pings, and tails do not.
 
-    A file that was rewritten since the mark may hide writes. It counts as the longer one, unless
-    only the other file shows any.
+    A file that was rewritten since the mark may hide writes. The file that shows more wins, and
+    the rewritten one if they show the same. `replaced_writes` allows for a wrong result.
     """
     by_offsets = _covers_by_offsets(one, other)
     own, theirs = one.report or NO_REPORT, other.report or NO_REPORT
@@ -46,10 +47,16 @@ def _covers_tail(one: Server, other: Server) -> bool:
     if by_offsets is False:
         return False
     if theirs.tail < 0:
-        return one.is_running or not other.is_running
+        return not other.is_running or (one.is_running and not _are_unrelated(one, other))
     if own.is_exact:
-        return own.tail > theirs.tail == 0
-    return own.tail > 0 or theirs.tail == 0
+        return own.tail > theirs.tail
+    return max(0, own.tail) >= theirs.tail
+
+
+def _are_unrelated(one: Server, other: Server) -> bool:
+    """Say whether two servers have replication histories, and none in common."""
+    histories, others = dict(one.offsets).keys(), dict(other.offsets).keys()
+    return bool(histories and others) and histories.isdisjoint(others)
 
 
 def enough(size: int, min_replicas: int) -> int:
@@ -121,6 +128,14 @@ def successor(view: View) -> Server | None:
     return max(candidates, key=rank, default=None)
 
 
+def is_outdone(view: View, master: Server) -> bool:
+    """Say whether a successor shows more data, and only restarted servers back the master."""
+    best = successor(view)
+    if best is None or covers(master, best) or is_proven(view, master):
+        return False
+    return best.mark != master.mark or (best.report or NO_REPORT).tail > 0
+
+
 def is_patient(view: View) -> bool:
     """Say whether the master restarts in place."""
     return any(sentinel.is_patient for sentinel in view.sentinels)
@@ -144,6 +159,7 @@ def next_mark(view: View, master: Server) -> Mark:
         parent_ms=old.time_ms if old else 0,
         parent_tail=max(0, (master.report or NO_REPORT).tail),
         is_sure=int(is_proven(view, master)),
+        parent_author=old.author if old else "",
     )
 
 
@@ -152,17 +168,25 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
     mark, own, report = master.mark, server.mark, server.report or NO_REPORT
     if server.is_empty or _covers_by_offsets(master, server):
         return False, False
-    if mark is None or own is None:
-        return not covers(master, server), False
-    if mark.set_id != own.set_id or own.author == master.author:
+    if mark is None:
+        return True, False
+    if own and (mark.set_id != own.set_id or own.author == master.author):
         return (mark.set_id != own.set_id,) * 2
     if mark.author != master.author:
         mark = next_mark(view, master)
+    is_doubtful = view.min_replicas >= max(1, view.size // 2) and not mark.is_sure
+    if own is None:  # in the first reign, these are data from before the first mark
+        return True, is_doubtful and view.is_durable and mark.parent_reign > 0
     position, start = (own.reign, own.time_ms), (mark.parent_reign, mark.parent_ms)
     is_lacking = (position, report.tail) > (start, mark.parent_tail)
-    # A mark does not tell where earlier reigns ended, nor a rewritten file its tail.
-    is_unknown = own.reign < mark.parent_reign or (position == start and not report.is_exact)
+    # A power cut may take all marks of a reign. Then the next master uses its number again.
+    is_lacking |= own.reign == mark.parent_reign and own.author != mark.parent_author
+    # A rewritten file may hide writes. That is likely if it shows fewer than the master had.
+    is_hiding = position == start and not report.is_exact
+    is_lacking |= is_hiding and 0 <= report.tail < mark.parent_tail
     # Each replica that joins may write the first mark of a reign, also after a later one.
-    is_unknown |= own.time_ms == own.parent_ms + 1 and report.tail > 0
-    is_promised = view.min_replicas >= max(1, view.size // 2)
-    return is_lacking or is_unknown, is_lacking and is_promised and not mark.is_sure
+    is_first = own.time_ms == own.parent_ms + 1 and report.tail > 0
+    is_lacking |= is_first and own.reign == mark.parent_reign and position < start
+    # A mark does not tell where earlier reigns ended.
+    is_unknown = is_hiding or is_first or own.reign < mark.parent_reign
+    return is_lacking or is_unknown, is_lacking and is_doubtful

@@ -6,7 +6,7 @@ have it, and commands for keys do not see it.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 LIBRARY = "redis_ha"
 FUNCTION = "redis_ha_mark"
@@ -29,6 +29,7 @@ class Mark(NamedTuple):
         author: the beginning of the master's `run_id`.
         parent_reign, parent_ms, parent_tail: the position at which this reign began.
         is_sure: 1 if servers without a restart proved that it began with all confirmed writes.
+        parent_author: the author of the mark at which this reign began.
     """
 
     set_id: str
@@ -40,14 +41,15 @@ class Mark(NamedTuple):
     parent_ms: int = 0
     parent_tail: int = 0
     is_sure: int = 1
+    parent_author: str = ""
 
     @classmethod
     def parse(cls, text: str | None) -> Mark | None:
         """Return the mark of a text, None if it is none."""
         try:
             set_id, epoch, reign, time_ms, author, *parent = (text or "").strip().split(".")
-            numbers = [int(number) for number in parent[:4]]
-            return cls(set_id, int(epoch), int(reign), int(time_ms), author, *numbers)
+            numbers: list[Any] = [int(number) for number in parent[:4]]
+            return cls(set_id, int(epoch), int(reign), int(time_ms), author, *numbers, *parent[4:5])
         except ValueError:
             return None
 

@@ -80,7 +80,7 @@ def decide(view: View) -> Action:
 
 def may_lead(view: View, master: Server) -> bool:
     """Say whether replicas may copy a master: enough servers back it, or have done so before."""
-    if is_backed(view, master):
+    if is_backed(view, master) and not compare.is_outdone(view, master):
         return True
     if compare.has_newer(view, master) or any(server.is_chosen for server in view.servers):
         return False
@@ -155,6 +155,10 @@ def _lead(view: View, own: Server) -> Action:
 
 def _join(view: View, own: Server, master: Server) -> Action:
     """The replica begins the master's reign: its first confirmation must not precede the mark."""
+    is_copying = own.is_copying or any(own.address in one.syncing for one in view.servers)
+    if is_copying and own.follows not in ("", master.address):
+        # That copy may end at any moment, and confirm writes that this view does not show.
+        return Action(Step.STEP_DOWN, NEVER, "it copies a former master")
     is_new = master.replicas < view.min_replicas and not _has_reign(view, master)
     mark = compare.next_mark(view, master) if is_new and master.is_running else None
     if own.follows == master.address and (own.is_copying or own.address in master.syncing):

@@ -246,7 +246,7 @@ class Guard:
         self.report = Report("", lost, had, *tail, True, self.is_chosen, 0, 0, changes)
         if not (own.is_running or own.is_loading or lost) and own.loaded:
             self.world.excuse(redis, redis.missing & ~self.watched)
-        if not (is_moving or own.is_loading or tail[1]):
+        if tail[0] >= 0 and not tail[1] and redis.data.unmarked & redis.base.writes:
             self.world.excuse(redis, redis.data.unmarked, "rewritten")
         return Server(*own[:-1], self.report)
 

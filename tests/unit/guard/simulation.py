@@ -1,6 +1,11 @@
 """Search for lost writes: random faults against the model, then three checks.
 
 `python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds.
+
+A confirmed write may be lost within the limits in docs/design.md, if its files are kept:
+- chosen: `up --data-from` has selected other data.
+- unnoticed: a server has lost it, and its note does not show that.
+- rewritten: it follows the last mark, and a rewritten file hides writes after that mark.
 """
 
 import sys
@@ -14,6 +19,7 @@ SETS = ((3, 1),) * 10 + ((5, 2), (5, 2), (3, 2), (2, 1), (2, 0), (1, 0), (3, 0),
 """The number of nodes, and `min-replicas-to-write`."""
 FAULT_COUNT = 9
 PATIENCE_S = 120
+PROGRESS = 5000
 
 
 class Violation(AssertionError):
@@ -298,10 +304,8 @@ def check_writes(world, outcomes):
     if lost:
         raise Violation(f"the confirmed write {lost.bit_length()} is lost")
     if replaced & ~world.kept:
-        outcomes["lost without kept files"] += 1
-        if not replaced & world.excused.get("rewritten", 0):
-            raise Violation(f"a copy replaced write {replaced.bit_length()}, and kept no files")
-    if replaced & ~world.reported:
+        raise Violation(f"a copy replaced write {replaced.bit_length()}, and kept no files")
+    if replaced & ~world.reported & ~world.excused.get("chosen", 0):
         outcomes["lost without an alarm"] += 1
 
 
@@ -364,6 +368,9 @@ def main(first, count):
             text = str(violation)
             sys.stdout.write(f"{text.splitlines()[0] if outcomes['violations'] else text}\n")
             outcomes["violations"] += 1
+        if (done := seed - first + 1) % PROGRESS == 0:
+            sys.stdout.write(f"{done} of {count} sequences, {outcomes['violations']} violations\n")
+            sys.stdout.flush()
     sys.stdout.write("".join(f"{number:7} {name}\n" for name, number in outcomes.items()))
     return outcomes["violations"] > 0
 

@@ -23,6 +23,38 @@ def test_no_sequence_violates_a_check():
     search(SEQUENCES)
 
 
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(15343, id="a rewritten file shows fewer writes"),
+        pytest.param(15334, id="a guard misses the mark before FUNCTION FLUSH"),
+        pytest.param(1765, id="a replica still rewrites its copy of another master"),
+        pytest.param(7926, id="a copy of the former master ends during a decision"),
+        pytest.param(1514, id="Sentinel promotes older data than a successor has"),
+    ],
+)
+def test_hard_sequence_loses_nothing(seed):
+    outcomes = Counter()
+    simulation.run(seed, outcomes)
+    assert not outcomes
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(4250, id="a rewritten file hides writes"),
+        pytest.param(1569, id="the data have no mark"),
+        pytest.param(1924, id="two reigns have the same number"),
+        pytest.param(12558, id="the first mark of a reign follows a later one"),
+    ],
+)
+def test_loss_within_the_limits_raises_the_alarm(seed):
+    outcomes = Counter()
+    simulation.run(seed, outcomes)
+    assert outcomes["lost: unnoticed"]
+    assert not outcomes["lost without an alarm"]
+
+
 def newer_server_deposes_the_master(monkeypatch):
     """The set goes back to a server that returns with writes that the master lacks."""
     covers = compare.covers
