@@ -48,6 +48,9 @@ def seconds(page: Locator) -> float:
 def sign_in(page: Page, user: str, password: str) -> None:
     """Log in to the console. Its form moves the focus while it opens, so nothing is typed."""
     page.evaluate("new Promise(resolve => jQuery(() => resolve()))")  # the form has its handlers
+    # The form opens when its backdrop has faded in. A busy browser may never report that.
+    fade_in = "backdrop => { jQuery(backdrop).trigger(jQuery.support.transition.end); }"
+    page.locator(".modal-backdrop").evaluate(fade_in)
     for field, text in (("#signinUsername", user), ("#signinPassword", password)):
         page.locator(field).wait_for()
         page.locator(field).evaluate("(input, text) => { input.value = text; }", text)

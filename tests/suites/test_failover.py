@@ -97,9 +97,12 @@ def test_a_replica_is_promoted_and_no_write_is_lost(
     if faults.named(fault).is_partition:
         assert round_.overlap == SplitBrain(writes=0)
     times = vars(round_.phases)
-    assert None not in times.values(), times
-    for phase, next_phase in pairwise(PHASES):
-        time_limit(times[phase], times[next_phase] + TOLERANCE_S)
+    # After a crash the guards may ask for the failover before a Sentinel reports the master down.
+    optional = PHASES[:2] if fault == "crash" else ()
+    assert {name for name, at_s in times.items() if at_s is None} <= {*optional}, times
+    reached = [times[phase] for phase in PHASES if times[phase] is not None]
+    for at_s, next_s in pairwise(reached):
+        time_limit(at_s, next_s + TOLERANCE_S)
 
 
 UNSYNCED_S = 2.0
