@@ -9,7 +9,7 @@ from redis_ha.operations import drift
 from redis_ha.operations.drift import FileDrift
 from redis_ha.provision import apply, observed
 from redis_ha.provision.scripts import Step
-from redis_ha.roles import redis, registry
+from redis_ha.roles import guard, redis, registry
 
 
 def provision_servers(
@@ -27,7 +27,7 @@ def provision_servers(
 
 def server_files(environment: Environment) -> list[FileDrift]:
     """Return the drift of the configuration files of Redis and Sentinel."""
-    files = drift.examine(environment).files
+    files = [file for file in drift.examine(environment).files if file.path != guard.CONFIG]
     return [file for file in files if file.path.startswith(f"{redis.FOLDER}/")]
 
 
