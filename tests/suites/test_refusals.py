@@ -166,7 +166,7 @@ def test_provision_waits_for_a_replica_that_loads_its_data(environment: Environm
 def test_a_write_to_a_replica_is_explained(environment: Environment) -> None:
     replica = environment.node(query.read_snapshot(environment).replicas[0].name)
     with (
-        pytest.raises(ServerRefused, match=r"is a replica and takes no writes; .*SET: READONLY"),
+        pytest.raises(ServerRefused, match=r"is a replica and takes no writes \(SET: READONLY"),
         redis_client(environment, replica) as client,
     ):
         client.set("redis-ha:refusals", "1")
@@ -183,7 +183,7 @@ def test_a_read_from_a_replica_without_a_master_is_explained(environment: Enviro
         assert problem.startswith(f"{replica.name}: the link to its master is ")
         with (
             pytest.raises(
-                ServerRefused, match=r"has lost its master and serves no old data; .*MASTERD"
+                ServerRefused, match=r"has lost its master and serves no old data \(GET: MASTERD"
             ),
             redis_client(environment, replica) as client,
         ):
