@@ -87,8 +87,14 @@ def is_proven(view: View, server: Server) -> bool:
     has_resumed = server.is_master and not server.offsets[1:]
     running = [other for other in view.servers if other.is_running and other.is_intact]
     needed = enough(view.size, view.min_replicas)
-    is_covered = sum(covers(server, other) for other in running) >= needed
-    return is_covered and not (has_resumed or server.is_chosen)
+    covered = sum(covers(server, other) and not _is_guess(server, other) for other in running)
+    return covered >= needed and not (has_resumed or server.is_chosen)
+
+
+def _is_guess(one: Server, other: Server) -> bool:
+    """Say whether the other server may have writes that no mark, offset or file shows."""
+    has_same_mark = one.mark is not None and one.mark == other.mark
+    return has_same_mark and _are_unrelated(one, other) and not (other.report or NO_REPORT).is_exact
 
 
 def has_newer(view: View, server: Server) -> bool:

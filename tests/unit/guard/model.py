@@ -86,7 +86,10 @@ class Redis:
         return sum(replica.receive() for replica in list(self.acks))
 
     def write_mark(self, mark):
-        self.world.marked[mark] = self.data.writes
+        self.world.marked[mark], old = self.data.writes, self.data.mark
+        is_first = mark.time_ms == mark.parent_ms + 1
+        if is_first and old and old.author == mark.author and old.order > mark.order:
+            self.world.late_marks.add(mark)
         self.append(Data(self.data.writes, mark, self.data.writes))
 
     def receive(self):
@@ -248,6 +251,8 @@ class Guard:
             self.world.excuse(redis, redis.missing & ~self.watched)
         if tail[0] >= 0 and not tail[1] and redis.data.unmarked & redis.base.writes:
             self.world.excuse(redis, redis.data.unmarked, "rewritten")
+        if own.mark and own.mark == own.loaded and own.mark in self.world.late_marks:
+            self.world.excuse(redis, redis.data.unmarked, "late mark")
         return Server(*own[:-1], self.report)
 
     def observe(self, own):
@@ -505,6 +510,8 @@ class World:
         self.cut = frozenset()
         self.next_write, self.confirmed = 1, 0
         self.marked = {}
+        self.late_marks = set()
+        """The first marks of reigns that have replaced a later mark."""
         self.excused = {}
         """By reason: the confirmed writes that may be lost."""
         self.kept = self.reported = 0

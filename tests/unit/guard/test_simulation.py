@@ -55,6 +55,13 @@ def test_loss_within_the_limits_raises_the_alarm(seed):
     assert not outcomes["lost without an alarm"]
 
 
+@pytest.mark.parametrize(("seed", "reason"), [(33466, "rewritten"), (36217, "late mark")])
+def test_loss_by_a_wrong_comparison_raises_the_alarm(seed, reason):
+    outcomes = Counter()
+    simulation.run(seed, outcomes)
+    assert outcomes == {f"lost: {reason}": 1}
+
+
 def newer_server_deposes_the_master(monkeypatch):
     """The set goes back to a server that returns with writes that the master lacks."""
     covers = compare.covers
