@@ -22,7 +22,7 @@ LIBRARIES = ("libatomic1", "libjemalloc2", "liblzf1")
 
 
 class Unavailable(RedisHaError):
-    """A server cannot be had on this machine. The message has the reason and the fix."""
+    """A server is not available on this machine. The message has the reason and the fix."""
 
 
 @dataclass(frozen=True)

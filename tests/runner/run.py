@@ -23,7 +23,7 @@ from tests.runner.summary import read_summary
 
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
-FIRST = ("contract", "upgrade(docker)", "settings(local)", "unit")
+FIRST = ("contract", "upgrade(docker)", "settings(local)", "servers", "users(local)", "unit")
 """The longest sessions: none of them should run alone at the end."""
 
 

@@ -1,4 +1,4 @@
-"""tests/servers.py: when a server is fetched, and what happens if it cannot be had."""
+"""tests/servers.py: when a server is fetched, and what happens if that fails."""
 
 from pathlib import Path
 

@@ -469,7 +469,7 @@ class Watcher:
         if best and self.world.reaches(self, best) and not best.is_loading:
             self.world.log(f"  Sentinel {self.number} promotes {best.address}")
             best.promote()
-            self.promoted, self.epoch, self.told = best, self.failover[0], {best}
+            self.promoted, self.epoch, self.reconfigured = best, self.failover[0], {best}
         else:
             self.failover = None
 
@@ -477,8 +477,8 @@ class Watcher:
         world, new = self.world, self.promoted
         others = [one for one in self.ranks if one is not new]
         for server in others:
-            if server not in self.told and world.reaches(self, server):
-                self.told.add(server)
+            if server not in self.reconfigured and world.reaches(self, server):
+                self.reconfigured.add(server)
                 server.follow(new)
         is_over = world.now - self.failover[1] > FAILOVER_S
         if world.reaches(self, new) and (is_over or all(one.link is new for one in others)):
