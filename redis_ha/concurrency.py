@@ -40,15 +40,18 @@ def run_each(
     arguments = list(items)
     if not arguments:
         return {}
+    futures: dict[str, Future[Value | RedisHaError]] = {}
     with ThreadPoolExecutor(max_workers=len(arguments)) as pool:
-        futures = {item.name: pool.submit(result_or_error, item) for item in arguments}
         try:
+            for item in arguments:  # Ctrl-C may come while the threads start
+                futures[item.name] = pool.submit(result_or_error, item)
             return {name: future.result() for name, future in futures.items()}
         except KeyboardInterrupt:
             with interrupt.interrupted() as end_work:
                 end_work()
                 while wait(futures.values(), timeout=END_S).not_done:
                     end_work()
+                pool.shutdown()
             raise
 
 
