@@ -38,6 +38,7 @@ from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun, Step
+from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.role import Role
 from redis_ha.wait import now_s
 
@@ -263,6 +264,8 @@ def _change_tls(run: ScriptRun) -> None:
         changed = {
             file.target.role.name for texts in files.values() for file in texts if file.differs
         }
+        # After an interruption a guard may have its new file, and still need its restart.
+        changed.add(GUARD)
         part.roles = [role for role in selected if role.name in changed]
         _make_change(part, _check_change(part, snapshot))
         run.has_changed = True
