@@ -10,7 +10,7 @@ use SessionHandlerInterface;
 use SessionUpdateTimestampHandlerInterface;
 
 /**
- * Keeps PHP sessions in Redis. See docs/sessions.md.
+ * Keeps PHP sessions in Redis. See docs/web.md.
  *
  * If a session cannot be read, written, confirmed or destroyed, the request ends with 503 and the cookie stays
  * valid. The visitor never gets an empty session instead. Reading locks the session, writing releases the lock.

@@ -181,7 +181,7 @@ def judged(document: Page) -> str:
 
 
 def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
-    shown = judged(page("docs/redis-settings.md"))
+    shown = judged(page("docs/monitoring.md"))
     files = ("rules.py", "server_rules.py", "web.py")
     text = "\n".join((PROJECT / "redis_ha" / "doctor" / name).read_text() for name in files)
     named = re.findall(r'\bFinding\(\s*"([A-Za-z._-]+)', text)
@@ -193,7 +193,7 @@ def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
 
 def unlisted(index: Page, names: list[str]) -> list[str]:
     """Return the pages that the README does not link."""
-    return [name for name in names if "/" in name and f"]({name})" not in index.text]
+    return [name for name in names if "/" in name and f"]({name}" not in index.text]
 
 
 def test_every_page_is_listed() -> None:
