@@ -43,6 +43,16 @@ def write(path: Path, text: str) -> None:
     new.replace(path)
 
 
+def free_percent(folder: str) -> int:
+    """Return the share of a disk that Redis can still use, rounded down; -1 if it is unknown."""
+    try:
+        space = os.statvfs(folder)
+    except OSError:
+        return -1
+    size = space.f_blocks - space.f_bfree + space.f_bavail  # as `df`: without the reserve of root
+    return 100 * space.f_bavail // size if size else -1
+
+
 def measure_tail(settings: Settings, mark: Mark | None) -> tuple[int, bool]:
     """Return the bytes of writes after a mark, and whether the append-only file has the mark.
 

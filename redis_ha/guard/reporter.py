@@ -21,7 +21,7 @@ class Reporter:
         self._own, self._state = own, state
         self._saved_note = Mark.parse(disk.read(state / disk.NOTE))
         self.memory, self.replaced = Memory(self._saved_note), disk.Replaced(state)
-        self._counts = (0, 0)
+        self._counts, self._free = (0, 0), -1
         self._measured: tuple[object, ...] = ()
         self._tail = UNKNOWN
 
@@ -32,7 +32,8 @@ class Reporter:
             self.memory.observe(server, now_s, is_rewriting=is_rewriting)
 
     def save(self) -> None:
-        """Count the replaced data, and write the note if it is new."""
+        """Measure the disk, count the replaced data, and write the note if it is new."""
+        self._free = disk.free_percent(self._own.settings["dir"])
         self._counts = self.replaced.counts()
         if (note := self.memory.note) != self._saved_note:
             disk.write(self._state / disk.NOTE, f"{note}\n")
@@ -59,6 +60,7 @@ class Reporter:
             kept=self._counts[0],
             alarms=self._counts[1],
             changes=LOADING if server.is_loading else changes,
+            free=self._free,
         )
 
     def _measure_tail(self, author: str, mark: Mark | None) -> tuple[int, bool]:

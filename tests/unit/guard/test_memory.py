@@ -59,5 +59,7 @@ def test_mark_outlives_function_flush():
 def test_report_survives_as_the_name_of_a_connection():
     report = Report("waiting", mark(1), None, 12, True, False, True, 2, 1, 7)
     assert Report.parse(str(report)) == report
+    assert Report.parse(str(report).removesuffix(",free=-1")) == report  # of an older guard
+    assert Report.parse(str(report._replace(free=4))).free == 4
     assert " " not in str(report)
     assert Report.parse("redis-ha-guard:state=") is Report.parse("redis-ha-guard-peer") is None
