@@ -208,6 +208,8 @@ def _switch_once(
         _connected(environment, new) as new_client,
         failover_time.choose_sentinel(environment, before, new) as leader,
     ):
+        # No effect. By its count on the new master `monitor` tells this from a failover.
+        send(new_client, "CLIENT", "UNPAUSE")
         leader.wait_for_moment()
         start_s = now_s()
         was_asked_early = _hand_over(environment, before, old_client, new_client, leader)

@@ -128,9 +128,9 @@ def test_refusal_of_sentinel_ends_the_pause_and_changes_no_role(
         switchover.switch_over(builders.folders(tmp_path))
     preferred = "CONFIG SET replica-priority 1"
     pauses = ["CLIENT PAUSE 1000 WRITE", "ROLE", "ROLE", "CLIENT PAUSE 8000 WRITE"]
-    assert stage.commands[:6] == [preferred, "wait", *pauses]
+    assert stage.commands[:7] == [preferred, "CLIENT UNPAUSE", "wait", *pauses]
     assert "CONFIG SET replica-priority 100" in stage.commands
-    assert stage.commands.count("CLIENT UNPAUSE") == 1
+    assert stage.commands[2:].count("CLIENT UNPAUSE") == 1
     assert not any(line.startswith("REPLICAOF") for line in stage.commands)
 
 
@@ -138,7 +138,7 @@ def test_no_failover_begins_if_the_replica_does_not_catch_up(stage: Stage, tmp_p
     stage.behind = 7
     with pytest.raises(TimedOut, match=r"redis2 has everything: .* 7 bytes behind"):
         switchover.switch_over(builders.folders(tmp_path))
-    assert stage.commands.count("CLIENT UNPAUSE") == 1
+    assert stage.commands[2:].count("CLIENT UNPAUSE") == 1
     assert "CLIENT PAUSE 8000 WRITE" not in stage.commands
 
 
