@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .mark import Mark, reaches
+from .mark import NO_DOUBT, Mark, reaches
 from .view import Report, Server, View
 
 NO_REPORT = Report()
@@ -152,10 +152,12 @@ def next_mark(view: View, master: Server) -> Mark:
     old = master.mark
     epoch = view.epoch if view.named == master.address else 0
     if old and old.author == master.author and not master.note:
-        return old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
+        mark = old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
+        return mark.with_doubt(NO_DOUBT) if master.replicas >= view.size - 1 else mark
     base = old or master.note or Mark(master.author, 0, 0, 0, "")
     known = [base, *(mark for mark in _marks(view) if mark.set_id == base.set_id)]
-    return Mark(
+    report = master.report or NO_REPORT
+    mark = Mark(
         set_id=base.set_id,
         epoch=max(epoch, *(mark.epoch for mark in known)),
         reign=max(mark.reign for mark in known) + 1,
@@ -163,10 +165,13 @@ def next_mark(view: View, master: Server) -> Mark:
         author=master.author,
         parent_reign=old.reign if old else 0,
         parent_ms=old.time_ms if old else 0,
-        parent_tail=max(0, (master.report or NO_REPORT).tail),
+        parent_tail=max(report.tail, report.least),
         is_sure=int(is_proven(view, master)),
         parent_author=old.author if old else "",
     )
+    if old and (old.doubt != NO_DOUBT or mark.is_sure):
+        return mark.with_doubt(old.doubt)
+    return mark.with_doubt((mark.parent_reign, mark.parent_ms, mark.parent_tail))
 
 
 def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, bool]:
@@ -180,7 +185,8 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
         return (mark.set_id != own.set_id,) * 2
     if mark.author != master.author:
         mark = next_mark(view, master)
-    is_doubtful = view.min_replicas >= max(1, view.size // 2) and not mark.is_sure
+    confirms = view.min_replicas >= max(1, view.size // 2)
+    is_doubtful = confirms and not mark.is_sure
     if own is None:  # in the first reign, these are data from before the first mark
         return True, is_doubtful and view.is_durable and mark.parent_reign > 0
     position, start = (own.reign, own.time_ms), (mark.parent_reign, mark.parent_ms)
@@ -190,9 +196,12 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
     # A rewritten file may hide writes. That is likely if it shows fewer than the master had.
     is_hiding = position == start and not report.is_exact
     is_lacking |= is_hiding and 0 <= report.tail < mark.parent_tail
+    # While a running server rewrites its file, that shows nothing.
+    is_lacking |= is_hiding and report.tail < 0 and server.is_running and view.is_durable
     # Each replica that joins may write the first mark of a reign, also after a later one.
     is_first = own.time_ms == own.parent_ms + 1 and report.tail > 0
     is_lacking |= is_first and own.reign == mark.parent_reign and position < start
-    # A mark does not tell where earlier reigns ended.
-    is_unknown = is_hiding or is_first or own.reign < mark.parent_reign
-    return is_lacking or is_unknown, is_lacking and is_doubtful
+    is_earlier = own.reign < mark.parent_reign
+    if is_earlier and confirms and NO_DOUBT < mark.doubt < (*position, report.tail):
+        return True, True
+    return is_lacking or is_hiding or is_first or is_earlier, is_lacking and is_doubtful

@@ -12,6 +12,7 @@ LIBRARY = "redis_ha"
 FUNCTION = "redis_ha_mark"
 READ = ("FCALL_RO", FUNCTION, "0")
 """The command that returns the mark."""
+NO_DOUBT = (0, 0, 0)
 CODE = (
     f"#!lua name={LIBRARY}\nredis.register_function{{function_name='{FUNCTION}', "
     "flags={'no-writes', 'allow-stale'}, callback=function() return '%s' end}"
@@ -30,6 +31,8 @@ class Mark(NamedTuple):
         parent_reign, parent_ms, parent_tail: the position at which this reign began.
         is_sure: 1 if servers without a restart proved that it began with all confirmed writes.
         parent_author: the author of the mark at which this reign began.
+        doubt_reign, doubt_ms, doubt_tail: where the first reign without that proof began, of
+            those since all replicas were linked. Zeros if there is none.
     """
 
     set_id: str
@@ -42,15 +45,21 @@ class Mark(NamedTuple):
     parent_tail: int = 0
     is_sure: int = 1
     parent_author: str = ""
+    doubt_reign: int = 0
+    doubt_ms: int = 0
+    doubt_tail: int = 0
 
     @classmethod
     def parse(cls, text: str | None) -> Mark | None:
         """Return the mark of a text, None if it is none."""
+        words = (text or "").strip().split(".")
         try:
-            set_id, epoch, reign, time_ms, author, *parent = (text or "").strip().split(".")
-            numbers: list[Any] = [int(number) for number in parent[:4]]
-            return cls(set_id, int(epoch), int(reign), int(time_ms), author, *numbers, *parent[4:5])
-        except ValueError:
+            values: list[Any] = [
+                word if name in ("set_id", "author", "parent_author") else int(word)
+                for name, word in zip(cls._fields, words)
+            ]
+            return cls(*values)
+        except (TypeError, ValueError):
             return None
 
     def __str__(self) -> str:
@@ -60,6 +69,15 @@ class Mark(NamedTuple):
     def order(self) -> tuple[int, int, int]:
         """Return the key by which marks of one set compare."""
         return self.epoch, self.reign, self.time_ms
+
+    @property
+    def doubt(self) -> tuple[int, int, int]:
+        """Return the position after which an absent server may have confirmed writes."""
+        return self.doubt_reign, self.doubt_ms, self.doubt_tail
+
+    def with_doubt(self, position: tuple[int, int, int]) -> Mark:
+        """Return it with another `doubt`."""
+        return self._replace(doubt_reign=position[0], doubt_ms=position[1], doubt_tail=position[2])
 
     @property
     def command(self) -> tuple[str, ...]:

@@ -48,8 +48,8 @@ class Reporter:
         changes = 0 if is_moving else int(self._own.info[CHANGES])
         origin = server.author, had or server.loaded
         tail = UNKNOWN if is_moving else self._measure_tail(*origin)
-        if takes_writes and self._measured[:2] == origin:  # its first mark records where it began
-            tail = self._tail[0], False
+        if server.is_linked or self._measured[:2] != origin:
+            self._measured, self._tail = (), UNKNOWN
         return Report(
             state,
             self.memory.lost(server),
@@ -60,6 +60,7 @@ class Reporter:
             kept=self._counts[0],
             alarms=self._counts[1],
             changes=LOADING if server.is_loading else changes,
+            least=max(0, self._tail[0]),
             free=self._free,
         )
 

@@ -38,6 +38,7 @@ class Report(NamedTuple):
         kept: the number of replaced data sets on the node.
         alarms: how many of them may have confirmed writes, and are not acknowledged.
         changes: `CHANGES` when the tail was measured, or `LOADING`.
+        least: the last `tail` after this mark. It remains true as a lower limit.
         free: the free space of the disk with the data in whole percent, -1 if unknown.
     """
 
@@ -51,6 +52,7 @@ class Report(NamedTuple):
     kept: int = 0
     alarms: int = 0
     changes: int = 0
+    least: int = 0
     free: int = -1
 
     def at(self, changes: int) -> Report | None:
@@ -77,6 +79,7 @@ class Report(NamedTuple):
                 int(words["kept"]),
                 int(words["alarms"]),
                 int(words["changes"]),
+                int(words["least"]),
                 int(words.get("free", -1)),
             )
         except (KeyError, ValueError):

@@ -51,8 +51,12 @@ class Case:
         self.write()
         return wait_until(self.nodes.master, what="a master", timeout_s=RETURNS_S)
 
-    def assert_nothing_lost(self) -> None:
-        """Start all processes, wait until the set is whole, and look for every confirmed write."""
+    def assert_nothing_lost(self, *, may_alarm: bool = True) -> None:
+        """Start all processes, wait until the set is whole, and look for every confirmed write.
+
+        A killed master may return with a mark or write that no replica has got. If restarted
+        servers have taken over, its guard cannot tell that from a loss, and raises the alarm.
+        """
         nodes = self.nodes
         nodes.start(nodes.names, *MACHINE)
         self.write()
@@ -64,12 +68,18 @@ class Case:
         lost = poll(self._count_lost, accept=lambda lost: not any(lost.values()), timeout_s=10)
         assert lost == dict.fromkeys(nodes.names, 0)
         wait_until(
-            lambda: nodes.run("status", "--json").record["problems"],
+            lambda: self._problems(may_alarm),
             accept=lambda problems: not problems,
             what="status is healthy",
             timeout_s=RETURNS_S,
             interval_s=0.5,
         )
+
+    def _problems(self, may_alarm: bool) -> list[str]:
+        problems = self.nodes.run("status", "--json").record["problems"]
+        if may_alarm and any("heal --acknowledge" in problem for problem in problems):
+            self.nodes.run("heal", "--acknowledge")
+        return problems
 
     def _count_lost(self) -> dict[str, int]:
         confirmed = self.writer.confirmed.copy()
@@ -172,7 +182,7 @@ def test_planned_stop_of_a_master_without_append_only_file(case: Case, command: 
     case.write()
     case.nodes.run(command)  # it may refuse
     succeeded(case.nodes.run("up"))
-    case.assert_nothing_lost()
+    case.assert_nothing_lost(may_alarm=False)
 
 
 def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
