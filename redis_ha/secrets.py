@@ -73,6 +73,8 @@ OLD = "old "
 """Before the name of a password that a rotation replaces. Until its end both are valid."""
 NEXT = "next "
 """Before the name of a new password that nothing uses yet, because not all servers accept it."""
+LOST = "lost "
+"""Before the name of a password of which only hashes are known. They count as old passwords."""
 
 
 class Secrets:
@@ -82,10 +84,11 @@ class Secrets:
 
     Args:
         values: the passwords by their names in the roles.
+        unsaved: generated passwords that the file does not have yet.
     """
 
-    def __init__(self, values: Mapping[str, str]) -> None:
-        self._values = dict(values)
+    def __init__(self, values: Mapping[str, str], unsaved: Mapping[str, str] | None = None) -> None:
+        self._values, self.unsaved = dict(values), dict(unsaved or {})
 
     def __getitem__(self, name: str) -> str:
         return self._values[name]
@@ -103,14 +106,18 @@ class Secrets:
         """Return the password that a rotation replaces, None without a rotation."""
         return self._values.get(f"{OLD}{name}")
 
+    def lost(self, name: str) -> list[str]:
+        """Return the ACL rules for the unknown passwords that a rotation replaces."""
+        return self._values.get(f"{LOST}{name}", "").split()
+
     def without_old(self) -> "Secrets":
         """Return the passwords without those that a rotation replaces."""
-        return Secrets({n: value for n, value in self._values.items() if not n.startswith(OLD)})
+        return Secrets(_without(self._values, OLD, LOST))
 
     @property
     def rotating(self) -> tuple[str, ...]:
         """Return the names of the passwords that a rotation replaces."""
-        return tuple(name.removeprefix(OLD) for name in self._values if name.startswith(OLD))
+        return tuple(name for name in self._values if self.old(name) or self.lost(name))
 
     @property
     def redis(self) -> str:
@@ -122,6 +129,24 @@ class Secrets:
         """Return the password of the Sentinels."""
         return self["sentinel"]
 
+    def appear_in(self, text: str) -> bool:
+        """Say whether a text has one of the passwords."""
+        return any(value in text for value in self._values.values() if value)
+
+    def save(self, folder: Path) -> None:
+        """Save the generated passwords, before a node gets one.
+
+        Raises:
+            RedisHaError: another command has saved other ones in the meantime.
+        """
+        if not self.unsaved:
+            return
+        saved = read_passwords(folder / FILE)
+        if any(saved.get(name, value) != value for name, value in self.unsaved.items()):
+            raise RedisHaError(f"{folder / FILE} has just changed; repeat the command")
+        _write(folder, {**self.unsaved, **saved})
+        self.unsaved = {}
+
     def masked(self, text: str) -> str:
         """Mask all passwords in a text.
 
@@ -131,6 +156,14 @@ class Secrets:
         for value in sorted(filter(None, self._values.values()), key=len, reverse=True):
             text = text.replace(value, MASK).replace(value.encode().hex(), MASK)
         return without_passwords(HASHES.sub(MASK, text))
+
+
+def _without(passwords: Mapping[str, str], *prefixes: str) -> dict[str, str]:
+    return {name: value for name, value in passwords.items() if not name.startswith(prefixes)}
+
+
+def _write(folder: Path, passwords: Mapping[str, str]) -> None:
+    write_private(folder / FILE, json.dumps(passwords, indent=2) + "\n")
 
 
 def without_passwords(text: str) -> str:
@@ -146,7 +179,7 @@ def names() -> list[str]:
 
 
 def load(folder: Path, more: Iterable[str] = ()) -> Secrets:
-    """Return the passwords of an environment; generate missing ones.
+    """Return the passwords of an environment. Missing ones are generated, and not saved yet.
 
     Args:
         more: names of passwords that no role has.
@@ -154,15 +187,20 @@ def load(folder: Path, more: Iterable[str] = ()) -> Secrets:
     Raises:
         RedisHaError: the file is damaged, or a variable has an invalid password.
     """
-    path = folder / FILE
-    saved = read_passwords(path)
+    saved = read_passwords(folder / FILE)
     needed = [*names(), *more]
-    passwords = {**{name: generate_password() for name in needed}, **saved}
-    if passwords != saved and folder.exists():
-        write_private(path, json.dumps(passwords, indent=2) + "\n")
+    unsaved = {name: generate_password() for name in needed if name not in saved}
+    passwords = {**unsaved, **saved}
     # The password of adopted servers need not meet the rules for new ones.
     others = [name for name in needed if os.environ.get(_variable(name)) != passwords[name]]
-    return Secrets({**passwords, **_from_variables(others)})
+    return Secrets({**passwords, **_from_variables(others)}, unsaved)
+
+
+def restore(folder: Path, present: Secrets, found: Mapping[str, str]) -> None:
+    """Save the passwords that were found on the servers. Those of variables are not saved."""
+    saved = _without({**present.unsaved, **read_passwords(folder / FILE)}, OLD, NEXT, LOST)
+    new = {name: value for name, value in found.items() if os.environ.get(_variable(name)) != value}
+    _write(folder, saved | new)
 
 
 def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
@@ -180,7 +218,7 @@ def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
                 "unset the variable"
             )
         prepared[name] = saved.setdefault(f"{NEXT}{name}", generate_password())
-    write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
+    _write(folder, saved)
     return prepared
 
 
@@ -189,7 +227,7 @@ def begin_rotation(folder: Path, names: Iterable[str]) -> None:
     saved = read_passwords(folder / FILE)
     for name in names:
         saved[f"{OLD}{name}"], saved[name] = saved[name], saved.pop(f"{NEXT}{name}")
-    write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
+    _write(folder, saved)
 
 
 def end_rotation(folder: Path, names: Iterable[str]) -> None:
@@ -197,7 +235,8 @@ def end_rotation(folder: Path, names: Iterable[str]) -> None:
     saved = read_passwords(folder / FILE)
     for name in names:
         saved.pop(f"{OLD}{name}", None)
-    write_private(folder / FILE, json.dumps(saved, indent=2) + "\n")
+        saved.pop(f"{LOST}{name}", None)
+    _write(folder, saved)
 
 
 def _variable(name: str) -> str:
@@ -221,8 +260,8 @@ def read_passwords(path: Path) -> dict[str, str]:
         return {"redis": saved["redis"], "sentinel": saved["sentinel"], **saved}
     except (ValueError, KeyError):
         raise RedisHaError(
-            f"{path}: damaged; restore it, or remove the nodes, which use its passwords, "
-            f"with `{CMD} down --purge`"
+            f"{path}: damaged; restore it, get its passwords from the servers with `{CMD} "
+            f"secrets.recover`, or remove the nodes with `{CMD} down --purge`"
         ) from None
 
 

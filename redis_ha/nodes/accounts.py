@@ -135,7 +135,12 @@ class Accounts:
         Args:
             name: the name of the password among those of the environment.
         """
-        return " ".join(map(hashed, filter(None, (self.secrets[name], self.secrets.old(name)))))
+        return " ".join([hashed(self.secrets[name]), *self.old_rules(name)])
+
+    def old_rules(self, name: str) -> list[str]:
+        """Return the ACL rules for the passwords that a rotation replaces."""
+        old = self.secrets.old(name)
+        return [*([hashed(old)] if old else []), *self.secrets.lost(name)]
 
     def oldest(self, name: str) -> str:
         """Return the password that is valid longest, during a rotation the old one."""

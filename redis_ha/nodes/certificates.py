@@ -4,7 +4,7 @@ All of them are PEM texts in the folder of the environment, with their keys.
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
@@ -32,6 +32,9 @@ EARLIER = timedelta(days=1)
 """Certificates are valid this long before they are made: clocks differ."""
 CERTIFICATE = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 LOCAL = "localhost"
+OWN = "redis-ha"
+"""The first word in the name of a CA that this tool has made."""
+LONGEST_NAME = 64
 
 
 @dataclass(frozen=True)
@@ -80,6 +83,11 @@ def _damaged(path: Path) -> RedisHaError:
     return RedisHaError(f"{path}: damaged; remove it, then `{CMD} provision` makes a new one")
 
 
+def _lost_key(effect: str) -> RedisHaError:
+    fix = f"`{CMD} certificates.renew --ca` changes to a new CA without locking out a client"
+    return RedisHaError(f"{effect}: the key of the CA is lost", fix=fix)
+
+
 class Store:
     """The certificates in the folder of an environment.
 
@@ -106,6 +114,31 @@ class Store:
         """Change the CAs that clients trust."""
         self._write(TRUSTED, text)
 
+    def take_over(self, trusted: str, pairs: Mapping[str, str]) -> None:
+        """Use the CAs and the certificates that the nodes have, by node.
+
+        The key of another CA gets another name: it may be the only one of other servers.
+        """
+        self._folder.mkdir(mode=state.PRIVATE, exist_ok=True)
+        for path in (self._folder / AUTHORITY, self._folder / NEXT):
+            if path.exists() and join_authorities(path.read_text(encoding="utf-8")) not in trusted:
+                path.rename(f"{path}.replaced-{datetime.now(UTC):%Y-%m-%d-%H%M%S}")
+        self.trust(trusted)
+        for name, text in pairs.items():
+            if text:
+                self._write(f"{name}.pem", text)
+
+    @property
+    def has_lost_key(self) -> bool:
+        """Say whether clients trust a CA of this tool whose key is not here."""
+        if self.own or (self._folder / AUTHORITY).exists():
+            return False
+        start = f"CN={OWN} {self._name}"[:LONGEST_NAME]
+        return any(one.subject.rfc4514_string().startswith(start) for one in self._authorities())
+
+    def _authorities(self) -> list[x509.Certificate]:
+        return x509.load_pem_x509_certificates(self.trusted.encode()) if self.trusted else []
+
     def text_for(self, node: Node) -> str:
         """Return the certificate of a node with its key, as PEM; empty before it is made."""
         path = self._folder / f"{node.name}.pem"
@@ -114,7 +147,8 @@ class Store:
     def complete(self, nodes: Iterable[Node]) -> str:
         """Make the CA, and certificates for these nodes, where they are missing or do not fit.
 
-        Those of the operator are copied.
+        Those of the operator are copied. A CA without its key stays: a new one would lock out all
+        clients that do not trust it yet.
 
         Returns:
             The CAs that clients should trust in the end, as PEM.
@@ -130,16 +164,29 @@ class Store:
             for node in nodes:
                 self._write(f"{node.name}.pem", pairs[node.name])
             return trusted
-        authority = self._authority(AUTHORITY)
+        following = read_pair(self._folder / NEXT)
+        if self.has_lost_key:
+            issuer, authorities = following, self._authorities()
+        else:
+            issuer = self._authority(AUTHORITY)
+            authorities = [issuer.certificate]
         for node in nodes:
             pair = read_pair(self._folder / f"{node.name}.pem")
-            if pair is None or not _fits(pair.certificate, authority.certificate, node):
-                self._write(f"{node.name}.pem", _issue(authority, node).text)
-        following = read_pair(self._folder / NEXT)
-        return pem(authority.certificate) + (pem(following.certificate) if following else "")
+            if pair and any(_fits(pair.certificate, one, node) for one in authorities):
+                continue
+            if issuer is None:
+                raise _lost_key(f"{node.name} needs a new certificate")
+            self._write(f"{node.name}.pem", _issue(issuer, node).text)
+        return "".join(map(pem, authorities)) + (pem(following.certificate) if following else "")
 
     def renew(self, nodes: Iterable[Node]) -> None:
-        """Let `complete` make new certificates for these nodes."""
+        """Let `complete` make new certificates for these nodes.
+
+        Raises:
+            RedisHaError: the key of the CA is lost.
+        """
+        if self.has_lost_key:
+            raise _lost_key("no certificate was renewed")
         for node in nodes:
             (self._folder / f"{node.name}.pem").unlink(missing_ok=True)
 
@@ -179,7 +226,7 @@ def new_authority(name: str) -> Pair:
     """Return a new CA."""
     key = ec.generate_private_key(ec.SECP256R1())
     # Two CAs of one environment need different names: a client chooses the CA by its name.
-    subject = _subject(f"redis-ha {name} {datetime.now(UTC):%Y-%m-%d %H:%M:%S}")
+    subject = _subject(f"{OWN} {name} {datetime.now(UTC):%Y-%m-%d %H:%M:%S}")
     builder = (
         _builder(subject, subject, key.public_key(), CA_DAYS)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -223,8 +270,7 @@ def _builder(
 
 
 def _subject(name: str) -> x509.Name:
-    longest = 64
-    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name[:longest])])
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name[:LONGEST_NAME])])
 
 
 def _usage(*, signs_certificates: bool) -> x509.KeyUsage:

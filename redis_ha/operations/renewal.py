@@ -5,6 +5,7 @@ An interrupted renewal continues with the next run.
 
 from redis_ha.cluster import query
 from redis_ha.errors import CheckFailed
+from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
@@ -47,6 +48,7 @@ def replace_authority(
     need = f"{', '.join(clients)} must trust the CAs in {store.path}"
     if clients and not confirm(need):
         raise CheckFailed(f"{need}; then `{CMD} certificates.renew --ca --yes` continues")
+    identity.renew(environment.folder, identity.require_own(environment).values())
     store.use_next_authority()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
 

@@ -34,6 +34,7 @@ from redis_ha.cluster.health import silent_servers
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.nodes import identity
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -97,6 +98,8 @@ def rotate(environment: Environment, only: str, on_step: OnStep, log: Log) -> Ro
         log(f"continues the rotation of {', '.join(_users_of(environment, started))}")
     selected = [only] if only else [] if started else user_names(environment)
     names = [name for user in selected for name in _secrets_of(user) if name not in started]
+    environment.secrets.save(environment.folder)
+    identity.renew(environment.folder, identity.require_own(environment).values())
     prepared = secrets.prepare_rotation(environment.folder, names)
     if environment.phase is Phase.ONE_PASSWORD:
         _set_default(environment, lambda server: _also_accept(environment, server, prepared))
@@ -181,7 +184,7 @@ class _Trial:
     def __init__(
         self, environment: Environment, selected: Sequence[str], start_s: float, log: Log
     ) -> None:
-        self._passwords, self._selected = environment.secrets, selected
+        self._accounts, self._selected = environment.accounts, selected
         # This tool logs in with the new password from here on.
         self._environment = environment.with_secrets(environment.secrets.without_old())
         self._start_s, self._log = start_s, log
@@ -224,13 +227,13 @@ class _Trial:
             with self._connect(server) as client:
                 for user in selected:
                     name = server.role if user == users.DEFAULT else users.secret(user)
-                    old, new = self._passwords.old(name), self._passwords[name]
                     current = str(send(client, "ACL", "GETUSER", user))
-                    if not old or hashed(new)[1:] not in current:  # the user has no login here
-                        continue
-                    if is_valid is not (hashed(old)[1:] in current):
-                        sign = "#" if is_valid else "!"
-                        send(client, "ACL", "SETUSER", user, f"{sign}{hashed(old)[1:]}")
+                    if hashed(self._accounts.secrets[name])[1:] not in current:
+                        continue  # the user has no login here
+                    for digest in (rule[1:] for rule in self._accounts.old_rules(name)):
+                        if is_valid is not (digest in current):
+                            sign = "#" if is_valid else "!"
+                            send(client, "ACL", "SETUSER", user, f"{sign}{digest}")
 
         for_each(self._servers, change)
 

@@ -17,7 +17,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.cluster.wait import wait_healthy
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, no_log
@@ -80,6 +80,7 @@ def provision(
 
     Raises:
         NotApplicable: an optional role is not available here.
+        RedisHaError: the servers belong to another state folder; nothing was changed.
         ConfirmationNeeded: the change was not confirmed; nothing was changed.
         DataUnclear: the node with the newest data is unknown; no data were changed.
         WrongPassword: a server refuses this environment's password; no server was changed.
@@ -98,6 +99,9 @@ def provision(
         in_place=in_place,
         data_from=data_from,
     )
+    identities = identity.require_own(environment) if run.has_servers else {}
+    if not is_check:
+        environment.secrets.save(environment.folder)
     is_complete = {*plan.available_roles(environment)} <= {*roles}
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
@@ -107,6 +111,8 @@ def provision(
 
     # Above are the steps that may refuse, below are those that change data and servers.
 
+    if identities and not is_check:
+        identity.claim(environment, identities)
     _make_change(run, change)
     if run.has_servers and not is_check:
         _admit_servers(run, change)

@@ -179,10 +179,10 @@ def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
     for address, _ in addresses.most_common():
         if node := environment.node_at(str(address)):
             return node.name
-    return snapshot.master or _master_in_files(environment)
+    return snapshot.master or master_in_files(environment)
 
 
-def _master_in_files(environment: Environment) -> str | None:
+def master_in_files(environment: Environment) -> str | None:
     """Return the master in the Sentinel configuration with the highest epoch.
 
     None if two files have the same epoch and different masters.

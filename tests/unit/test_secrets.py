@@ -18,8 +18,26 @@ def having(stored: Secrets, **others: str) -> Secrets:
     return Secrets({name: others.get(name, stored[name]) for name in secrets.names()})
 
 
+def saved(folder: Path, more: tuple[str, ...] = ()) -> Secrets:
+    loaded = secrets.load(folder, more)
+    loaded.save(folder)
+    return loaded
+
+
+def test_loading_saves_no_password(tmp_path: Path) -> None:
+    secrets.load(tmp_path)
+    assert not (tmp_path / secrets.FILE).exists()
+
+
+def test_passwords_that_another_command_has_saved_are_not_replaced(tmp_path: Path) -> None:
+    late, first = secrets.load(tmp_path), saved(tmp_path)
+    with pytest.raises(RedisHaError, match="has just changed"):
+        late.save(tmp_path)
+    assert secrets.load(tmp_path) == first
+
+
 def test_passwords_are_generated_once_in_a_private_file(tmp_path: Path) -> None:
-    first = secrets.load(tmp_path)
+    first = saved(tmp_path)
     assert min(len(first.redis), len(first.sentinel)) >= 24
     assert first.redis != first.sentinel
     assert secrets.load(tmp_path) == first
@@ -34,7 +52,7 @@ def test_every_environment_has_other_passwords(tmp_path: Path) -> None:
 def test_password_in_a_variable_takes_precedence_and_is_not_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    stored = secrets.load(tmp_path)
+    stored = saved(tmp_path)
     monkeypatch.setenv("REDIS_HA_REDIS_PASSWORD", "from-outside")
     assert secrets.load(tmp_path) == having(stored, redis="from-outside")
     monkeypatch.setenv("REDIS_HA_SENTINEL_PASSWORD", "from-there")
@@ -92,7 +110,7 @@ def test_other_passwords_may_have_any_printable_character(
 
 
 def test_users_of_the_inventory_get_passwords(tmp_path: Path) -> None:
-    loaded = secrets.load(tmp_path, ["user_shop"])
+    loaded = saved(tmp_path, ("user_shop",))
     assert len(loaded["user_shop"]) == 32
     assert secrets.load(tmp_path)["user_shop"] == loaded["user_shop"]
 
@@ -101,7 +119,7 @@ def test_new_role_gets_a_password_and_the_others_stay(
     tmp_path: Path,
 ) -> None:
     (tmp_path / secrets.FILE).write_text('{"redis": "first", "sentinel": "second"}')
-    loaded = secrets.load(tmp_path)
+    loaded = saved(tmp_path)
     assert (loaded.redis, loaded.sentinel) == ("first", "second")
     assert len(loaded["commander"]) == 32
     assert secrets.load(tmp_path) == loaded
@@ -180,7 +198,7 @@ def test_passwords_in_log_lines_are_masked(line: str, shown: str) -> None:
 
 
 def test_module_masks_its_input(tmp_path: Path) -> None:
-    password = secrets.load(tmp_path).redis
+    password = saved(tmp_path).redis
     command = (sys.executable, "-m", "redis_ha.secrets", str(tmp_path))
     text = f"a {password} b\n"
     result = subprocess.run(command, input=text, capture_output=True, check=True, text=True)
@@ -218,7 +236,7 @@ def test_hash_is_checked_once(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_rotation_keeps_the_old_password_until_its_end(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before = secrets.load(tmp_path)
+    before = saved(tmp_path)
     prepared = secrets.prepare_rotation(tmp_path, ["user_app"])
     assert secrets.load(tmp_path)["user_app"] == before["user_app"]
     assert secrets.prepare_rotation(tmp_path, ["user_app"]) == prepared

@@ -159,7 +159,6 @@ def test_check_changes_nothing(empty, procedure):
         empty.load(start)
         if number:
             interrupt(empty, procedure, number)
-        assert empty.environment.secrets  # every command generates missing passwords
         before = everything(empty)
         procedure.check(empty)
         assert everything(empty) == before

@@ -180,10 +180,15 @@ def test_new_ca_is_trusted_before_it_is_used_and_the_old_one_goes_last(with_tls)
     assert (authorities(with_tls), served(with_tls) & before) == ({(new,)}, set())
 
 
-def test_servers_trust_each_other_while_a_lost_ca_is_replaced(with_tls):
+def test_ca_without_its_key_stays_until_it_is_replaced_on_request(with_tls):
     before = authorities(with_tls)
     (store_of(with_tls.environment).path.parent / certificates.AUTHORITY).unlink()
     watch_trust(with_tls)
     with_tls.provision()
+    with pytest.raises(RedisHaError, match=r"key of the CA is lost; .*renew --ca"):
+        renew(with_tls)
+    with_tls.provision()
+    assert with_tls.events == []
+    replace_authority(with_tls, bool)
     ((new,),) = authorities(with_tls)
     assert ({(new,)} != before, with_tls.problems()) == (True, [])

@@ -52,7 +52,7 @@ class Scripts:
         timeout_s: float = 60,
         on_line: OnLine | None = None,
     ) -> Result:
-        if argv[0] in ("find", "tail", "rm"):  # data, a log, and files of earlier releases
+        if argv[0] in ("find", "tail", "rm", "install"):  # data, a log, old files, the identity
             return Result(argv, 0, "")
         shell, script, *flags = argv
         name = Path(script).name

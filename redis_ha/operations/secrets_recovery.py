@@ -1,0 +1,287 @@
+"""Make a new state folder from the files on the servers, while clients write.
+
+The files have some passwords in full, and of the others only a hash. A user of the second kind gets
+a new password, and keeps the lost one until `secrets.rotate` removes it. The certificates of the
+nodes stay, so clients need no new CA.
+
+This tool logs in as `operator`. A server gets a new password for it only from its file, so the
+servers restart one after the other, the master last. The next run continues an interrupted one.
+"""
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from redis_ha import roles, secrets, state
+from redis_ha.cluster import acl, config_file, persist
+from redis_ha.cluster.client import Server, all_servers, connection, send, server_connection
+from redis_ha.cluster.wait import SETTLE_S, wait_healthy
+from redis_ha.concurrency import for_each
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import Node, accounts, identity, tls, uploaded
+from redis_ha.nodes.accounts import Phase, hashed
+from redis_ha.nodes.certificates import join_authorities
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+from redis_ha.provision import apply, observed, plan
+from redis_ha.provision.access.certificates import store_of
+from redis_ha.provision.access.users import SAVE
+from redis_ha.provision.scripts import OnStep
+from redis_ha.roles import guard, users
+from redis_ha.roles.adopted import is_adopted
+from redis_ha.roles.process import Process
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.wait import wait_until
+
+GUARD_KEYS = {REDIS: "password", SENTINEL: "sentinel_password"}
+"""The keys of the guard's configuration with its password for each role."""
+
+
+@dataclass(frozen=True)
+class Recovery:
+    """What could not be recovered.
+
+    Args:
+        kept: ACL users with a new password. The lost one stays valid.
+        replaced: other passwords, such as that of the console. Only the new one is valid.
+        has_lost_ca: the CA of the nodes can issue no certificates.
+    """
+
+    kept: tuple[str, ...]
+    replaced: tuple[str, ...]
+    has_lost_ca: bool
+
+
+@dataclass(frozen=True)
+class _Files:
+    """The configuration of all nodes.
+
+    Args:
+        servers: the role and the text of each file of a Redis or a Sentinel.
+        guard: the settings of a guard.
+    """
+
+    servers: Sequence[tuple[str, str]]
+    guard: Mapping[str, str]
+
+    def passwords(self, *roles: str) -> Iterator[str]:
+        """Yield the passwords in the files of these roles, `requirepass` first."""
+        configs = [config_file.parse_config(text) for role, text in self.servers if role in roles]
+        settings = [setting for config in configs for setting in config.items()]
+        for key, values in sorted(settings, key=lambda setting: setting[0] != ("requirepass",)):
+            if any(map(config_file.PASSWORD.search, key[:2])):
+                yield " ".join(values[-1])
+
+    def rules(self, user: str, *roles: str) -> list[acl.Rules]:
+        """Return the rules of a user in each file of these roles; none where it is missing."""
+        texts = [text for role, text in self.servers if role in roles]
+        return [acl.parse_users(text.splitlines()).get(user, frozenset()) for text in texts]
+
+
+def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
+    """Make the state folder fit the servers, and apply the inventory. No client is locked out.
+
+    Raises:
+        NotApplicable: the nodes have no files of this tool; nothing was changed.
+        Unreachable: a node does not answer; nothing was changed.
+        TimedOut: a server was not ready again after its restart; the others were left alone.
+    """
+    nodes = for_each(environment.server_nodes, identity.read)
+    files = _own_files(environment, nodes)
+    _keep_copy(environment.folder, log)
+    if not is_adopted(environment.topology):
+        accounts.save_phase(environment.folder, _phase(files))
+        _recover_tls(environment, files)
+    replaced = _recover_passwords(environment, files)
+    state.remember(environment.topology.name, environment.choice.name)
+    _admit_operator(environment, log)
+    identity.renew(environment.folder, (node.identity for node in nodes.values()))
+    apply.provision(environment, plan.available_roles(environment), on_step, log)
+    wait_healthy(environment)
+    logins = _logins(environment)
+    kept = (logins[name][0] for name in logins if name in environment.secrets.rotating)
+    has_lost_ca = environment.tls.is_used and store_of(environment).has_lost_key
+    return Recovery(tuple(dict.fromkeys(kept)), replaced, has_lost_ca)
+
+
+def _own_files(environment: Environment, nodes: Mapping[str, identity.Ownership]) -> _Files:
+    """Return the files that this tool has written."""
+    servers = [
+        (process.role, text)
+        for node in environment.server_nodes
+        for process in node.servers
+        if config_file.MANAGED in (text := nodes[node.name].configs[process.name])
+    ]
+    of_guard = max(node.configs.get(guard.NAME, "") for node in nodes.values())
+    if not (of_guard if is_adopted(environment.topology) else servers):
+        raise NotApplicable(
+            "the nodes have no configuration of redis-ha, so there is nothing to recover",
+            fix=f"`{CMD} up` installs new servers, `{CMD} adopt` takes over those of another tool",
+        )
+    return _Files(servers, dict(line.partition(" ")[::2] for line in of_guard.splitlines()))
+
+
+def _keep_copy(folder: Path, log: Log) -> None:
+    """Copy the passwords that are there: they may be the only ones of other servers."""
+    path = folder / secrets.FILE
+    if not path.exists():
+        return
+    copy = path.with_name(f"{path.name}.replaced-{time.strftime('%Y-%m-%d-%H%M%S')}")
+    state.write_private(copy, path.read_text(encoding="utf-8", errors="replace"))
+    log(f"the passwords that were here are saved: {copy}")
+    (folder / identity.FILE).unlink(missing_ok=True)
+    try:
+        secrets.read_passwords(path)
+    except RedisHaError:
+        path.unlink()
+
+
+def _phase(files: _Files) -> Phase:
+    """Return how far the servers are with users. The inventory decides how a change goes on."""
+    peers = files.rules(users.PEER, SENTINEL) + files.rules(users.REPLICA, REDIS)
+    if not any(peers):
+        return Phase.ONE_PASSWORD
+    defaults = files.rules(users.DEFAULT, REDIS, SENTINEL)
+    is_open = any(
+        acl.user_rights(rules) | {"on"} == {*config_file.ALL_RIGHTS} for rules in defaults
+    )
+    return Phase.USERS if all(peers) and not is_open else Phase.ADDING
+
+
+def _recover_tls(environment: Environment, files: _Files) -> None:
+    """Save how far the servers are with TLS, and copy their certificates."""
+    kinds = [config_file.has_tls(text) for _, text in files.servers]
+    access = environment.topology.table(Access)
+    changing = TlsPhase.ADDING if access.tls else TlsPhase.REMOVING
+    phase = TlsPhase.TLS if all(kinds) else changing if any(kinds) else TlsPhase.PLAIN
+    tls.save_phase(environment.folder, phase)
+    if phase is TlsPhase.PLAIN:
+        return
+
+    def read(path: str) -> dict[str, str]:
+        return for_each(
+            environment.server_nodes, lambda node: persist.read_config_file(node, node.path(path))
+        )
+
+    pairs = {} if access.certificates else read(NODE_CERTIFICATE)  # the operator has those keys
+    store_of(environment).take_over(join_authorities(*read(NODE_CA).values()), pairs)
+
+
+def _logins(environment: Environment) -> dict[str, tuple[str, ...]]:
+    """Return the ACL user and the roles of its servers, by the name of its password."""
+    applications = (user.name for user in environment.topology.table(Access).applications)
+    return {
+        **{role: (users.DEFAULT, role) for role in (REDIS, SENTINEL)},
+        **{users.secret(user): (user, REDIS, SENTINEL) for user in (*users.USERS, *applications)},
+    }
+
+
+def _recover_passwords(environment: Environment, files: _Files) -> tuple[str, ...]:
+    """Save the passwords of the servers; return those of other roles that are new."""
+    environment.reload_secrets()
+    present = environment.secrets
+    used = (role for role in roles.registry().values() if environment.nodes_with(role.name))
+    others = (name for role in used for name in role.secrets if name not in _logins(environment))
+    replaced = tuple(name for name in others if name in present.unsaved)
+    if is_adopted(environment.topology):
+        found = {role: files.guard.get(key, "") for role, key in GUARD_KEYS.items()}
+    else:
+        found = dict(_server_passwords(environment, files))
+    secrets.restore(environment.folder, present, found)
+    environment.reload_secrets()
+    return replaced
+
+
+def _server_passwords(environment: Environment, files: _Files) -> Iterator[tuple[str, str]]:
+    """Yield each password that the servers accept, and the hashes of the unknown ones."""
+    for name, (user, *places) in _logins(environment).items():
+        present = environment.secrets[name]
+        hashes = {rule for rules in files.rules(user, *places) for rule in rules if rule[0] == "#"}
+        candidates = [*files.passwords(*places), files.guard.get(GUARD_KEYS[REDIS], ""), present]
+        if user == users.DEFAULT and not hashes:  # only `requirepass` counts
+            hashes = {hashed(next(filter(None, candidates)))}
+        password = next((one for one in candidates if hashed(one) in hashes), present)
+        yield name, password
+        if lost := hashes - {hashed(password)}:
+            yield f"{secrets.LOST}{name}", " ".join(sorted(lost))
+
+
+def _admit_operator(environment: Environment, log: Log) -> None:
+    """Let all servers accept the password of `operator`."""
+    if environment.phase is Phase.ONE_PASSWORD:
+        return
+    environment = environment.accepting_expired()
+    servers = all_servers(environment)
+    while servers:
+        master = observed.master_in_files(environment)
+        server = min(servers, key=lambda one: (one.role == REDIS, one.node.name == master))
+        servers.remove(server)
+        _admit_on(environment, server, log)
+
+
+def _admit_on(environment: Environment, server: Server, log: Log) -> None:
+    """Add the password to the file of a server, and restart it if it refuses the login."""
+    node = server.node
+    process = next(one for one in node.servers if one.port == server.port)
+    is_locked = _is_locked(environment, server)
+    if is_locked and server.role == REDIS:
+        _save_settings(environment, server)
+    _add_password(node, process, hashed(environment.secrets[users.secret(users.OPERATOR)]))
+    if not is_locked:
+        return
+    log(f"{server.name} restarts, to read the new password of {users.OPERATOR}")
+    with node.journaled("restart", process.name):
+        node.units.restart(process.name)
+    wait_until(
+        lambda: _obstacle(environment, server),
+        accept=lambda obstacle: not obstacle,
+        what=f"{server.name} is ready again",
+        timeout_s=SETTLE_S,
+    )
+
+
+def _is_locked(environment: Environment, server: Server) -> bool:
+    """Say whether a server runs, and refuses the login or accepts it only as `default`."""
+    try:
+        with server_connection(environment, server) as client:
+            send(client, "ACL", "LIST")
+    except RedisHaError as error:
+        return error.diagnosis.kind in ("password", "own_rights")
+    return False
+
+
+def _save_settings(environment: Environment, server: Server) -> None:
+    """Let a Redis save what it has only in memory. The user of the Sentinels may request that."""
+    login = environment.accounts.of(REDIS, users.SENTINEL)
+    options = {"user": login.user, "via": environment.connect, **environment.tls.client_options()}
+    place = (server.name, server.node.address, server.port)
+    with suppress(RedisHaError), connection(*place, login.password, **options) as client:
+        send(client, *SAVE[REDIS])
+
+
+def _add_password(node: Node, process: Process, rule: str) -> None:
+    path, start = node.path(process.config), f"user {users.OPERATOR} "
+    lines = persist.read_config_file(node, path).splitlines()
+    new = [f"{one} {rule}" if one.startswith(start) and rule not in one else one for one in lines]
+    if new != lines:
+        with uploaded(node, persist.SCRIPT, {"file": "\n".join([*new, ""]).encode()}) as script:
+            script.run("--file", path, "--from", f"{script.folder}/file")
+
+
+def _obstacle(environment: Environment, server: Server) -> str:
+    """Return why the next server cannot restart yet; empty if it can."""
+    try:
+        with server_connection(environment, server) as client:
+            if server.role == SENTINEL:
+                send(client, "SENTINEL", "CKQUORUM", environment.topology.sentinel.master_name)
+                return ""
+            link = client.info("replication").get("master_link_status", "up")
+    except RedisHaError as error:
+        return str(error)
+    return "" if link == "up" else "it has no link to a master"
