@@ -1,0 +1,44 @@
+"""The part of an environment that answers, for commands that do not need every node."""
+
+from redis_ha.cluster import query
+from redis_ha.errors import CheckFailed
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+
+
+def without_dead_nodes(environment: Environment, log: Log) -> Environment:
+    """Return the environment without the nodes that do not run, and log their names.
+
+    Raises:
+        RedisHaError: no node with a Redis runs.
+    """
+    dead = environment.nodes.keys() - environment.provider.running()
+    if dead >= {node.name for node in environment.redis_nodes}:
+        environment.require_up()
+    return _without(environment, dead, log)
+
+
+def for_switchover(environment: Environment, to: str | None, log: Log) -> Environment:
+    """Return the environment without dead nodes, and without those with a silent server.
+
+    Raises:
+        CheckFailed: the master or the node `to` does not answer.
+    """
+    living = without_dead_nodes(environment, log)
+    snapshot = query.read_snapshot(living)
+    master = snapshot.named_master()
+    dead = {*living.dead, *(server.name for server in snapshot.nodes if server.is_down)}
+    if master and master in dead:
+        fix = f"the Sentinels replace a master that is down; `{CMD} status` shows how far they are"
+        raise CheckFailed("is master and does not answer", server=master, fix=fix)
+    if to and to in dead:
+        raise CheckFailed("does not answer, and cannot be made master", server=to)
+    silent = {one.node for one in snapshot.sentinels if one.error and not one.refusal}
+    return _without(living, (dead | silent) - {*living.dead, master, to}, log)
+
+
+def _without(environment: Environment, names: set[str], log: Log) -> Environment:
+    for name in sorted(names):
+        log(f"{name} does not answer: this command goes on without it")
+    return environment.without(names)
