@@ -235,6 +235,8 @@ def _changes_on(node: str, marks: NodeMarks) -> Iterator[UnfinishedChange]:
 
 
 def _exists(environment: Environment, entry: UnfinishedChange) -> bool:
+    if entry.change.node in environment.dead:
+        return True
     if entry.change.node not in environment.nodes or entry.change.kind not in KINDS:
         return False  # from an older inventory or version
     place = Place(environment, environment.nodes[entry.change.node], entry.change)

@@ -30,8 +30,9 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     The oldest files beyond `backup.keep` are deleted.
     """
     from redis_ha.backup import rdb
+    from redis_ha.cluster import living
 
-    environment.require_up()
+    environment = living.without_dead_nodes(environment, note)
     with output.spinner("saving the data of a replica"):
         file = rdb.take(environment, Path(to).expanduser() if to else None)
     if json:

@@ -25,9 +25,10 @@ def certificates(environment: Environment, json: bool = False) -> None:
     Each is read from a new connection, which verifies it.
     Exit status 1 if a server has none that clients accept.
     """
+    from redis_ha.cluster import living
     from redis_ha.cluster.certificates import served_certificates
 
-    environment.require_up()
+    environment = living.without_dead_nodes(environment, note)
     if not environment.tls.is_used:
         raise NotApplicable(NO_TLS)
     served = served_certificates(environment)
@@ -44,7 +45,8 @@ def certificates(environment: Environment, json: bool = False) -> None:
             for entry in served
         )
         show(table("", columns, rows))
-    if problems := [entry.diagnosis for entry in served if entry.diagnosis]:
+    dead = [f"{name} does not answer" for name, node in environment.dead.items() if node.servers]
+    if problems := [*(entry.diagnosis for entry in served if entry.diagnosis), *dead]:
         raise CheckFailed(*problems)
 
 

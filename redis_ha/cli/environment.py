@@ -224,10 +224,11 @@ def reset_master(environment: Environment) -> None:
 )
 def switchover(environment: Environment, to: str = "") -> None:
     """Make another node master without losing a write."""
+    from redis_ha.cluster import living
     from redis_ha.cluster import switchover as cluster_switchover
 
-    environment.require_up()
     node = environment.node(to).name if to else None
+    environment = living.for_switchover(environment, node, output.note)
     with environment.changing(), output.spinner("switchover"):
         result = cluster_switchover.switch_over(environment, node)
     say(str(result))

@@ -51,6 +51,7 @@ def provision(
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
+    from redis_ha.cluster import living
     from redis_ha.operations import saved_plan
     from redis_ha.provision import apply
 
@@ -58,7 +59,10 @@ def provision(
     in_place = approved.in_place if approved else in_place
     selected = _selected_roles(environment, role)
     change = providers.change_of(environment.provider)
-    environment.require_up()
+    if check and not (save or plan):
+        environment = living.without_dead_nodes(environment, note)
+    else:
+        environment.require_up()
     lines = list(change.lines)
     if change.renamed and (save or plan or not check):
         raise NotApplicable(f"{'; '.join(lines)}: `{CMD} up` does that")

@@ -75,14 +75,14 @@ def _unexpected(
 def _redis_names(environment: Environment) -> dict[str, str]:
     return {
         f"{node.address}:{environment.redis_port(node)}": node.name
-        for node in environment.redis_nodes
+        for node in environment.whole.redis_nodes
     }
 
 
 def _sentinel_names(environment: Environment) -> dict[str, str]:
     return {
         f"{node.address}:{port}": f"{node.name}:{port}"
-        for node in environment.sentinel_nodes
+        for node in environment.whole.sentinel_nodes
         for port in node.spec.sentinels
     }
 

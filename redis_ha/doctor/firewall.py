@@ -75,7 +75,7 @@ def _who(environment: Environment, sets: Mapping[str, Sequence[str]], port: int)
     """Return who may reach a port by the rules of its node."""
     if str(port) not in sets.get("ports", ()):
         return EVERYBODY
-    addresses = {node.address for node in environment.nodes.values()}
+    addresses = {node.address for node in environment.whole.nodes.values()}
     networks = [*sets.get("allowed4", ()), *sets.get("allowed6", ())]
     return ", ".join(["the nodes", *(item for item in networks if item not in addresses)])
 

@@ -90,11 +90,11 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
     ]
     if snapshot:
         checks += [*_silent_servers(snapshot), *_server_findings(environment, snapshot)]
-        if not snapshot.stopped:
-            checks += [*_failing_servers(environment, snapshot), *_unfinished_changes(environment)]
-            checks += firewall.firewall_checks(environment)
-            checks += access.access_checks(environment)
-            checks += access.certificate_checks(environment)
+        living = environment.without(snapshot.stopped)
+        checks += [*_failing_servers(living, snapshot), *_unfinished_changes(living)]
+        checks += firewall.firewall_checks(living)
+        checks += access.access_checks(living)
+        checks += access.certificate_checks(living)
     if provider == "vagrant":
         checks += host.examine_host(environment.topology)
     return sorted(checks, key=lambda check: (not check.is_blocking, check.ok))
@@ -198,10 +198,9 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     # The inventory has only a part of the settings of adopted servers.
     planned = [] if is_adopted(topology) else check_files(provision_files.planned_texts(topology))
     findings = {"inventory": planned}
-    if snapshot and snapshot.stopped:
-        findings["nodes"] = _limit_findings(snapshot)
-    elif snapshot:
-        texts, missing = _config_texts(environment)
+    if snapshot:
+        environment = environment.without(snapshot.stopped)
+        texts, missing = ({}, []) if snapshot.stopped else _config_texts(environment)
         changed = observed.runtime_drift(environment, snapshot)
         findings["nodes"] = [
             *(check_files(texts) if texts and not missing else missing),

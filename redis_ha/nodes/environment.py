@@ -1,6 +1,6 @@
 """An environment: its inventory, provider, state folder, nodes and passwords."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -35,6 +35,7 @@ class Environment:
         planned_phase: the phase for which files are rendered, if it is not the present one.
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
+        dead: the nodes that a command goes on without, by name. They are not in `nodes`.
         at_end: what to do before the connections are closed, by name.
     """
 
@@ -48,6 +49,7 @@ class Environment:
     planned_phase: Phase | None = field(default=None, kw_only=True)
     planned_tls: TlsPhase | None = field(default=None, kw_only=True)
     accepts_expired: bool = field(default=False, kw_only=True)
+    dead: Mapping[str, Node] = field(default_factory=dict, kw_only=True, compare=False)
     at_end: dict[str, Callable[[], object]] = field(
         default_factory=dict, kw_only=True, compare=False
     )
@@ -70,8 +72,30 @@ class Environment:
         """Return this environment with another inventory, and with the nodes of that one."""
         provider = providers.make_provider(self.choice.name, topology)
         return replace(
-            self, topology=topology, provider=provider, given_nodes=None, given_secrets=None
+            self,
+            topology=topology,
+            provider=provider,
+            given_nodes=None,
+            given_secrets=None,
+            dead={},
         )
+
+    def without(self, names: Collection[str]) -> "Environment":
+        """Return this environment, in which these nodes get no command and no query."""
+        if not names:
+            return self
+        living = {name: node for name, node in self.nodes.items() if name not in names}
+        dead = {**self.dead, **{name: self.nodes[name] for name in names}}
+        return replace(self, given_nodes=living, given_secrets=self.secrets, dead=dead)
+
+    @property
+    def whole(self) -> "Environment":
+        """Return this environment with its dead nodes, for files and rules that name all nodes."""
+        if not self.dead:
+            return self
+        known = {**self.nodes, **self.dead}
+        nodes = {spec.name: known[spec.name] for spec in self.topology.nodes}
+        return replace(self, given_nodes=nodes, given_secrets=self.secrets, dead={})
 
     def planned(self, phase: Phase) -> "Environment":
         """Return this environment, whose files are rendered for another phase."""
@@ -178,7 +202,7 @@ class Environment:
         Raises:
             InventoryError: the inventory has no such node.
         """
-        return self.nodes[self.topology.node(name).name]
+        return self.whole.nodes[self.topology.node(name).name]
 
     def node_at(self, address: str, port: int | str = "") -> Node | None:
         """Return the node with this address, None for no such node.
@@ -187,7 +211,7 @@ class Environment:
             port: that of its Redis, for existing servers that share an address.
         """
         del port
-        return next((node for node in self.nodes.values() if node.address == address), None)
+        return next((node for node in self.whole.nodes.values() if node.address == address), None)
 
     def redis_port(self, node: Node) -> int:
         """Return the port of a node's Redis."""

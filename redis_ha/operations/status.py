@@ -74,7 +74,7 @@ def healthy_text(snapshot: Snapshot) -> str:
 
 
 def read_status(environment: Environment) -> EnvironmentStatus:
-    """Ask all servers on running nodes, and the nodes themselves if all of them run."""
+    """Ask all servers on running nodes, and the nodes themselves."""
     if isinstance(environment, existing.ExistingSet):
         snapshot = existing.read_snapshot(environment)
         problems = list(existing.problems(environment, snapshot))
@@ -84,11 +84,10 @@ def read_status(environment: Environment) -> EnvironmentStatus:
     def read_snapshot() -> Snapshot:
         return query.read_snapshot(environment, running, requires_password=False)
 
-    if running >= environment.nodes.keys():
-        return status_of(environment, read_snapshot)
+    if running:
+        return status_of(environment.without(environment.nodes.keys() - running), read_snapshot)
     snapshot = read_snapshot()
-    reasons = guards.wait_reasons(guards.read_guarded(environment, snapshot))
-    return EnvironmentStatus(snapshot, [*health.problems(snapshot), *reasons], is_up=False)
+    return EnvironmentStatus(snapshot, health.problems(snapshot), is_up=False)
 
 
 def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> EnvironmentStatus:
@@ -118,6 +117,7 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
             [str(change) for change in unfinished.result()],
             [*observed.drift_notes(environment, snapshot, drift), *deletions.result()],
             node_differences(snapshot, {setting.name for setting in drift}),
+            is_up=not environment.dead,
             replaced=replaced.result(),
         )
 

@@ -247,6 +247,7 @@ def read_files(
         master: the name of the current or next master.
         selected: the roles whose files to read; None for all roles of the node.
     """
+    environment = environment.whole
     own_roles = (
         roles.of(node.spec)
         if selected is None

@@ -110,7 +110,7 @@ def rules_for(environment: Environment, node: Node, *, by_hand: bool = False) ->
     closed = ports.closed_ports(environment, node) if allowed else []
     if not closed:
         return None
-    addresses = {other.address for other in environment.nodes.values()}
+    addresses = {other.address for other in environment.whole.nodes.values()}
     if not by_hand:
         addresses |= {_own_address(node)} - {ports.ANY_ADDRESS}
     return Rules(closed, _without_parts({*allowed, *map(ip_network, addresses)}))
