@@ -12,7 +12,7 @@ from redis_ha.concurrency import Once
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Journal
-from redis_ha.nodes import Node, audit
+from redis_ha.nodes import Node, audit, identity
 from redis_ha.nodes.accounts import Account, Accounts, Phase, read_phase
 from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
@@ -118,7 +118,7 @@ class Environment:
 
     @property
     def secrets(self) -> secrets_module.Secrets:
-        """Return the passwords; missing ones are generated."""
+        """Return the passwords. Missing ones are generated; `provision` saves them."""
         return self._secrets.get(self._load_secrets)
 
     def reload_secrets(self) -> None:
@@ -242,6 +242,7 @@ class Environment:
 
         Raises:
             Unreachable: they do not run.
+            RedisHaError: existing machines belong to another state folder; not with names.
         """
         is_up = self.provider.running() >= set(names) if names else self.provider.is_up()
         if not is_up:
@@ -249,21 +250,35 @@ class Environment:
                 f"the nodes of `{self.topology.name}` do not run ({self.choice.name}); "
                 f"bring them up with `{CMD} up --provider {self.choice.name}`"
             )
+        if not names:
+            self.require_own()
+
+    def require_own(self) -> None:
+        """Check that this state folder can read the servers of existing machines.
+
+        Raises:
+            RedisHaError: they belong to another one.
+        """
+        if isinstance(self.provider, providers.ExistingMachines):
+            identity.require_own(self, is_reading=True)
 
     @contextmanager
-    def changing(self, *, only_here: bool = False) -> Iterator[None]:
+    def changing(self, *, only_here: bool = False, is_owner: bool = True) -> Iterator[None]:
         """Lock the environment for a command that changes it.
 
         Existing machines have more operators. So they are locked too, and log the command.
 
         Args:
             only_here: the command changes nothing on the nodes.
+            is_owner: refuse servers that belong to another state folder.
         """
         with state.exclusive(self.folder), ExitStack() as stack:
             if isinstance(self.provider, providers.ExistingMachines) and not only_here:
                 silent = self.provider.problems
                 nodes = [node for node in self.nodes.values() if node.name not in silent]
                 stack.enter_context(audit.locked(nodes))
+                if is_owner:
+                    identity.require_own(self)
             yield
 
     def close(self) -> None:

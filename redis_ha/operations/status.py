@@ -80,6 +80,7 @@ def read_status(environment: Environment) -> EnvironmentStatus:
         problems = list(existing.problems(environment, snapshot))
         return EnvironmentStatus(snapshot, problems, differences=node_differences(snapshot))
     running = environment.provider.running()
+    environment.require_own()
 
     def read_snapshot() -> Snapshot:
         return query.read_snapshot(environment, running, requires_password=False)
