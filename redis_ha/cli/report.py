@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
 
-from redis_ha.cli.options import Option
+from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import coloured, print_json, say, short_path, show, table, verdict
 from redis_ha.cli.task import TaskGroup, task
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -46,7 +46,7 @@ def judge(folder: str = "", json: bool = False) -> None:
     from redis_ha.report import compare
 
     if not folder:
-        raise RedisHaError(f"name a folder: `{CMD} judge docs/evidence`")
+        raise RedisHaError(f"name a folder: `{CMD} judge reports`")
     series = compare.read_series(Path(folder))
     result = _series_result(series)
     if json:
@@ -115,7 +115,20 @@ def verdict_differences(series: DrillSeries) -> Iterator[str]:
             if changes := recheck.changes(number):
                 problems = f" ({'; '.join(result.problems)})" if "problems" in changes else ""
                 name = f"{_fault_name(recheck)} {recheck.today.target}, round {number + 1}"
-                yield f"{name}: differs from the record: {', '.join(changes)}{problems}"
+                times = _changed_phases(recheck, number) if "phases" in changes else ""
+                yield f"{name}: differs from the record: {', '.join(changes)}{times}{problems}"
+
+
+def _changed_phases(recheck: Recheck, number: int) -> str:
+    recorded, today = (
+        {name: phrases.with_unit(vars(phases)[key]) for key, name in phrases.PHASES.items()}
+        for phases in (recheck.recorded.rounds[number].phases, recheck.today.rounds[number].phases)
+    )
+    return "".join(
+        f" ({name} {recorded[name]}, today {today[name]})"
+        for name in recorded
+        if recorded[name] != today[name]
+    )
 
 
 def _fault_name(recheck: Recheck) -> str:
@@ -147,6 +160,25 @@ def write_report(from_: str = "", output: str = "") -> None:
     folder = source.parent if source.is_file() else source
     for path in report.write_report(load.record_files(source), Path(output) if output else folder):
         say(str(short_path(path)))
+
+
+@task(
+    TaskGroup.TEST,
+    help={
+        "from_": Option("a record, or a folder with records", None, "those of `report`", "PATH"),
+        "round_": Option("the round", None, "the one with the median time", "N", whole(1, 1000)),
+        "output": Option("the picture", None, "beside the record", "FILE"),
+    },
+    words=("from_",),
+)
+def draw_timeline(from_: str = "", round_: int | None = None, output: str = "") -> None:
+    """Draw the timeline of a recorded drill as an SVG file."""
+    from redis_ha import report
+    from redis_ha.report import load
+
+    source = Path(from_) if from_ else load.newest_series(report.REPORTS)
+    files = load.record_files(source)
+    say(str(short_path(report.write_picture(files, round_, Path(output) if output else None))))
 
 
 @task(
@@ -198,3 +230,6 @@ def show_differences(comparison: Comparison) -> Table:
 def _change_cell(change: FigureChange) -> Text:
     both = change.before if change.before == change.after else f"{change.before} → {change.after}"
     return Text.assemble(both, " ", coloured(change.word))
+
+
+TASKS = {"make": write_report, "timeline": draw_timeline, "compare": compare_reports}

@@ -6,6 +6,7 @@ import json
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
+from redis_ha.errors import RedisHaError
 from redis_ha.places import WORKSPACE
 
 if TYPE_CHECKING:
@@ -56,6 +57,30 @@ def write_report(records: Sequence[DrillFile], folder: Path) -> list[Path]:
     for path, text in texts.items():
         path.write_text(text, encoding="utf-8")
     return list(texts)
+
+
+def write_picture(records: Sequence[DrillFile], number: int | None, path: Path | None) -> Path:
+    """Write the timeline with which the report of some drills begins; return its path.
+
+    Args:
+        number: of another round.
+        path: None for a file beside the record.
+
+    Raises:
+        RedisHaError: there is no such round.
+    """
+    from redis_ha.report import html, model
+
+    lead = model.Summary(tuple(record.drill for record in records)).lead
+    record = next((record for record in records if record.drill is lead), records[0])
+    rounds = len(record.drill.rounds)
+    if (number or 1) > rounds:
+        raise RedisHaError(f"{record.path}: no round {number or 1}; it has {rounds}")
+    path = path or record.path.with_suffix(".svg")
+    picture = html.render_picture(record.drill, number or model.typical_round(record.drill))
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(picture, encoding="utf-8")
+    return path
 
 
 def write_memory_report(record: Path) -> Path:

@@ -1,13 +1,16 @@
-"""The report as an HTML page without scripts and external files."""
+"""The report as an HTML page and its timeline as a picture, without scripts and external files."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from markupsafe import Markup, escape
 
+from redis_ha.drill.record import Drill
 from redis_ha.memory import model as advice
 from redis_ha.report import drill_charts, memory, model, phrases
 from redis_ha.report.load import DrillFile, Link
@@ -35,6 +38,19 @@ def render_memory(file: MemoryFile, folder: Path) -> str:
     )
 
 
+def render_picture(drill: Drill, number: int) -> str:
+    """Return the timeline of a round as an SVG file; the first round has the number 1."""
+    result = drill.rounds[number - 1]
+    picture = _templates().get_template("picture.svg.j2")
+    return picture.render(drill=drill, round=result, timeline=drill_charts.timeline(result)) + "\n"
+
+
+def _with_code(text: str) -> Markup:
+    """Return a message as HTML, with its words in backticks as code."""
+    page = re.sub("`([^`]+)`", r"<code>\1</code>", str(escape(text)))
+    return Markup(page)  # noqa: S704 - the text is escaped
+
+
 @cache
 def _templates() -> Environment:
     templates = Environment(
@@ -46,4 +62,5 @@ def _templates() -> Environment:
     )
     templates.globals |= {"drill_charts": drill_charts, "memory": memory, "model": model}
     templates.globals |= {"phrases": phrases, "advice": advice, "link": Link.to}
+    templates.filters["with_code"] = _with_code
     return templates

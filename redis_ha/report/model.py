@@ -268,6 +268,16 @@ def edit_results(drill: Drill) -> WebResults | None:
     return WebResults("typo3-editor", counts)
 
 
+def typical_round(drill: Drill) -> int:
+    """Return the number of a round that is not valid, else of the one nearest to the median."""
+
+    def rank(number: int) -> tuple[bool, float]:
+        result = drill.rounds[number - 1]
+        return result.verdict is Verdict.VALID, abs((result.rto_s or 0) - (drill.recovery_s or 0))
+
+    return min(range(1, len(drill.rounds) + 1), key=rank)
+
+
 @dataclass(frozen=True)
 class Summary:
     """The totals of a report."""
@@ -282,6 +292,12 @@ class Summary:
     def verdict(self) -> Verdict:
         """Return the worst verdict that counts; `unknown` without any."""
         return worst([drill.verdict for drill in self.judged])
+
+    @property
+    def lead(self) -> Drill | None:
+        """Return the drill that opens the report: one that failed, else a killed master."""
+        drills = [drill for drill in self.judged if drill.rounds]
+        return min(drills, key=lambda drill: (not drill.fails, drill.fault != "kill"), default=None)
 
     @property
     def rounds(self) -> int:

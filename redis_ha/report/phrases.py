@@ -94,6 +94,15 @@ def settings_text(settings: dict[str, FigureValue]) -> str:
     return ", ".join(f"{name} {value}" for name, value in settings.items())
 
 
+def setup_text(drill: Drill) -> str:
+    """Return the server, the provider, and the setting that determines the recovery time."""
+    server = drill.versions and f"{drill.server} {', '.join(drill.versions)}"
+    down_after = drill.down_after_ms and f"down-after {drill.down_after_ms / 1000:g} s"
+    return ", ".join(
+        str(part) for part in (server, f"provider {drill.provider}", down_after) if part
+    )
+
+
 def command_line(drill: Drill) -> str:
     """Return the command that repeats a recorded drill."""
     clients = {

@@ -80,7 +80,7 @@ def test_page_loads_no_other_file(large_page: str) -> None:
 
 def test_page_has_a_section_for_each_drill_and_a_timeline_for_each_round(large_page: str) -> None:
     assert large_page.count('<section class="drill"') == 20
-    assert large_page.count("Timeline of round") == 55
+    assert large_page.count("Timeline of round") == 56
     assert len(re.findall(r"<details open>\s*<summary>Round 1:", large_page)) == 19
 
 
