@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shlex
@@ -148,6 +149,7 @@ def _environment(folders: tuple[Path, ...]) -> Environment:
         "supervised": _of_supervisord,
         "command": _of_protocol,
         "bracketed": bracketed,
+        "json": lambda text: json.dumps(str(text), ensure_ascii=False),
     }
     environment.filters |= {"php": _of_php, "quoted": shlex.quote, "at": endpoint}
     return environment

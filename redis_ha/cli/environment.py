@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from redis_ha import proc, roles
-from redis_ha.cli import options, output, status
+from redis_ha.cli import connect, options, output, parser, status
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
 from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
@@ -60,6 +60,7 @@ def init() -> None:
         "yes": output.YES_HELP,
         "confirm": CONFIRM_TLS,
         "in_place": output.IN_PLACE_HELP,
+        "verbose": "also show the tables of `status`",
         "data_from": Option(
             "the node whose data all others copy, if the newest data cannot be determined",
             options.REDIS_NODES,
@@ -76,6 +77,7 @@ def up(
     data_from: str = "",
     confirm: str = "",
     in_place: bool = False,
+    verbose: bool = False,
 ) -> None:
     """Start the nodes, and apply the inventory.
 
@@ -96,14 +98,14 @@ def up(
         display=steps,
     )
     note(steps.summary)
-    for service, reason in result.missing_services.items():
-        note(f"no {service}: {reason}")
     for problem in (*map(str, peers.peer_problems(result.snapshot)), *guards.alarms(environment)):
         note(problem)
     if json:
+        for service, reason in result.missing_services.items():
+            note(f"no {service}: {reason}")
         _print_status(environment, result.snapshot)
     else:
-        _show_environment(environment, result)
+        _show_environment(environment, result, verbose=verbose)
     result.require_complete()
 
 
@@ -113,38 +115,47 @@ def _print_status(environment: Environment, snapshot: Snapshot) -> None:
     print_json(status_of(environment, lambda: snapshot).as_json(environment))
 
 
+CONNECT_STEPS = (
+    ("connect", "open redis-cli on the master"),
+    ("connect redis-py", "print a program that writes through a failover"),
+)
 NEXT_STEPS = (
     ("failover", "kill the master under load and see what it costs"),
     ("status --watch", "watch who is master"),
-    ("logs.sentinel", "read the logs of the Sentinels"),
 )
 NEXT_STEPS_ON_MACHINES = (
     ("doctor", "check the settings of the servers"),
-    *NEXT_STEPS[1:],
     ("backup", "save all data to this machine"),
 )
-LAST_STEP = ("down", "stop the nodes; --purge also deletes them and their data")
+LAST_STEP = ("down", "stop the nodes; --purge also deletes their data")
 
 
-def _show_environment(environment: Environment, result: UpResult) -> None:
-    """Print the status, the addresses of services, and the next steps."""
+def _show_environment(environment: Environment, result: UpResult, *, verbose: bool) -> None:
+    """Print the result, what an application needs, and the next steps."""
     from redis_ha.providers import ExistingMachines
 
+    snapshot = result.snapshot
     verdict(f"{environment.topology.name} is up ({environment.choice.name})", good=True)
-    status.show_cluster(result.snapshot)
+    if verbose:
+        status.show_cluster(snapshot)
+    else:
+        replicas = ", ".join(replica.name for replica in snapshot.replicas)
+        say(f"master: {snapshot.master}; replicas: {replicas or 'none'}")
+    for service, reason in result.missing_services.items():
+        say(f"There is no {service}: {reason}")
     is_existing = isinstance(environment.provider, ExistingMachines)
-    next_steps = list(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)
+    steps = [*CONNECT_STEPS, *(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)]
     for role in roles.registry():
         if role not in result.missing and environment.nodes_with(role):
             ready = roles.capability("cli", role, "ready")
             for line in ready(environment) if ready else ():
                 say(line)
-            next_steps += roles.capability("cli", role, "NEXT") or ()
-    say("Next:", style="bold")
-    for command, purpose in [*next_steps, *([] if is_existing else [LAST_STEP])]:
-        say(f"  {CMD} {command:<16} {purpose}")
-    for service, reason in result.missing_services.items():
-        say(f"There is no {service}: {reason}")
+            steps += roles.capability("cli", role, "NEXT") or ()
+    steps += [] if is_existing else [LAST_STEP]
+    say("")
+    connect.show_access(environment)
+    say("")
+    output.listing("Next:", {f"{CMD} {command}": purpose for command, purpose in steps})
 
 
 @environment_task(
@@ -327,7 +338,7 @@ def run(environment: Environment, node: str = "") -> None:
     """
     from redis_ha.concurrency import run_each
 
-    words = sys.argv[sys.argv.index("--") + 1 :] if "--" in sys.argv else []
+    words = parser.remainder()
     if not words:
         raise RedisHaError("no command; write it after `--`, for example: run -- uptime")
     nodes = [environment.node(node)] if node else list(environment.nodes.values())

@@ -6,9 +6,10 @@ import json
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from textwrap import TextWrapper
 from typing import TYPE_CHECKING, Any, Self
 
 from rich.console import Console
@@ -75,6 +76,25 @@ def progress(line: str) -> None:
 def say(text: str, style: str = "") -> None:
     """Print a line of the result."""
     OUT.print(text, style=style)
+
+
+def listing(title: str, rows: Mapping[str, str]) -> None:
+    """Print a title, and below it names with their texts. A terminal wraps each below itself."""
+    say(title, style="bold")
+    width = max(map(len, rows))
+    for name, text in rows.items():
+        head = f"  {name:<{width}}  "
+        say(wrapped(head + text, OUT, " " * len(head)))
+
+
+def wrapped(text: str, console: Console, indent: str = "") -> str:
+    """Break the lines of a text between words, for a terminal only. Paths and URLs stay whole."""
+    if not console.is_terminal:
+        return text
+    wrapper = TextWrapper(
+        console.width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+    )
+    return "\n".join(map(wrapper.fill, text.split("\n")))
 
 
 def verdict(text: str, *, good: bool) -> None:

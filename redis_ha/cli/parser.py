@@ -1,5 +1,6 @@
 """Parse and complete the command line before Invoke reads it."""
 
+import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -154,6 +155,11 @@ class Line:
     def _start_task(self, name: str, family: str = "") -> None:
         self.words.append(name)
         self.task, self.name, self.family, self.given = self.tasks[name], name, family, set()
+
+
+def remainder() -> list[str]:
+    """Return the words after `--`. Invoke would join them."""
+    return sys.argv[sys.argv.index("--") + 1 :] if "--" in sys.argv else []
 
 
 def first_words(tasks: Iterable[str]) -> Sequence[str]:

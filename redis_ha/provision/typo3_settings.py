@@ -3,7 +3,7 @@
 import re
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from gzip import compress
 from itertools import count
 from math import ceil
@@ -79,6 +79,15 @@ class Cache:
 
 
 @dataclass(frozen=True)
+class SiteFiles:
+    """The files from which a site reads its passwords and the CA."""
+
+    password: str = PASSWORD_FILE
+    sentinel_password: str = SENTINEL_PASSWORD_FILE
+    ca: str = NODE_CA
+
+
+@dataclass(frozen=True)
 class SettingsRequest:
     """The options of the generated settings.
 
@@ -92,6 +101,7 @@ class SettingsRequest:
         first_database: the lowest database to use, if several sites share a Redis.
         variables: whether environment variables of PHP can set address and password.
         persistent: whether caches use persistent connections.
+        sentinel_user: the user in the Sentinels; None for that of applications.
     """
 
     version: Typo3Version
@@ -106,6 +116,8 @@ class SettingsRequest:
     first_database: int = 0
     variables: bool = False
     persistent: bool = False
+    sentinel_user: str | None = None
+    files: SiteFiles = field(default_factory=SiteFiles)
 
     @property
     def moved_caches(self) -> tuple[str, ...]:
@@ -219,7 +231,7 @@ def settings_file(
         prefix=request.prefix,
         persistent=request.persistent,
         variables=VARIABLES if request.variables else (),
-        password_file=node.path(PASSWORD_FILE) if node else PASSWORD_FILE,
+        password_file=_on(node, request.files.password),
         switch=SWITCH,
     )
 
@@ -249,7 +261,11 @@ def _ca_file(environment: Environment, request: SettingsRequest, node: Node | No
     has_tls = tls.is_used if request.mode == SENTINEL else tls.is_wanted(None)
     if not has_tls or request.server or request.mode == NAME:
         return ""
-    return node.path(NODE_CA) if node else NODE_CA
+    return _on(node, request.files.ca)
+
+
+def _on(node: Node | None, path: str) -> str:
+    return node.path(path) if node else path
 
 
 def _through_sentinels(
@@ -274,7 +290,8 @@ def _through_sentinels(
             f"{option}: not with `--mode {SENTINEL}`; the extension does not need it"
         )
     numbers, server = _numbers(environment, request), request.server
-    files = [node.path(path) if node else path for path in (PASSWORD_FILE, SENTINEL_PASSWORD_FILE)]
+    files = [_on(node, request.files.password), _on(node, request.files.sentinel_password)]
+    usual_user = APP if environment.accounts.has_users else ""
     return render(
         "typo3/sentinel.php.j2",
         version=request.version,
@@ -284,7 +301,7 @@ def _through_sentinels(
         sentinels=sentinel_addresses(environment),
         master=environment.topology.sentinel.master_name,
         user=request.user,
-        sentinel_user=APP if environment.accounts.has_users else "",
+        sentinel_user=usual_user if request.sentinel_user is None else request.sentinel_user,
         tls=request.tls,
         ca=_ca_file(environment, request, node),
         is_changing=environment.tls.is_changing,

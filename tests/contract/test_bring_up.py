@@ -13,7 +13,8 @@ from tests.contract.inv import Inv
 def test_up_prints_the_status_and_the_next_steps(running_environment: RunningEnvironment) -> None:
     assert running_environment.up.status == 0, running_environment.up.err
     assert running_environment.up.out.startswith("contract is up (local)\n")
-    assert "\nNext:\n  ./inv failover" in running_environment.up.out
+    assert f"\nConnect:\n  Sentinels    127.8.{SUBNET}.11:26379, " in running_environment.up.out
+    assert "\nNext:\n  ./inv connect  " in running_environment.up.out
     assert running_environment.up.err.startswith("provider: local (as asked)\n")
 
 

@@ -58,9 +58,9 @@ def test_up_starts_the_other_services_and_explains_the_missing_site(
     assert result.status == 0, result.err
     assert result.out.startswith("siteless is up (local)\n")
     assert re.search(
-        r"^no site: .*; `\./inv provision\.\w+` tries again$", result.err, re.MULTILINE
+        r"^There is no site: .*; `\./inv provision\.\w+` tries again$", result.out, re.MULTILINE
     )
-    assert result.out.splitlines()[-1].startswith("There is no site: ")
+    assert "no site" not in result.err
     assert "the site:" not in result.out
     assert "typo3.open" not in result.out
 

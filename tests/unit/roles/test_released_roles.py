@@ -101,7 +101,7 @@ def test_up_runs_the_scripts_and_functions_of_a_role(load, task, tmp_path):
     assert "web1:board: started" in (tmp_path / "bin/supervisorctl.log").read_text()
     assert "packing notices, check: False" in output
     assert "the board is on 127.0.0.21\n" in output
-    assert "board.where      find the board\n" in output
+    assert "board.where       find the board\n" in output
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,87 @@
+"""The task `connect`, and the lines of `up` about connecting an application."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from invoke.exceptions import Exit
+
+from redis_ha.cli import output
+from redis_ha.cli.options import Choices, Option
+from redis_ha.cli.parser import remainder
+from redis_ha.cli.task import TaskGroup, environment_task
+from redis_ha.errors import RedisHaError
+from redis_ha.places import CMD
+from redis_ha.text import unknown_name
+
+if TYPE_CHECKING:
+    from redis_ha.nodes.environment import Environment
+
+FORMS = {
+    "env": "these lines contain passwords: keep them out of git",
+    "redis-py": f"save it as app.py, then: {output.short_path(Path(sys.executable))} app.py",
+    "ioredis": "save it as app.mjs, then: npm install ioredis && node app.mjs",
+    "phpredis": "save it as app.php, then: php app.php",
+    "typo3": f"for a site on this machine; `{CMD} typo3.settings` has more choices",
+}
+"""What `connect` can print, with the hint that follows it."""
+
+
+@environment_task(
+    TaskGroup.ENVIRONMENT,
+    help={
+        "form": Option(
+            "print settings or a short program instead", Choices(lambda _: FORMS), "none"
+        ),
+        "user": Option("the ACL user", default="app", value="NAME"),
+    },
+    words=("form",),
+)
+def connect(environment: Environment, form: str = "", user: str = "") -> None:
+    """Open redis-cli on the master, or print a client program.
+
+    Words after `--` go to redis-cli: `connect -- GET example:1`.
+    Only `connect env` prints passwords. The programs read them from private
+    files; repeat the command after `secrets.rotate`.
+    """
+    from redis_ha.operations.connect import printed_form
+
+    if form and form not in FORMS:
+        raise RedisHaError(unknown_name("form", form, FORMS))
+    if not environment.provider.running():
+        environment.require_up()
+    if form:
+        sys.stdout.write(printed_form(environment, form, user))
+        output.note(FORMS[form])
+    elif status := _run_client(environment, user):
+        raise Exit(code=status)
+
+
+def _run_client(environment: Environment, user: str) -> int:
+    from redis_ha.operations.connect import client_command
+
+    with client_command(environment, user) as command:
+        output.note(f"master: {command.master}")
+        signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for redis-cli
+        variables = {**os.environ, **command.variables}
+        return subprocess.call([*command.argv, *remainder()], env=variables)
+
+
+def show_access(environment: Environment) -> None:
+    """Print what an application needs, without a password."""
+    from redis_ha.operations.connect import application_access
+
+    access = application_access(environment)
+    rows = {
+        "Sentinels": ", ".join(access.sentinel_endpoints),
+        "master name": access.master_name,
+        "user": f"{access.redis.name}; `{CMD} connect env` prints the password",
+        "TLS": access.ca and f"the CA is {output.short_path(access.ca)}",
+        "proxy": ", ".join(map(str, access.proxies)),
+    }
+    output.listing("Connect:", {name: text for name, text in rows.items() if text})

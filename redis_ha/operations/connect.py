@@ -1,0 +1,239 @@
+"""What an application needs to connect: addresses and logins, as settings or as a program."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from redis_ha import state
+from redis_ha.cluster import query
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
+from redis_ha.places import CMD
+from redis_ha.providers import ExistingMachines
+from redis_ha.roles import proxy as proxy_role
+from redis_ha.roles import users
+from redis_ha.services import proxy
+from redis_ha.templates import render
+from redis_ha.text import endpoint, unknown_name
+from redis_ha.tool import locate
+
+PASSWORDS = "passwords"
+"""The folder in that of an environment with a file for each password that a program reads."""
+TYPO3 = "13.4"
+CLIENTS = ("redis-cli", "valkey-cli")
+
+
+@dataclass(frozen=True)
+class Login:
+    """A user with its password. An empty user stands for `default`.
+
+    Args:
+        file: has only the password, after `save`.
+    """
+
+    user: str
+    password: str = field(repr=False)
+    file: Path
+
+    @property
+    def name(self) -> str:
+        return self.user or users.DEFAULT
+
+    def save(self) -> None:
+        """Write the password to its private file."""
+        self.file.parent.mkdir(state.PRIVATE, exist_ok=True)
+        state.write_private(self.file, self.password)
+
+
+@dataclass(frozen=True)
+class ProxyAddress:
+    """The address of a proxy. On a machine it is valid only there."""
+
+    node: Node
+    address: str
+    port: int
+
+    def __str__(self) -> str:
+        place = f" on {self.node.name}" if self.node.is_machine else ""
+        return endpoint(self.address, self.port) + place
+
+
+@dataclass(frozen=True)
+class ApplicationAccess:
+    """The addresses and logins of an application.
+
+    Args:
+        ca: the file with the CA, None without TLS.
+    """
+
+    sentinels: tuple[tuple[str, int], ...]
+    master_name: str
+    redis: Login
+    sentinel: Login
+    ca: Path | None
+    proxies: tuple[ProxyAddress, ...]
+
+    @property
+    def sentinel_endpoints(self) -> list[str]:
+        return [endpoint(*sentinel) for sentinel in self.sentinels]
+
+
+def application_access(environment: Environment, user: str = "") -> ApplicationAccess:
+    """Return what an application needs; by default for the user `app`.
+
+    Raises:
+        RedisHaError: there is no such user.
+    """
+    topology, user = environment.topology, _known_user(environment, user)
+    # The Sentinels do not know the users of the inventory. The password of `app` opens all keys.
+    is_limited = user not in users.USERS and topology.table(Access).default
+    port = topology.table(proxy_role.Proxy).port
+    return ApplicationAccess(
+        tuple(
+            (node.address, port)
+            for node in environment.sentinel_nodes
+            for port in node.spec.sentinels
+        ),
+        topology.sentinel.master_name,
+        _login(environment, "redis", user),
+        _login(environment, "sentinel", users.DEFAULT if is_limited else users.APP),
+        _ca_file(environment),
+        tuple(
+            ProxyAddress(node, proxy.address(node), port)
+            for node in environment.nodes_with(proxy_role.NAME)
+            if _has_running_proxy(node)
+        ),
+    )
+
+
+def _has_running_proxy(node: Node) -> bool:
+    try:
+        return node.units.is_active(proxy_role.NAME)
+    except RedisHaError:  # the machine is down
+        return False
+
+
+def _known_user(environment: Environment, user: str) -> str:
+    if not user:
+        return users.APP
+    if not environment.accounts.has_users:
+        raise NotApplicable("--user: these servers have no ACL users; `access.users` adds them")
+    applications = environment.topology.table(Access).applications
+    names = [*users.USERS, *(application.name for application in applications)]
+    if user not in names:
+        raise RedisHaError(unknown_name("user", user, names))
+    return user
+
+
+def _ca_file(environment: Environment) -> Path | None:
+    return environment.folder / CERTIFICATES / TRUSTED if environment.tls.is_used else None
+
+
+def _login(environment: Environment, role: str, user: str) -> Login:
+    folder, accounts = environment.folder / PASSWORDS, environment.accounts
+    if user == users.DEFAULT:
+        return Login("", environment.secrets[role], folder / role)
+    account = accounts.of(role, user)
+    name = users.secret(user) if accounts.has_users else role
+    return Login(account.user, account.password, folder / name)
+
+
+def printed_form(environment: Environment, form: str, user: str = "") -> str:
+    """Return settings or a program. Only `env` contains passwords; the others read files.
+
+    Raises:
+        RedisHaError: there is no such user, or a change of TLS is unfinished.
+    """
+    if environment.tls.is_changing:
+        raise NotApplicable("a change of TLS is unfinished", fix=f"`{CMD} up` finishes it")
+    access = application_access(environment, user)
+    if form != "env":
+        access.redis.save()
+        access.sentinel.save()
+    if form == "typo3":
+        return _typo3_settings(environment, access)
+    return render(
+        f"connect/{form}.j2",
+        access=access,
+        replicas=environment.topology.redis.min_replicas_to_write,
+        prefix=_key_prefix(environment, user),
+    )
+
+
+def _key_prefix(environment: Environment, user: str) -> str:
+    """Return the beginning of keys that a user may write: `shop:example:` for `shop:*`."""
+    applications = environment.topology.table(Access).applications
+    pattern = next((item.keys[0] for item in applications if item.name == user), "")
+    return re.split(r"[*?\[]", pattern)[0] + "example:"
+
+
+def _typo3_settings(environment: Environment, access: ApplicationAccess) -> str:
+    """Return the settings of a site on this machine. A local proxy saves it the extension."""
+    from redis_ha.provision import typo3_settings
+
+    has_proxy = any(not address.node.is_machine for address in access.proxies)
+    request = typo3_settings.SettingsRequest(
+        typo3_settings.find_version(TYPO3),
+        "proxy" if has_proxy else "sentinel",
+        user=access.redis.user,
+        sentinel_user=access.sentinel.user,
+        files=typo3_settings.SiteFiles(
+            str(access.redis.file), str(access.sentinel.file), str(access.ca)
+        ),
+    )
+    return typo3_settings.settings_file(environment, request)
+
+
+@dataclass(frozen=True)
+class ClientCommand:
+    """The command line of redis-cli, and the variables with its password."""
+
+    master: str
+    argv: tuple[str, ...]
+    variables: dict[str, str] = field(repr=False)
+
+
+@contextmanager
+def client_command(environment: Environment, user: str = "") -> Iterator[ClientCommand]:
+    """Yield the command that opens the current master; existing machines get an SSH tunnel.
+
+    Raises:
+        RedisHaError: the program is not installed, or there is no such user.
+        CheckFailed: there is no master.
+    """
+    program, login = _find_client(), _login(environment, "redis", _known_user(environment, user))
+    master, port = _current_master(environment), environment.topology.redis.port
+    ca = _ca_file(environment)
+    options = (
+        *(("--user", login.user) if login.user else ()),
+        *(("--tls", "--cacert", str(ca)) if ca else ()),
+    )
+    variables = dict.fromkeys(("REDISCLI_AUTH", "VALKEYCLI_AUTH"), login.password)
+    has_tunnel = isinstance(environment.provider, ExistingMachines)
+    target = (master.address, port)
+    with master.forwarded(*target) if has_tunnel else nullcontext(target) as (host, port):
+        argv = (program, "-h", host, "-p", str(port), *options)
+        yield ClientCommand(master.name, argv, variables)
+
+
+def _find_client() -> str:
+    if program := next(filter(None, map(locate, CLIENTS)), None):
+        return program
+    raise RedisHaError(
+        f"neither {' nor '.join(CLIENTS)} is installed",
+        fix="install one (Debian, Ubuntu: `apt-get install redis-tools`, Enterprise Linux: `dnf "
+        f"install valkey`, macOS: `brew install redis`); `{CMD} connect redis-py` needs neither",
+    )
+
+
+def _current_master(environment: Environment) -> Node:
+    snapshot = query.read_snapshot(environment, environment.provider.running())
+    name = snapshot.named_master() or snapshot.master
+    if name not in [server.name for server in snapshot.masters]:
+        raise CheckFailed("there is no master now", fix=f"`{CMD} status` shows the cause")
+    return environment.node(str(name))

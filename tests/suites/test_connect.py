@@ -1,0 +1,130 @@
+"""Everything that `connect` prints runs as printed, and writes through a failover."""
+
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import pytest
+
+from redis_ha.cluster import wait
+from redis_ha.cluster.client import redis_client
+from redis_ha.drill.external_clients import _client_package
+from redis_ha.wait import wait_until
+from tests import servers
+from tests.suites.local_set import LocalSet, started
+
+HERE = Path(__file__).with_name("connect")
+FIRST_NETWORK = 60
+PROXY = '[[nodes]]\nname = "web1"\nhost = 21\nroles = ["proxy"]\n'
+USERS = "".join(
+    f'[[access.users]]\nname = "{name}"\nkeys = ["{keys}"]\n'
+    for name, keys in (("shop", "shop:*"), ("node", "node:*"), ("php", "php:*"))
+)
+ACCESS = {
+    "users": USERS,
+    "tls": f"[access]\ntls = true\n{USERS}",
+    "password": "[access]\nusers = false\n",
+}
+PROGRAMS = {
+    "redis-py": ("app.py", (sys.executable,), ""),
+    "ioredis": ("app.mjs", ("node",), "node"),
+    "phpredis": ("app.php", ("php",), "php"),
+    "typo3": ("redis.php", ("php", HERE / "site.php"), ""),
+    "env": (
+        ".env",
+        ("bash", "-ac", f'. "$0"; exec {shlex.join([sys.executable, str(HERE / "variables.py")])}'),
+        "shop",
+    ),
+}
+"""The file of each form, the command that takes it, and a user that has keys of its own."""
+
+
+@pytest.fixture(
+    scope="module",
+    params=[
+        "users",
+        *(pytest.param(name, marks=pytest.mark.night) for name in ("tls", "password")),
+    ],
+)
+def nodes(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[LocalSet]:
+    variables = {}
+    if request.param == "tls":  # the bundled server has none
+        servers.SERVERS[-1].provide()
+        variables = servers.SERVERS[-1].variables
+    inventory = tmp_path_factory.mktemp("connect") / f"connect-{request.param}.toml"
+    network = FIRST_NETWORK + [*ACCESS].index(request.param)
+    with started(inventory, network, PROXY + ACCESS[request.param], variables) as running:
+        yield running
+
+
+@contextmanager
+def running_program(nodes: LocalSet, form: str, folder: Path) -> Iterator[Path]:
+    """Save a form and run it; yield the file with its output."""
+    name, command, user = PROGRAMS[form]
+    has_user = user and nodes.environment.accounts.has_users
+    printed = nodes.run("connect", form, *(("--user", user) if has_user else ()))
+    assert any(secret in printed.out for secret in nodes.inv.secrets) is (form == "env")
+    (folder / name).write_text(printed.out)
+    log = folder / f"{form}.log"
+    with (
+        log.open("w") as output,
+        subprocess.Popen([*command, folder / name], stdout=output, stderr=output) as process,
+    ):
+        try:
+            yield log
+        finally:
+            process.kill()
+
+
+def confirmed_keys(log: Path, address: str = "") -> list[str]:
+    line = rf"^(\S+) confirmed by (?:tls://)?{re.escape(address)}"
+    return re.findall(line, log.read_text(), re.MULTILINE)
+
+
+def wait_for_writes(nodes: LocalSet, logs: list[Path]) -> str:
+    """Wait until every program has written to the master; return its name."""
+    master = nodes.environment.node(str(wait.wait_healthy(nodes.environment).master))
+    wait_until(
+        lambda: [log for log in logs if not confirmed_keys(log, f"{master.address}:")],
+        accept=lambda silent: not silent,
+        show=lambda silent: {log.name: log.read_text()[-600:] for log in silent},
+        what=f"every program writes to {master.name}",
+        timeout_s=60,
+    )
+    return master.name
+
+
+def test_programs_write_through_a_failover(nodes: LocalSet, tmp_path: Path) -> None:
+    (tmp_path / "node_modules").symlink_to(_client_package() / "node_modules")
+    with ExitStack() as stack:
+        logs = [stack.enter_context(running_program(nodes, form, tmp_path)) for form in PROGRAMS]
+        old = wait_for_writes(nodes, logs)
+        nodes.fail_over()
+        new = wait_for_writes(nodes, logs)
+    assert new != old
+    keys = {key for log in logs for key in confirmed_keys(log)}
+    with redis_client(nodes.environment, nodes.environment.node(new)) as client:
+        assert [key for key in keys if not client.exists(key)] == []
+
+
+def test_redis_cli_reaches_the_current_master_as_an_application(nodes: LocalSet) -> None:
+    master = wait.wait_healthy(nodes.environment).master
+    result = nodes.run("connect", "--", "SET", "a key", "it's")
+    assert (result.out, result.err.splitlines()[-1]) == ("OK\n", f"master: {master}")
+    has_users = nodes.environment.accounts.has_users
+    assert nodes.run("connect", "--", "ACL", "WHOAMI").out == (
+        "app\n" if has_users else "default\n"
+    )
+    assert nodes.inv("connect", "--", "-e", "NONSENSE").status == 1
+
+
+def test_missing_client_and_wrong_words_are_explained(nodes: LocalSet, tmp_path: Path) -> None:
+    assert "apt-get install redis-tools" in nodes.inv("connect", PATH=str(tmp_path)).error
+    assert "did you mean `ioredis`" in nodes.inv("connect", "ioreds").error
+    assert nodes.inv("connect", "env", "--user", "unknown").status == 2
