@@ -137,6 +137,12 @@ def servers(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def connect(session: nox.Session) -> None:
+    """Run the programs that `connect` prints through a failover; with TLS at night."""
+    _pytest(session, "tests/suites/test_connect.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
 def soak(session: nox.Session) -> None:
     """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""
     if not session.posargs:

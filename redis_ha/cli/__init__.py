@@ -25,6 +25,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     from redis_ha.cli import (
         adoption,
         backup,
+        connect,
         doctor,
         drill,
         environment,
@@ -38,7 +39,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     )
 
     yield from (environment.init, environment.up, environment.down, status.status, doctor.doctor)
-    yield from (environment.switchover, environment.restart, environment.upgrade)
+    yield from (connect.connect, environment.switchover, environment.restart, environment.upgrade)
     yield from (environment.heal, environment.reset_master, environment.hosts)
     yield from (backup.backup, backup.restore, logs.audit, adoption.adopt, adoption.leave)
     yield from (logs.events, memory.memory, provision.diff, provision.render, ports.ports)
@@ -54,7 +55,7 @@ def _task_families() -> dict[str, dict[str, Task[Any]]]:
     return {
         "provision": provision.provision,
         "logs": logs.logs,
-        "report": {"make": report.write_report, "compare": report.compare_reports},
+        "report": report.TASKS,
         "secrets": secrets.TASKS,
         "certificates": certificates.TASKS,
         "engine": {"install": host.install_engine, "stop": host.stop_engine},
