@@ -131,11 +131,16 @@ def naming_for(database: int, named: Iterable[NamedPattern] = ()) -> Naming:
             name, kind, prefix = OTHERS, _UNKNOWN, ""
         if (name, kind.kind, prefix) not in purposes:
             purposes[name, kind.kind, prefix] = Purpose(
-                database, name, kind.kind, kind.use, prefix, kind.is_index
+                database, as_text(name), kind.kind, kind.use, as_text(prefix), kind.is_index
             )
         return purposes[name, kind.kind, prefix]
 
     return purpose_of
+
+
+def as_text(name: str) -> str:
+    r"""Return a name from a server for a record. It is any bytes; invalid ones become `\xff`."""
+    return name.encode(errors="surrogateescape").decode(errors="backslashreplace")
 
 
 def without_ids(key: str) -> str:

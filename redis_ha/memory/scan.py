@@ -14,7 +14,7 @@ from typing import Any
 import redis
 
 from redis_ha.cluster.client import TIMEOUT_S
-from redis_ha.memory.key_patterns import Naming, Purpose, without_ids
+from redis_ha.memory.key_patterns import Naming, Purpose, as_text, without_ids
 from redis_ha.wait import now_s, pause_until
 
 MIN_SAMPLE = 500
@@ -369,4 +369,4 @@ def _measure_batch(
 def _with_type(server: ThrottledConnection, key: Key) -> Key:
     """Return a key with its type, and without session ids in its name."""
     _, kind = server.execute(("SELECT", key.database), ("TYPE", key.name))
-    return Key(key.size, key.database, without_ids(key.name), kind)
+    return Key(key.size, key.database, as_text(without_ids(key.name)), kind)

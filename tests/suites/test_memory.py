@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from redis_ha import report
 from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client
 from redis_ha.errors import RedisHaError
@@ -98,7 +100,7 @@ def test_memory_includes_all_data(filled: Environment) -> None:
     assert all(key.kind for key in memory.largest)
 
 
-def test_memory_counts_a_key_whose_name_is_not_text(filled: Environment) -> None:
+def test_memory_counts_a_key_whose_name_is_not_text(filled: Environment, tmp_path: Path) -> None:
     with connected(filled) as client:
         client.set(SPECIAL_KEY, "x" * 200_000, ex=600)
         try:
@@ -106,7 +108,9 @@ def test_memory_counts_a_key_whose_name_is_not_text(filled: Environment) -> None
             memory = run.examine_memory(filled)
         finally:
             client.unlink(SPECIAL_KEY)
-    assert memory.largest[0].name == SPECIAL_KEY
+    assert memory.largest[0].name == SPECIAL_KEY.replace("\udcff", "\\xff")
+    report.save_report(record := tmp_path / "memory.json", rules.memory_json(memory))
+    assert "\\xff" in report.write_memory_report(record).read_text()
     assert [keys.without_ttl for keys in memory.purposes if keys.name.startswith("str")] == [0]
 
 

@@ -31,7 +31,7 @@ SHA1 = "0123456789abcdef0123456789abcdef01234567"
         ("user4711", "user*", "", ""),
         ("plain", "plain", "", ""),
         ("a\nidentData:1", "a\n", "entries", "cache"),
-        ("\x1b[2J\udcff:1", "\x1b[*J\udcff:*", "", ""),
+        ("\x1b[2J\udcff:1", "\x1b[*J\\xff:*", "", ""),
     ],
 )
 def test_purpose_follows_from_the_name(key: str, name: str, kind: str, use: str) -> None:
