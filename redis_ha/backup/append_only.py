@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from redis_ha.backup import rdb
-from redis_ha.errors import CheckFailed
+from redis_ha.backup import rdb, trial
+from redis_ha.errors import RedisHaError
 from redis_ha.proc import Result
 from redis_ha.text import last_line
 
@@ -15,13 +15,14 @@ FOLDER = "appendonlydir"
 SUFFIXES = (".aof", ".manifest")
 HISTORY = "h"
 """The type of a file that Redis no longer loads."""
-RESP = b"*"
-"""The first byte of a command."""
+STARTS = (b"*", b"#TS:")
+"""The first bytes of a command, and of a timestamp."""
+MANIFEST_LIMIT = 1 << 20
 
 
 @dataclass(frozen=True)
 class AppendOnlyFiles:
-    """Append-only files that were checked.
+    """Append-only files that are all there.
 
     Args:
         path: the folder or the single file.
@@ -33,27 +34,27 @@ class AppendOnlyFiles:
     files: tuple[Path, ...]
     manifest: str
 
-    def __str__(self) -> str:
-        size = sum(file.stat().st_size for file in self.files)
-        return f"append-only files, {size / 1e6:.1f} MB, checked"
-
 
 def read(path: Path) -> AppendOnlyFiles | None:
     """Return the append-only files at a path without a check, None for anything else.
 
     Raises:
-        CheckFailed: a file is missing, or the path is only a part of them.
+        RedisHaError: a file is missing, or the path is only a part of them.
     """
     if path.is_dir():
         return _read_folder(path)
     if path.name.endswith(".manifest"):
         return _read_folder(path.parent)
-    if manifests := [file for file in path.parent.glob("*.manifest") if path.name in _names(file)]:
-        raise CheckFailed(
+    if manifests := [
+        file for file in path.parent.glob("*.aof.manifest") if path.name in _names(file)
+    ]:
+        raise RedisHaError(
             f"{path} is only a part of the data: name the folder {manifests[0].parent}"
         )
     with path.open("rb") as file:
-        is_append_only = path.suffix in SUFFIXES or file.read(1) == RESP
+        start = file.read(len(STARTS[1]))
+    # The file of Redis 6 may begin with a snapshot.
+    is_append_only = path.suffix in SUFFIXES or start.startswith(STARTS)
     if not is_append_only:
         return None
     return AppendOnlyFiles(path, (path,), f"file {shlex.quote(path.name)} seq 1 type b\n")
@@ -64,16 +65,16 @@ def _read_folder(folder: Path) -> AppendOnlyFiles:
         folder /= FOLDER
     manifests = [*folder.glob("*.manifest")]
     if len(manifests) != 1:
-        raise CheckFailed(
+        raise RedisHaError(
             f"{folder} has {len(manifests) or 'no'} manifests of append-only files: name the "
             f"folder {FOLDER}, or a file"
         )
     names = _names(manifests[0])
     files = tuple(folder / name for name in names)
     if missing := [file.name for file in files if not file.is_file()]:
-        raise CheckFailed(f"{folder} lacks {', '.join(missing)}, which its manifest names")
+        raise RedisHaError(f"{folder} lacks {', '.join(missing)}, which its manifest names")
     if not files:
-        raise CheckFailed(f"{manifests[0]} names no file")
+        raise RedisHaError(f"{manifests[0]} names no file")
     return AppendOnlyFiles(folder, files, "".join(names.values()))
 
 
@@ -81,38 +82,43 @@ def _names(manifest: Path) -> dict[str, str]:
     """Return the files that a manifest names, each with its line.
 
     Raises:
-        CheckFailed: it is no manifest.
+        RedisHaError: it is no manifest.
     """
     names = {}
+    if manifest.stat().st_size > MANIFEST_LIMIT:
+        raise RedisHaError(f"{manifest} is no manifest of append-only files: it is over 1 MiB")
     for line in manifest.read_text(encoding="utf-8", errors="replace").splitlines():
         if not line.strip() or line.startswith("#"):
             continue
-        words = shlex.split(line)
+        try:
+            words = shlex.split(line)
+        except ValueError:
+            words = []
         fields = dict(zip(words[::2], words[1::2], strict=False))
         name = fields.get("file", "")
         if not name or Path(name).name != name or "type" not in fields:
-            raise CheckFailed(f"{manifest} is no manifest of append-only files: `{line[:80]}`")
+            raise RedisHaError(f"{manifest} is no manifest of append-only files: `{line[:80]}`")
         if fields["type"] != HISTORY:
             names[name] = f"{line}\n"
     return names
 
 
-Run = Callable[[str, str], Result | None]
-"""Runs a checker on a file, which it gets by name; None if this server cannot read the format."""
+Run = Callable[[str, str], Result]
+"""Runs a checker on a file, which it gets by name."""
 
 
 def check(files: AppendOnlyFiles, run: Run) -> None:
     """Check every file.
 
     Raises:
-        CheckFailed: one is damaged, or its last command is not complete.
+        RedisHaError: one is damaged, or its last command is not complete.
     """
     for path in files.files:
         if not path.stat().st_size:
             continue
-        result = run(rdb.CHECK if rdb.is_snapshot(path) else CHECK, path.name)
-        if result and not result.ok:
-            raise CheckFailed(f"{path} {_problem(result)}")
+        result = run(trial.CHECK if rdb.is_snapshot(path) else CHECK, path.name)
+        if not result.ok:
+            raise RedisHaError(f"{path} {_problem(result)}")
 
 
 def _problem(result: Result) -> str:

@@ -1,43 +1,37 @@
 """Backups: a copy of all data, taken from a replica while the clients go on."""
 
-import re
-import shlex
-import shutil
 import time
-from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
-from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
 import redis
 
 from redis_ha import encryption, proc
+from redis_ha.backup import result, retention, trial
+from redis_ha.backup.result import BackupResult
+from redis_ha.backup.trial import Counts, Trial
 from redis_ha.cluster import query
 from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.state import RedisState
 from redis_ha.errors import (
     CheckFailed,
+    CommandFailed,
     ProviderError,
     RedisHaError,
     Unreachable,
     Unwritable,
 )
 from redis_ha.inventory.model import Backup
-from redis_ha.nodes import Node
+from redis_ha.nodes import TRANSFER_S
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.systemd import LOADS_S
 from redis_ha.places import CMD, WORKSPACE
-from redis_ha.proc import Result
-from redis_ha.providers import EXISTING
-from redis_ha.providers.local import find_tool
-from redis_ha.text import last_line
+from redis_ha.providers import EXISTING, Log, no_log
+from redis_ha.providers.local import find_server
+from redis_ha.provision.capacity import databases_in_use
+from redis_ha.text import last_line, printable
 
-CHECK = "redis-check-rdb"
-KEYS = re.compile(r"\] (\d+) keys read")
-FOREIGN_FORMAT = ("Can't handle RDB format version", "Wrong signature")
-"""The checker's messages about a file of another product or of a newer version."""
 MAGIC = (b"REDIS", b"VALKEY")
 """The first bytes of a snapshot."""
 END, CHECKSUM_BYTES = 0xFF, 8
@@ -46,18 +40,16 @@ SILENCE_S = 30
 """The longest pause of a transfer. While the replica writes the snapshot, it sends an empty line
 each second."""
 CHUNK = 1 << 20
-STAMP = "%Y%m%d-%H%M%S"
-SUFFIX = ".rdb"
-ABANDONED_S = 86_400
-"""A temporary file that is older belongs to a killed command."""
+ANY_DATABASES = 1024
+"""Enough databases for a server that does not show its settings."""
 
 
 @dataclass(frozen=True)
 class BackupFile:
-    """A backup or another snapshot that was checked.
+    """A backup or another complete snapshot.
 
     Args:
-        keys: the number of keys, None if no checker on this machine reads this format.
+        keys: the number of keys, None if no server has loaded it.
     """
 
     path: Path
@@ -72,12 +64,12 @@ class BackupFile:
         if encryption.is_encrypted(self.path):
             size += ", encrypted"
         if self.keys is None:
-            return f"{size}, complete; no {CHECK} of this version is here to check the content"
+            return f"{size}, complete, but not loaded"
         return f"{self.keys} keys, {size}, checked"
 
 
-def take(environment: Environment, folder: Path | None = None) -> BackupFile:
-    """Save all data of a replica to a file, and delete the oldest files beyond `backup.keep`.
+def take(environment: Environment, folder: Path | None = None, log: Log = no_log) -> BackupFile:
+    """Save all data of a replica to a file, delete old files, and write the result file.
 
     The master is never asked: it would list this machine as a replica, and Sentinel would keep it.
 
@@ -88,42 +80,114 @@ def take(environment: Environment, folder: Path | None = None) -> BackupFile:
         CheckFailed: no replica is in sync, or the file is damaged.
         RedisHaError: the replica refuses, or the file cannot be written.
     """
-    settings = environment.topology.table(Backup)
+    settings, name = environment.topology.table(Backup), environment.topology.name
     folder = folder or WORKSPACE / settings.folder
-    if settings.recipient:
-        encryption.require_program()
-    source = _source(environment)
-    name = environment.topology.name
-    path = folder / f"{name}-{datetime.now(UTC):{STAMP}}{SUFFIX}"
+    record = result.path(folder, name)
+    try:
+        file, counts = _save(environment, folder, log)
+    except RedisHaError as error:
+        with suppress(Unwritable):
+            reason = environment.masked(str(error))
+            result.write(record, replace(result.read(record), attempt_s=time.time(), error=reason))
+        raise
+    last, now_s = result.read(record), time.time()
+    new = BackupResult(now_s, "", now_s, file.path.name, file.size, file.keys, losses=last.losses)
+    new.counts.update(last.counts | {file.path.name: counts})
+    older = [path for path in retention.backups(folder, name) if path != file.path]
+    if older:
+        if older[-1].name not in new.counts and is_snapshot(older[-1]):
+            new.counts[older[-1].name] = trial.load_here(older[-1], ANY_DATABASES).counts
+        new = retention.with_losses(new, older[-1].name, file.path.name)
+    result.write(record, retention.rotate([*older, file.path], new, settings.keep, log))
+    for path in retention.abandoned(folder, name):
+        path.unlink()
+    return file
+
+
+def run_after(environment: Environment, file: BackupFile) -> None:
+    """Run `backup.after` for a new backup.
+
+    Raises:
+        CheckFailed: it fails; the result file says so too.
+    """
+    if not (command := environment.topology.table(Backup).after):
+        return
+    record = result.path(file.path.parent, environment.topology.name)
+    last = result.read(record)
+    try:
+        proc.run("sh", "-c", command, "sh", str(file.path.absolute()), timeout_s=TRANSFER_S)
+    except CommandFailed as error:  # its message has the command, which may have a password
+        output = environment.masked(printable(last_line(error.output)))
+        reason = f"`backup.after` ended with status {error.status}: {output}"
+        result.write(record, replace(last, after_error=reason))
+        raise CheckFailed(reason, fix="the backup itself is good") from None
+
+
+def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile, Counts]:
+    """Receive, judge and encrypt a backup. It gets its name at the end."""
+    recipient = environment.topology.table(Backup).recipient
+    path = retention.new_path(folder, environment.topology.name)
     draft, encrypted = path.with_suffix(".part"), path.with_suffix(".part.age")
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        if recipient:
+            encryption.require_program()
+        source = _source(environment)
         draft.touch(mode=0o600)
         with draft.open("wb") as content:
-            _receive(environment, source, content)
-        takes_commands = environment.choice.name != EXISTING
-        file = check(draft, environment.nodes[source] if takes_commands else None)
-        if settings.recipient:
-            encryption.encrypt(draft, encrypted, settings.recipient)
+            _receive(environment, source.name, content)
+        loaded = _judge(environment, source, draft)
+        if recipient:
+            encryption.encrypt(draft, encrypted, recipient)
             path = path.with_name(f"{path.name}{encryption.SUFFIX}")
-        (encrypted if settings.recipient else draft).rename(path)
+        (encrypted if recipient else draft).rename(path)
     except OSError as error:
         raise Unwritable("", str(error.filename or path), str(error.strerror or error)) from None
     finally:
-        draft.unlink(missing_ok=True)
-        encrypted.unlink(missing_ok=True)
-    for old in (*backups(folder, name)[: -settings.keep], *_abandoned(folder, name)):
-        old.unlink()
-    return replace(file, path=path, size=path.stat().st_size)
+        for file in (draft, encrypted):
+            with suppress(OSError):
+                file.unlink()
+    size = path.stat().st_size
+    if not loaded.obstacle:
+        return BackupFile(path, size, sum(loaded.counts.values())), loaded.counts
+    log(f"no server has loaded the backup: {printable(loaded.obstacle)}")
+    return BackupFile(path, size, None), databases_in_use(source.info)
 
 
-def _abandoned(folder: Path, name: str) -> list[Path]:
-    """Return the files of commands that were killed: they are not encrypted yet."""
-    drafts = folder.glob(f"{name}-*.part*")
-    return [path for path in drafts if time.time() - path.stat().st_mtime > ABANDONED_S]
+def _judge(environment: Environment, source: RedisState, path: Path) -> Trial:
+    """Load a new backup here, or else on its node. Only a server that can read it may refuse it.
+
+    Raises:
+        CheckFailed: it is damaged.
+    """
+    if not is_snapshot(path):
+        raise CheckFailed("has sent an incomplete snapshot", server=source.name)
+    databases = int(source.settings.get("databases", ANY_DATABASES))
+    loaded = trial.load_here(path, databases)
+    if loaded.error and not _reads_here(source, loaded.error):
+        reason = f"the server of this machine cannot read it ({loaded.error})"
+        loaded = Trial(obstacle=f"{reason}; install {source.server_version} here")
+    if loaded.obstacle and environment.choice.name != EXISTING:
+        node = environment.nodes[source.name]
+        try:
+            with node.upload({}) as folder:
+                loaded = trial.load_on(node, trial.copy([path], node, folder), databases)
+        except RedisHaError as error:
+            loaded = Trial(obstacle=str(error))
+    if loaded.error:
+        raise CheckFailed(f"has sent a damaged snapshot: {loaded.error}", server=source.name)
+    return loaded
 
 
-def _source(environment: Environment) -> str:
+def _reads_here(source: RedisState, error: str) -> bool:
+    """Say whether the server of this machine reads all that a replica can write."""
+    with suppress(ProviderError):
+        version = source.server_version
+        return bool(version and find_server()[1].loads(version)) and "module" not in error.lower()
+    return False
+
+
+def _source(environment: Environment) -> RedisState:
     """Return the replica that lacks the least of its master's data."""
     snapshot = query.read_snapshot(environment)
     replicas = [server for server in snapshot.replicas if server.is_in_sync]
@@ -132,7 +196,7 @@ def _source(environment: Environment) -> str:
             f"no replica is in sync, and a backup never comes from the master; `{CMD} status` "
             "shows the reason"
         )
-    return min(replicas, key=lambda server: server.lag_bytes or 0).name
+    return min(replicas, key=lambda server: server.lag_bytes or 0)
 
 
 def _receive(environment: Environment, source: str, file: IO[bytes]) -> None:
@@ -176,83 +240,9 @@ def _copy(stream: IO[bytes], size: int, file: IO[bytes]) -> None:
         size -= len(chunk)
 
 
-def check(path: Path, node: Node | None = None) -> BackupFile:
-    """Check a snapshot with the program of the server on this machine.
-
-    Args:
-        node: checks formats that the server on this machine cannot read.
-
-    Raises:
-        CheckFailed: it is damaged, or no snapshot.
-    """
-    size = path.stat().st_size
-    with path.open("rb") as file:
-        start = file.read(max(map(len, MAGIC)))
-    if not start.startswith(MAGIC):
-        raise CheckFailed(f"{path} is no snapshot of Redis (RDB)")
-    if not is_snapshot(path):
-        raise CheckFailed(f"{path} is not complete")
-    result = check_here(path) or (node and _check_on(node, path))
-    if not result:
-        return BackupFile(path, size, None)
-    keys = KEYS.search(result.stdout)
-    if not result.ok or not keys:
-        raise CheckFailed(f"{path} is damaged: {last_line(result.stdout + result.stderr)}")
-    return BackupFile(path, size, int(keys[1]))
-
-
 def is_snapshot(path: Path) -> bool:
     """Say whether a file has the start and the end of a snapshot."""
     with path.open("rb") as file:
         start = file.read(max(map(len, MAGIC)))
         file.seek(max(0, path.stat().st_size - CHECKSUM_BYTES - 1))
         return start.startswith(MAGIC) and file.read(1) == bytes([END])
-
-
-def check_here(path: Path, program: str = CHECK) -> Result | None:
-    """Return the output of the checker, None without one that reads this format."""
-    try:
-        result = proc.run(*shlex.split(find_tool(program)), str(path), check=False)
-    except ProviderError:  # no server is installed here
-        return None
-    return None if any(text in result.stdout for text in FOREIGN_FORMAT) else result
-
-
-def _check_on(node: Node, path: Path) -> Result:
-    """Return the output of the checker on a node."""
-    with node.upload({}) as folder:
-        copy(path, node, f"{folder}/{path.name}")
-        return run_check(node, f"{folder}/{path.name}")
-
-
-def run_check(node: Node, path: str, program: str = CHECK) -> Result:
-    """Run the checker on a file of a node."""
-    on_machine = (node.processes.program(program),)
-    command = on_machine if node.is_machine else shlex.split(find_tool(program))
-    return node.run(*command, path, sudo=True, check=False, timeout_s=LOADS_S)
-
-
-def copy(path: Path, node: Node, target: str, *, sudo: bool = False) -> None:
-    """Copy a file of any size to a node.
-
-    Raises:
-        CommandFailed: the node cannot write it.
-    """
-    with path.open("rb") as file:
-        content = partial(shutil.copyfileobj, file)
-        node.feed(content, "dd", f"of={target}", "bs=1M", "status=none", sudo=sudo).checked(
-            node.name
-        )
-
-
-def backups(folder: Path, name: str) -> list[Path]:
-    """Return the backups of an environment in a folder, the oldest first."""
-
-    def stamps() -> Iterator[Path]:
-        for path in folder.glob(f"{name}-*{SUFFIX}*"):
-            stem = path.name.removesuffix(encryption.SUFFIX).removesuffix(SUFFIX)
-            with suppress(ValueError):
-                datetime.strptime(stem.removeprefix(f"{name}-"), STAMP)
-                yield path
-
-    return sorted(stamps())

@@ -1,59 +1,33 @@
 """Replace the data of all nodes by those of a backup, or of another Redis."""
 
-import tempfile
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import Iterable
+from contextlib import suppress
 
-from redis_ha import encryption
-from redis_ha.backup import append_only, rdb
+from redis_ha.backup import source
 from redis_ha.backup.append_only import AppendOnlyFiles
-from redis_ha.backup.rdb import BackupFile
-from redis_ha.cluster import persist, query
+from redis_ha.backup.source import Source
+from redis_ha.cluster import persist, query, wait
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import apply, data, first_master, plan
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun
+from redis_ha.roles.guard import CHOSEN
 from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.text import last_line
+from redis_ha.templates import scripts
 
-FOLDER, FILE = "restore", "dump.rdb"
+FOLDER = "restore"
 """The uploaded backup in the data folder. Redis does not load it, and `save_data` leaves it."""
-Source = BackupFile | AppendOnlyFiles
-
-
-@contextmanager
-def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
-    """Check the data to restore. An encrypted file is decrypted for the time of the block.
-
-    Args:
-        key: where the private key for an encrypted file is.
-
-    Raises:
-        CheckFailed: they are damaged, not complete, or no data of Redis.
-        RedisHaError: they cannot be decrypted.
-    """
-    if path.is_file() and encryption.is_encrypted(path):
-        with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
-            plain = Path(folder, path.name.removesuffix(encryption.SUFFIX))
-            encryption.decrypt(path, plain, key)
-            yield _check(plain)
-    else:
-        yield _check(path)
-
-
-def _check(path: Path) -> Source:
-    files = append_only.read(path)
-    if files is None:
-        return rdb.check(path)
-    folder = files.files[0].parent
-    append_only.check(files, lambda program, name: rdb.check_here(folder / name, program))
-    return files
+PUT_BACK_SCRIPT = "provision/redis/put-data-back.sh"
+COMES_UP_S = 10.0
+"""After a failed step, the time in which servers that have started may still find each other."""
+Saved = dict[str, set[str]]
+"""For each node, the names of its old data in the data folder."""
 
 
 def planned_steps(environment: Environment, file: Source) -> list[str]:
@@ -62,12 +36,25 @@ def planned_steps(environment: Environment, file: Source) -> list[str]:
         raise RedisHaError("append-only files need `appendonly = true` in `redis.directives`")
     master = _master(environment, query.read_snapshot(environment))
     return [
-        f"copy {file.path} to {master.name} ({file})",
+        f"copy the data to {master.name}, and load them into a temporary server there",
         "stop all servers, the Sentinels first: clients get no answer until the end",
         "add `.replaced-DATE` to the names of the present data on all nodes",
         f"start {master.name} as master with the data of the backup",
         "start the replicas, which copy these data, and the Sentinels",
+        "if the set does not come up, put the present data back",
     ]
+
+
+def check(environment: Environment, file: Source, log: Log) -> None:
+    """Load the data into a temporary server, as `restore` does first; change nothing.
+
+    Raises:
+        RedisHaError: `restore` would refuse them.
+    """
+    master = _master(environment, query.read_snapshot(environment))
+    with master.upload({}) as folder:
+        source.upload(environment, master, file, folder, log)
+    for_each(environment.redis_nodes, lambda node: _require_room(node, file))
 
 
 def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -> Snapshot:
@@ -76,26 +63,124 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
     The next run continues an interrupted one.
 
     Raises:
-        CheckFailed: the server of the nodes cannot load the file, or a disk is too full; nothing
-            was changed.
-        RedisHaError: a step failed. The old data are still on the nodes.
+        CheckFailed: a disk is too full, and nothing was changed; or the set takes writes with the
+            new data, and is not healthy.
+        RedisHaError: the nodes cannot take the data, and nothing was changed; or the set has not
+            come up with them, and has its old data again.
     """
-    before = query.read_snapshot(environment)
-    master = _master(environment, before)
+    master = _master(environment, query.read_snapshot(environment))
     run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
-    _prepare(environment, master, file)
+    _prepare(run, master, file)
     persist.persist_all(environment, log)
-    for_each(environment.server_nodes, lambda node: data.stop_servers(run, node))
+    before = query.read_snapshot(environment)  # a failover may have happened meanwhile
+    _stop_all(run)
+    saved: Saved = {}
+    try:
+        return _start_with(run, master, file, saved, can_start=_all_follow(before, master))
+    except RedisHaError as error:
+        if _takes_writes(environment, master):
+            raise CheckFailed(
+                f"the set has the restored data, but: {error}", fix=f"`{CMD} up` continues"
+            ) from None
+        log(f"the set does not come up, and gets its old data back: {error}")
+        outcome = _put_back(run, master, saved, before)
+        raise RedisHaError(f"the set has not come up with the data: {error}", fix=outcome) from None
+
+
+def _stop_all(run: ScriptRun) -> None:
+    for_each(run.environment.server_nodes, lambda node: data.stop_servers(run, node))
+
+
+def _start_with(
+    run: ScriptRun, master: Node, file: Source, saved: Saved, *, can_start: bool
+) -> Snapshot:
+    """Start the stopped set with the uploaded data. The replicas save theirs while they load.
+
+    Args:
+        saved: gets the names of the old data.
+        can_start: the present files name this master; otherwise `provision` starts the servers.
+    """
+
+    def first(node: Node) -> bool:
+        if node is master:
+            return can_start and _start(node, [REDIS])
+        saved[node.name] = _save_data(run, node)
+        return True
+
+    environment = run.environment
     # The master first: until it has the backup, `up` finds the old data on the others.
-    data.save_data(run, master)
+    saved[master.name] = _save_data(run, master)
     if isinstance(file, AppendOnlyFiles):
         data.load_append_only(run, master, FOLDER, file.manifest)
     else:
-        data.load_snapshot(run, master, f"{FOLDER}/{FILE}")
+        data.load_snapshot(run, master, f"{FOLDER}/{file.path.name}")
     first_master.select(run, master)
-    _start_all(run, master, can_start=_all_follow(before, master))
+    if all(for_each(environment.redis_nodes, first).values()):
+        _start_all(environment)
     _delete_upload(master)
-    return apply.provision_required(environment, on_step, log, master.name)
+    return apply.provision_required(environment, run.on_step, run.log, master.name)
+
+
+def _save_data(run: ScriptRun, node: Node) -> set[str]:
+    """Save the data of a stopped Redis; return their new names."""
+
+    def saved_names() -> set[str]:
+        paths = node.run("ls", node.path(DATA), sudo=True).stdout.splitlines()
+        return {path.partition("/")[0] for path in paths if ".replaced-" in path}
+
+    earlier = saved_names()
+    data.save_data(run, node)
+    return saved_names() - earlier
+
+
+def _takes_writes(environment: Environment, master: Node) -> bool:
+    """Say whether the set has come up. Then clients may have confirmed writes in the new data."""
+
+    def accept(snapshot: Snapshot) -> bool:
+        linked = sum(replica.link == "up" for replica in snapshot.replicas)
+        needed = environment.topology.redis.min_replicas_to_write
+        return snapshot.master == master.name and linked >= needed
+
+    with suppress(RedisHaError):
+        return accept(wait.wait_for(environment, accept, COMES_UP_S))
+    return False
+
+
+def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> str:
+    """Start the set with its old data; return how that has ended.
+
+    Args:
+        before: the state in which it stopped. Without a master, the guards compare the data.
+    """
+    environment = run.environment
+    try:
+        _stop_all(run)
+        for_each([*map(environment.node, saved)], lambda node: _put_back_on(run, node, saved))
+        master.run("rm", "-f", master.path(CHOSEN), sudo=True)
+        _delete_upload(master)
+    except RedisHaError as error:
+        return f"the old data are in {DATA}/*.replaced-DATE, and could not be put back: {error}"
+    try:
+        if before.master:
+            first_master.select(run, environment.node(before.master))
+        if _all_follow(before, master):
+            _start_all(environment)
+        apply.provision_required(environment, run.on_step, run.log, before.master)
+    except RedisHaError as error:
+        return f"it has its old data again, but: {error}"
+    return "it runs with its old data again"
+
+
+def _put_back_on(run: ScriptRun, node: Node, saved: Saved) -> None:
+    data.save_data(run, node)  # those that failed
+    settings = {**data.FILE_SETTINGS, **run.environment.topology.redis.directives}
+    options = (
+        *("--folder", str(settings[data.FOLDER])),
+        *(word for name in sorted(saved[node.name]) for word in ("--saved", name)),
+        *data.place_flags(node),
+    )
+    with node.upload(scripts(PUT_BACK_SCRIPT)) as folder:
+        node.run("bash", f"{folder}/{PUT_BACK_SCRIPT}", *options, sudo=True)
 
 
 def _master(environment: Environment, snapshot: Snapshot) -> Node:
@@ -112,21 +197,8 @@ def _all_follow(snapshot: Snapshot, master: Node) -> bool:
     )
 
 
-def _start_all(run: ScriptRun, master: Node, *, can_start: bool) -> None:
-    """Save the data of the replicas while the master loads; then start them and the Sentinels.
-
-    Args:
-        can_start: the present files name this master; otherwise `provision` starts the servers.
-    """
-
-    def first(node: Node) -> bool:
-        if node is master:
-            return can_start and _start(node, [REDIS])
-        data.save_data(run, node)
-        return True
-
-    if all(for_each(run.environment.redis_nodes, first).values()):
-        for_each(run.environment.server_nodes, lambda node: _start(node, node.servers.names))
+def _start_all(environment: Environment) -> None:
+    for_each(environment.server_nodes, lambda node: _start(node, node.servers.names))
 
 
 def _start(node: Node, names: Iterable[str]) -> bool:
@@ -139,25 +211,27 @@ def _start(node: Node, names: Iterable[str]) -> bool:
     return True
 
 
-def _prepare(environment: Environment, master: Node, file: Source) -> None:
+def _prepare(run: ScriptRun, master: Node, file: Source) -> None:
     """Do all that may be refused, while clients still get answers."""
-    paths = file.files if isinstance(file, AppendOnlyFiles) else (file.path,)
-    size = sum(path.stat().st_size for path in paths)
+    folder = f"{master.path(DATA)}/{FOLDER}"
 
     def prepare(node: Node) -> None:
         if node is master:
-            _upload(node, file)
-        _require_room(node, size)
+            _delete_upload(node)
+            node.run("mkdir", "-m", "700", folder, sudo=True)
+            source.upload(run.environment, node, file, folder, run.log)
+        _require_room(node, file)
 
     try:
-        for_each(environment.redis_nodes, prepare)
+        for_each(run.environment.redis_nodes, prepare)
     except RedisHaError:
         _delete_upload(master)
         raise
 
 
-def _require_room(node: Node, size: int) -> None:
-    """Check that a node has room for new data of this size, and that `save_data` keeps the old."""
+def _require_room(node: Node, file: Source) -> None:
+    """Check that a node has room for the new data, and that `save_data` keeps the old."""
+    size = sum(path.stat().st_size for path in source.files_of(file))
     folder = node.path(DATA)
     unused = (f"--exclude={name}" for name in (FOLDER, "*.replaced-*", "vendor-*"))
     # `du` fails if Redis removes a file meanwhile, and still prints the sum.
@@ -171,25 +245,6 @@ def _require_room(node: Node, size: int) -> None:
             node=node.name,
             fix="nothing was changed: make room, and repeat the command",
         )
-
-
-def _upload(node: Node, file: Source) -> None:
-    """Copy the data to a node, and check that the server there can load them."""
-    folder = f"{node.path(DATA)}/{FOLDER}"
-    _delete_upload(node)
-    node.run("mkdir", "-m", "700", folder, sudo=True)
-    if isinstance(file, AppendOnlyFiles):
-        for path in file.files:
-            rdb.copy(path, node, f"{folder}/{path.name}", sudo=True)
-        append_only.check(
-            file, lambda program, name: rdb.run_check(node, f"{folder}/{name}", program)
-        )
-        return
-    rdb.copy(file.path, node, f"{folder}/{FILE}", sudo=True)
-    checked = rdb.run_check(node, f"{folder}/{FILE}")
-    if not checked.ok:
-        reason = last_line(checked.stdout + checked.stderr)
-        raise CheckFailed(f"cannot load {file.path}: {reason}", server=node.name)
 
 
 def _delete_upload(node: Node) -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from redis_ha.cli import output, status
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, print_json, progress, say, short_path, verdict
+from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import TaskGroup, environment_task, server_task
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -26,19 +27,21 @@ if TYPE_CHECKING:
 def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     """Save all data of a replica to a file.
 
-    Clients go on, and the file is checked.
-    The oldest files beyond `backup.keep` are deleted.
+    Clients go on, and a temporary server loads the file.
+    The oldest files beyond `backup.keep` are deleted, except for the last one before a
+    sudden loss of keys. Exit status 1 if `backup.after` fails.
     """
     from redis_ha.backup import rdb
     from redis_ha.cluster import living
 
     environment = living.without_dead_nodes(environment, note)
     with output.spinner("saving the data of a replica"):
-        file = rdb.take(environment, Path(to).expanduser() if to else None)
+        file = rdb.take(environment, Path(to).expanduser() if to else None, note)
     if json:
         print_json(file.as_json())
     else:
         say(f"{short_path(file.path)}: {file}")
+    rdb.run_after(environment, file)
 
 
 @environment_task(
@@ -46,7 +49,7 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     help={
         "file": Option(
             "a backup, or data of another Redis: a snapshot (RDB), the folder `appendonlydir`, or "
-            "an append-only file of Redis 6",
+            "an append-only file of Redis 6; a file may be packed with gzip, bzip2 or xz",
             default="none, name one",
             value="FILE",
         ),
@@ -54,8 +57,9 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
             "the file with the private key of an encrypted backup", default="none", value="FILE"
         ),
         "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
-        "check": "check the file and show the steps, without changes",
+        "check": "load the data into a temporary server and show the steps, without changes",
         "yes": "do not ask for confirmation",
+        "confirm": CONFIRM,
     },
     words=("file",),
 )
@@ -67,25 +71,51 @@ def restore(
     key_command: str = "",
     check: bool = False,
     yes: bool = False,
+    confirm: str = "",
 ) -> None:
     """Replace the data of all nodes by those of a backup.
 
     The present data stay on the nodes, with the date in their names.
+    They come back if the set does not come up.
     """
     from redis_ha.backup import restore as restore_module
+    from redis_ha.backup.source import opened
     from redis_ha.encryption import Key
 
     if not file:
         raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
+    name = environment.topology.name
+    is_confirmed = check or _is_confirmed(environment, confirm, yes=yes)
     environment.require_up()
-    with restore_module.opened(Path(file).expanduser(), Key(key, key_command)) as source:
+    with opened(Path(file).expanduser(), Key(key, key_command)) as source:
         for number, step in enumerate(restore_module.planned_steps(environment, source), 1):
             note(f"{number}. {step}")
         if check:
+            restore_module.check(environment, source, note)
             return
-        if not output.confirm(yes=yes)(f"this replaces all data of {environment.topology.name}"):
+        if not output.confirm(yes=is_confirmed)(f"this replaces all data of {name}"):
             raise RedisHaError(f"nothing was changed; `{CMD} restore {file} --yes` does not ask")
         with environment.changing(), output.Steps() as steps:
             snapshot = restore_module.restore(environment, source, steps.add, progress)
-    verdict(f"{environment.topology.name} has the data of {file}", good=True)
+    verdict(f"{name} has the data of {file}", good=True)
     status.show_cluster(snapshot)
+
+
+def _is_confirmed(environment: Environment, confirm: str, *, yes: bool) -> bool:
+    """Say whether `restore` needs no question. On existing machines it never asks.
+
+    Raises:
+        RedisHaError: it is not allowed on them, or not confirmed.
+    """
+    from redis_ha.providers import ExistingMachines
+
+    if not isinstance(environment.provider, ExistingMachines):
+        return yes
+    if yes and not confirm:
+        note(
+            "warning: `--yes` replaces the data of existing machines without their permission; add "
+            f"`restore` to `hosts.allow`, and use `--confirm {environment.topology.name}`"
+        )
+    else:
+        require_permission(environment, "restore", confirm)
+    return True

@@ -28,6 +28,7 @@ from redis_ha.values import (
     HOUR_MS,
     PORTS,
     Contradiction,
+    TextPattern,
     Unique,
     duplicates,
     table,
@@ -56,9 +57,12 @@ class Backup:
     folder: Annotated[str, Field(min_length=1, max_length=1000)] = "backups"
     """The folder for backups, relative to the one in which you run the command."""
     keep: Annotated[int, Field(ge=1, le=10_000)] = 7
-    """How many of this environment are kept."""
+    """How many of this environment are kept, besides those from before a sudden loss of keys."""
     recipient: Recipient | None = None
     """Encrypts them with the program `age` for the owner of this key."""
+    after: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
+    """A shell command that runs after each backup and gets its path as `$1`, such as
+    `rclone copy "$1" remote:backups`."""
 
 
 Kind = TypeVar("Kind")

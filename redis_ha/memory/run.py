@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from redis_ha.cluster import health, query
 from redis_ha.cluster.client import redis_client
@@ -13,11 +12,12 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor.host import MEMORY, available_mb
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.memory import model
-from redis_ha.memory.key_patterns import NamedPattern, naming_for
+from redis_ha.memory.key_patterns import NamedPattern, as_text, naming_for
 from redis_ha.memory.model import Growth, Memory, Server
 from redis_ha.memory.scan import PurposeMemory, ScannedKeys, ThrottledConnection, scan_keys
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.provision.capacity import databases_in_use
 from redis_ha.wait import now_s, pause_until
 
 
@@ -45,7 +45,7 @@ def examine_memory(environment: Environment, *, over_s: int = 0, every: bool = F
     took_s, server = now_s() - last_s, _server_memory(environment, master)
     return Memory(
         provider=environment.choice.name,
-        inventory=environment.topology.name,
+        inventory=as_text(environment.topology.name),
         seen_on=node.name,
         role="master" if node.name == snapshot.master else "replica",
         server=server,
@@ -106,15 +106,6 @@ def _scan(environment: Environment, node: Node, *, every: bool) -> tuple[Scanned
         server, sizes = ThrottledConnection(client), databases_in_use(client.info("keyspace"))
         keys = scan_keys(server, sizes, partial(naming_for, named=named), every=every)
     return keys, server.busy_s
-
-
-def databases_in_use(info: Mapping[str, Any]) -> dict[int, int]:
-    """Return the number of keys of each database that is not empty."""
-    return {
-        int(name.removeprefix("db")): int(value["keys"])
-        for name, value in info.items()
-        if name.removeprefix("db").isdigit()
-    }
 
 
 def _server_memory(environment: Environment, node: Node) -> Server:

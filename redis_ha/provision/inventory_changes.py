@@ -29,6 +29,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, NodeLister
 from redis_ha.provision import data
+from redis_ha.provision.capacity import database_refusal
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import SCRIPTS, LiveFiles, preview
 from redis_ha.provision.plan import Confirm
@@ -179,21 +180,6 @@ def require_databases(
             for_each(nodes, lambda node: data.stop_servers(run, node))
         raise NotApplicable(reason)
     return snapshot
-
-
-def database_refusal(databases: int, used: Collection[int]) -> str | None:
-    """Return why the number of databases is too low, None if it is not.
-
-    Args:
-        used: the numbers of the databases that have keys.
-    """
-    if not (removed := sorted(number for number in used if number >= databases)):
-        return None
-    return (
-        f"`redis.databases = {databases}` removes databases with keys "
-        f"({', '.join(map(str, removed))}): set at least {removed[-1] + 1}, or move or delete the "
-        "keys first"
-    )
 
 
 def used_databases(snapshot: Snapshot) -> frozenset[int]:

@@ -161,6 +161,12 @@ class Redis:
     """More directives for redis.conf, such as `maxclients = 20000`."""
 
     @property
+    def maxmemory_bytes(self) -> int:
+        """Return the memory limit, 0 for none."""
+        number = self.maxmemory.rstrip("kmgb")
+        return int(number) * SIZE_UNITS[self.maxmemory.removeprefix(number)]
+
+    @property
     def is_append_only(self) -> bool:
         """Say whether Redis has an append-only file; only an adopted one may lack it."""
         return _as_text(self.directives.get("appendonly", True)) == "yes"
@@ -176,6 +182,7 @@ class Redis:
         return directive_lines({**DEFAULT_DIRECTIVES, **self.directives})
 
 
+SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
 DEFAULT_DIRECTIVES = {"tcp-keepalive": 60}
 """Directives that the inventory may replace."""
 AOF = "{root}{data}/appendonlydir"

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from redis_ha import report
-from redis_ha.backup import rdb, restore
+from redis_ha.backup import rdb, restore, trial
+from redis_ha.backup.source import opened
 from redis_ha.cluster import query, wait
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.drill import run
@@ -84,17 +85,14 @@ def test_only_the_owner_of_the_key_can_read_an_encrypted_backup(
     recipient, _ = make_key(own), make_key(other)
     folder = tmp_path / "backups"
     file = rdb.take(environment.with_tables(Backup(recipient=recipient)), folder)
-    assert [*folder.iterdir()] == [file.path]
+    assert [*folder.glob("*.rdb*"), *folder.glob("*.part*")] == [file.path]
     assert file.path.stat().st_mode & 0o777 == 0o600
     assert BEFORE.encode() not in file.path.read_bytes()
-    with restore.opened(file.path, Key(str(own))) as source:
-        assert isinstance(source, rdb.BackupFile)
-        assert source.keys == file.keys
-        assert source.keys is not None
-        assert source.keys >= len(keys)
+    with opened(file.path, Key(str(own))) as source:
+        assert keys[0].encode() in source.path.read_bytes()
     assert not source.path.exists()
     with pytest.raises(RedisHaError, match="no identity matched"):
-        restore.opened(file.path, Key(str(other))).__enter__()
+        opened(file.path, Key(str(other))).__enter__()
 
 
 @pytest.mark.usefixtures("quick_sentinels")
@@ -106,7 +104,7 @@ def test_restore_takes_append_only_files_of_another_redis(
     parts = [[f"*{len(words)}", *(f"${len(w)}\r\n{w}" for w in words), ""] for words in commands]
     path = tmp_path / "appendonly.aof"
     path.write_bytes("".join("\r\n".join(part) for part in parts).encode())
-    with restore.opened(path, Key()) as source:
+    with opened(path, Key()) as source:
         restore.restore(environment, source, lambda _: None, print)
     assert values(environment, names) == {node.name: {BEFORE} for node in environment.redis_nodes}
 
@@ -129,9 +127,23 @@ def test_a_damaged_backup_is_refused_before_any_change(
     content = bytearray(file.path.read_bytes())
     content[len(content) // 2] ^= 0xFF
     file.path.write_bytes(content)
-    with pytest.raises(CheckFailed, match=r"is damaged|cannot load"):
-        restore.restore(environment, rdb.check(file.path), lambda _: None, print)
+    with pytest.raises(RedisHaError, match="cannot load"):
+        restore.restore(environment, file, lambda _: None, print)
     assert values(environment, keys) == {node.name: {BEFORE} for node in environment.redis_nodes}
+
+
+@pytest.mark.usefixtures("quick_sentinels")
+def test_old_data_come_back_if_the_set_does_not_come_up(
+    environment: Environment, keys: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "dump.rdb"
+    path.write_bytes(b"REDIS0009\xfe\x3f\0\x01a\x01b\xff" + bytes(8))  # a key in database 63
+    monkeypatch.setattr(trial, "load_on", lambda *_: trial.Trial())
+    monkeypatch.setattr(restore, "COMES_UP_S", 0)
+    with opened(path, Key()) as source, pytest.raises(RedisHaError, match=r"old data again$"):
+        restore.restore(environment, source, lambda _: None, print)
+    assert values(environment, keys) == {node.name: {BEFORE} for node in environment.redis_nodes}
+    write(environment, {keys[0]: AFTER})
 
 
 def test_no_backup_comes_from_the_master(environment: Environment, tmp_path: Path) -> None:
@@ -145,4 +157,4 @@ def test_no_backup_comes_from_the_master(environment: Environment, tmp_path: Pat
         with pytest.raises(CheckFailed, match="no replica is in sync"):
             rdb.take(environment, tmp_path)
     wait.wait_healthy(environment)
-    assert list(tmp_path.iterdir()) == []
+    assert [path.suffix for path in tmp_path.iterdir()] == [".json"]

@@ -1,11 +1,14 @@
 """Append-only files from elsewhere: what is missing or damaged is named."""
 
+import shlex
 from pathlib import Path
 
 import pytest
 
-from redis_ha.backup import append_only, rdb
-from redis_ha.errors import CheckFailed
+from redis_ha import proc
+from redis_ha.backup import append_only
+from redis_ha.errors import RedisHaError
+from redis_ha.providers.local import find_tool
 
 SET = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n"
 MANIFEST = """\
@@ -27,7 +30,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def problem(path: Path) -> str:
-    with pytest.raises(CheckFailed) as error:
+    with pytest.raises(RedisHaError) as error:
         check(path)
     return str(error.value)
 
@@ -36,7 +39,11 @@ def check(path: Path) -> append_only.AppendOnlyFiles:
     files = append_only.read(path)
     assert files
     parent = files.files[0].parent
-    append_only.check(files, lambda program, name: rdb.check_here(parent / name, program))
+
+    def run(tool: str, name: str) -> proc.Result:
+        return proc.run(*shlex.split(find_tool(tool)), str(parent / name), check=False)
+
+    append_only.check(files, run)
     return files
 
 
@@ -79,5 +86,6 @@ def test_incomplete_files_are_refused(folder: Path) -> None:
 
 def test_other_folders_and_manifests_are_refused(tmp_path: Path) -> None:
     assert "has no manifests of append-only files" in problem(tmp_path)
-    (tmp_path / "a.manifest").write_text("file ../../etc/passwd seq 1 type b\n")
-    assert "is no manifest of append-only files" in problem(tmp_path)
+    for text in ("file ../../etc/passwd seq 1 type b", "file 'a seq 1 type b", "#" * (2 << 20)):
+        (tmp_path / "a.manifest").write_text(text)
+        assert "is no manifest of append-only files" in problem(tmp_path)

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
+from redis_ha.cli import backup
 from redis_ha.cli.permission import require_permission
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.hosts import Hosts
@@ -28,3 +29,20 @@ def test_command_needs_the_inventory_and_the_name() -> None:
 
 def test_own_nodes_need_no_permission() -> None:
     require_permission(builders.folders(Path()), "down --purge", "")
+
+
+def test_restore_with_yes_only_warns(capsys: pytest.CaptureFixture[str]) -> None:
+    assert backup._is_confirmed(machines(), "", yes=True)
+    assert "warning" in capsys.readouterr().err
+    assert backup._is_confirmed(machines("restore"), "default", yes=False)
+    assert not backup._is_confirmed(builders.folders(Path()), "", yes=False)
+    assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("allowed", "typed", "yes"),
+    [((), "", False), ((), "default", True), (("restore",), "", False), (("restore",), "x", True)],
+)
+def test_other_forms_of_restore_need_the_permission(allowed, typed, yes) -> None:
+    with pytest.raises(RedisHaError, match=r"is not allowed|needs a confirmation"):
+        backup._is_confirmed(machines(*allowed), typed, yes=yes)

@@ -3,7 +3,7 @@
 import pytest
 
 from redis_ha import encryption
-from redis_ha.backup import rdb, restore
+from redis_ha.backup import rdb, restore, result, retention, source, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster import switchover
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -22,8 +22,8 @@ def backup(tmp_path):
     return rdb.BackupFile(path, path.stat().st_size, len(OLDER))
 
 
-def restore_from(fake, source):
-    return restore.restore(fake.environment, source, fake.on_step, fake.log)
+def restore_from(fake, data):
+    return restore.restore(fake.environment, data, fake.on_step, fake.log)
 
 
 def kept_data(fake):
@@ -52,14 +52,80 @@ def test_only_the_oldest_backups_are_deleted(fake, tmp_path):
         path.touch()
     fake.change(Backup(keep=2))
     file = rdb.take(fake.environment, tmp_path)
-    assert rdb.backups(tmp_path, "default") == [old[-1], file.path]
+    assert retention.backups(tmp_path, "default") == [old[-1], file.path]
+
+
+def last_result(folder):
+    return result.read(result.path(folder, "default"))
+
+
+@pytest.mark.parametrize("has_result", [True, False])
+def test_backup_from_before_a_flush_stays(fake, tmp_path, has_result):
+    fake.change(Backup(keep=1))
+    good = rdb.take(fake.environment, tmp_path).path
+    if not has_result:
+        result.path(tmp_path, "default").unlink()
+    fake.redis("redis2").keys.clear()
+    empty = [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(2)]
+    assert retention.backups(tmp_path, "default") == [good, empty[-1]]
+    assert fake.lines[-1].startswith(f"{good.name} stays")
+
+
+def test_result_keeps_the_last_good_backup_after_a_failure(fake, tmp_path):
+    file = rdb.take(fake.environment, tmp_path)
+    good = last_result(tmp_path)
+    assert (good.file, good.size, good.keys, good.error) == (file.path.name, file.size, 1, "")
+    fake.machine("redis1").stop("redis")
+    with pytest.raises(CheckFailed):
+        rdb.take(fake.environment, tmp_path)
+    failed = last_result(tmp_path)
+    assert (failed.good_s, failed.file) == (good.good_s, good.file)
+    assert "no replica is in sync" in failed.error
+
+
+def test_command_after_a_backup_gets_its_path(fake, tmp_path):
+    folder = tmp_path / "a $(folder)"
+    fake.change(Backup(after=f'cp "$1" {tmp_path}/copy && echo no network >&2 && exit 3'))
+    file = rdb.take(fake.environment, folder)
+    with pytest.raises(CheckFailed, match="ended with status 3: no network"):
+        rdb.run_after(fake.environment, file)
+    assert (tmp_path / "copy").read_bytes() == file.path.read_bytes()
+    assert "no network" in last_result(folder).after_error
+    fake.change(Backup(after="true"))
+    rdb.run_after(fake.environment, rdb.take(fake.environment, folder))
+    assert last_result(folder).after_error == ""
+
+
+@pytest.fixture
+def refused_here(monkeypatch):
+    """The server of this machine does not load the backup."""
+    return lambda error: monkeypatch.setattr(trial, "load_here", lambda *_: trial.Trial(error))
+
+
+def test_node_judges_what_this_machine_cannot_read(fake, tmp_path, refused_here):
+    refused_here("The RDB file contains module data I can't load")
+    assert rdb.take(fake.environment, tmp_path).keys == 1
+    fake.machine("redis2").is_reachable = False
+    assert rdb.take(fake.environment, tmp_path, fake.log).keys is None
+    assert "no server has loaded the backup" in fake.lines[-1]
+    assert len(retention.backups(tmp_path, "default")) == 2
+
+
+def test_damaged_backup_replaces_no_file(fake, tmp_path, refused_here, monkeypatch):
+    fake.change(Backup(keep=1))
+    good = rdb.take(fake.environment, tmp_path).path
+    refused_here("Wrong RDB checksum")
+    monkeypatch.setattr(trial, "load_on", trial.load_here)
+    with pytest.raises(CheckFailed, match="redis2 has sent a damaged snapshot"):
+        rdb.take(fake.environment, tmp_path)
+    assert [*tmp_path.glob("default-*")] == [good]
 
 
 def test_restore_of_a_backup_that_was_taken(fake):
     path = rdb.take(fake.environment).path
     fake.write(later="lost on purpose")
-    with restore.opened(path, encryption.Key()) as source:
-        restore_from(fake, source)
+    with source.opened(path, encryption.Key()) as data:
+        restore_from(fake, data)
     assert fake.keys() == [KEYS] * 3
 
 
@@ -114,6 +180,38 @@ def change_format(fake, backup):
 )
 def test_refused_restore_stops_no_server(fake, backup, spoil, reason):
     spoil(fake, backup)
-    with pytest.raises(CheckFailed, match=reason):
+    with pytest.raises(RedisHaError, match=reason):
+        restore.check(fake.environment, backup, fake.log)
+    fake.forget_events()
+    with pytest.raises(RedisHaError, match=reason):
         restore_from(fake, backup)
     assert fake.events == ["redis1 upload", "redis1 remove /var/lib/redis/restore"]
+
+
+def damage_data(machine):
+    path = "/var/lib/redis/appendonlydir/appendonly.aof.1.base.rdb"
+    machine.files[path] = machine.files[path].replace(b"0009", b"0099")
+
+
+@pytest.mark.parametrize("master", ["redis1", "redis3"])
+def test_old_data_come_back_if_the_set_does_not_come_up(fake, backup, master):
+    if master != "redis1":
+        switchover.switch_over(fake.environment, master)
+    fake.after(f"{master} load 2 keys", damage_data, fake.machine(master))
+    with pytest.raises(RedisHaError, match=r"format version.*it runs with its old data again$"):
+        restore_from(fake, backup)
+    assert (fake.keys(), fake.problems(), fake.master.machine.name) == ([KEYS] * 3, [], master)
+    assert not fake.machine(master).below("/var/lib/redis/restore")
+
+
+def test_set_that_takes_writes_keeps_the_restored_data(fake, backup):
+    fake.after(
+        "redis1 remove /var/lib/redis/restore",
+        setattr,
+        fake.machine("redis3"),
+        "is_reachable",
+        False,
+    )
+    with pytest.raises(CheckFailed, match="the set has the restored data, but"):
+        restore_from(fake, backup)
+    assert fake.keys() == [OLDER] * 3

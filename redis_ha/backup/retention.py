@@ -1,0 +1,84 @@
+"""The names of backups in their folder, and which of them stay."""
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from redis_ha import encryption
+from redis_ha.backup.result import BackupResult, file_name
+from redis_ha.providers import Log
+
+STAMP = "%Y%m%d-%H%M%S"
+SUFFIX = ".rdb"
+ABANDONED_S = 86_400
+"""A temporary file that is older belongs to a killed command."""
+SUDDEN = 0.5
+"""A database has had a sudden loss if less than this share of its keys is left."""
+
+
+def new_path(folder: Path, name: str) -> Path:
+    """Return the path of the next backup. It replaces none of the same second."""
+    now = datetime.now(UTC)
+    while [*folder.glob(f"{(stem := f'{file_name(name)}-{now:{STAMP}}')}.*")]:
+        now += timedelta(seconds=1)
+    return folder / f"{stem}{SUFFIX}"
+
+
+def backups(folder: Path, name: str) -> list[Path]:
+    """Return the backups of an environment in a folder, the oldest first."""
+    prefix = f"{file_name(name)}-"
+
+    def stamps() -> Iterator[Path]:
+        for path in folder.glob(f"{prefix}*{SUFFIX}*"):
+            stem = path.name.removesuffix(encryption.SUFFIX).removesuffix(SUFFIX)
+            with suppress(ValueError):
+                datetime.strptime(stem.removeprefix(prefix), STAMP)
+                yield path
+
+    return sorted(stamps())
+
+
+def abandoned(folder: Path, name: str) -> list[Path]:
+    """Return the files of commands that were killed: they are not encrypted yet."""
+    drafts = folder.glob(f"{file_name(name)}-*.part*")
+    return [path for path in drafts if time.time() - path.stat().st_mtime > ABANDONED_S]
+
+
+def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
+    """Note the sudden losses between two backups.
+
+    A loss takes the place of earlier ones in its database, unless those were much larger. So a
+    cache that is flushed every day keeps one file, and does not displace that of the sessions.
+    """
+    had, has = result.counts.get(before, {}), result.counts[after]
+    lost = [number for number, keys in had.items() if has.get(number, 0) < keys * SUDDEN]
+    losses = {
+        file: [
+            number
+            for number in numbers
+            if number not in lost or had[number] < result.counts[file][number] * SUDDEN
+        ]
+        for file, numbers in result.losses.items()
+    }
+    losses[before] = lost
+    return replace(result, losses={file: numbers for file, numbers in losses.items() if numbers})
+
+
+def rotate(files: Sequence[Path], result: BackupResult, keep: int, log: Log) -> BackupResult:
+    """Delete all but the newest files and those from before a loss; forget what is gone."""
+    kept = {path.name for path in files[-keep:]}
+    for path in files:
+        if numbers := result.losses.get(path.name):
+            kept.add(path.name)
+            keys = ", ".join(f"{n} ({result.counts[path.name][n]:,} keys)" for n in numbers)
+            log(f"{path.name} stays: it is the last backup before a sudden loss in database {keys}")
+        elif path.name not in kept:
+            path.unlink(missing_ok=True)
+    return replace(
+        result,
+        counts={file: counts for file, counts in result.counts.items() if file in kept},
+        losses={file: numbers for file, numbers in result.losses.items() if file in kept},
+    )

@@ -1,0 +1,136 @@
+"""The data to restore: their file, and whether the Redis of a node can take them."""
+
+import bz2
+import gzip
+import lzma
+import shutil
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from redis_ha import encryption
+from redis_ha.backup import append_only, rdb, trial
+from redis_ha.backup.append_only import AppendOnlyFiles
+from redis_ha.backup.rdb import BackupFile
+from redis_ha.cluster.redis_replies import MIB
+from redis_ha.errors import Diagnosis, RedisHaError, Unwritable
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+from redis_ha.provision.capacity import database_refusal
+from redis_ha.text import last_line, printable
+
+Source = BackupFile | AppendOnlyFiles
+COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
+    b"\x1f\x8b": gzip.open,
+    b"BZh": bz2.open,
+    b"\xfd7zXZ": lzma.open,
+}
+"""How to read a file, by its first bytes."""
+UNCHANGED = "nothing was changed"
+
+
+@contextmanager
+def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
+    """Find the data at a path. A file is decrypted and unpacked for the time of the block.
+
+    Args:
+        key: where the private key for an encrypted file is.
+
+    Raises:
+        RedisHaError: they are no data of Redis, are not complete, or cannot be decrypted.
+    """
+    if path.exists() and not path.is_file() and not path.is_dir():
+        raise RedisHaError(f"{path} is no file and no folder")
+    with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
+        plain, suffix = path, ".aof" if ".aof" in path.suffixes[-3:-1] else ""
+        if plain.is_file() and encryption.is_encrypted(plain):
+            encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
+        if plain.is_file():
+            plain = _unpacked(plain, Path(folder, f"unpacked{suffix}"), path)
+        yield append_only.read(plain) or _snapshot(plain, path)
+
+
+def _start(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(max(map(len, rdb.MAGIC)))
+
+
+def _unpacked(path: Path, target: Path, given: Path) -> Path:
+    """Return a file without compression. Other content than data of Redis is not unpacked."""
+    start = _start(path)
+    if not (opener := next((COMPRESSED[key] for key in COMPRESSED if start.startswith(key)), None)):
+        return path
+    try:
+        with opener(path) as packed, target.open("wb") as file:
+            file.write(start := packed.read(rdb.CHUNK))
+            if start.startswith((*rdb.MAGIC, *append_only.STARTS)):
+                shutil.copyfileobj(packed, file, rdb.CHUNK)
+    except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
+        if isinstance(error, OSError) and error.errno:
+            raise Unwritable("", str(target), str(error.strerror)) from None
+        raise RedisHaError(f"{given} cannot be unpacked: {error}") from None
+    return target
+
+
+def _snapshot(path: Path, given: Path) -> BackupFile:
+    if not _start(path).startswith(rdb.MAGIC):
+        raise RedisHaError(
+            f"{given} is no snapshot of Redis (RDB) and no append-only file",
+            fix="name such a file, as it is or packed with gzip, bzip2 or xz",
+        )
+    if not rdb.is_snapshot(path):
+        raise RedisHaError(f"{given} is not complete")
+    return BackupFile(path, path.stat().st_size, None)
+
+
+def files_of(source: Source) -> tuple[Path, ...]:
+    """Return the files that Redis loads."""
+    return source.files if isinstance(source, AppendOnlyFiles) else (source.path,)
+
+
+def upload(environment: Environment, node: Node, source: Source, folder: str, log: Log) -> None:
+    """Copy data to a folder of a node, and load them into a temporary server there.
+
+    Raises:
+        RedisHaError: the node's Redis cannot load them, or would lose some of their keys.
+    """
+    files = trial.copy(files_of(source), node, folder, sudo=True)
+    manifest = source.manifest if isinstance(source, AppendOnlyFiles) else ""
+    databases = environment.topology.redis.databases
+    loaded = trial.load_on(node, files, databases, manifest)
+    if loaded.obstacle or (loaded.error and manifest):
+        _run_checker(node, source, folder)  # it names the position of a damage
+    if loaded.error:
+        raise RedisHaError(f"cannot load the data: {loaded.error}", server=node.name, fix=UNCHANGED)
+    if reason := database_refusal(databases, loaded.counts):
+        raise RedisHaError(reason, fix=UNCHANGED)
+    limits = (loaded.maxmemory, environment.topology.redis.maxmemory_bytes)
+    if (limit := min(filter(None, limits), default=0)) and loaded.used_memory > limit:
+        raise RedisHaError(_too_large(loaded, limit))
+    if loaded.obstacle:
+        log(f"{node.name}: the data are checked, but not loaded: {printable(loaded.obstacle)}")
+    else:
+        keys, memory = sum(loaded.counts.values()), loaded.used_memory / MIB
+        log(f"{node.name}: a temporary server has loaded {keys:,} keys in {memory:,.1f} MiB")
+
+
+def _too_large(loaded: trial.Trial, limit: int) -> Diagnosis:
+    size = f"{'at least ' if loaded.obstacle else ''}{loaded.used_memory / MIB:,.1f} MiB"
+    return Diagnosis(
+        f"the data take {size} of memory, and `maxmemory` is {limit / MIB:,.1f} MiB",
+        fix=f"{UNCHANGED}: raise `redis.maxmemory`, run `{CMD} up`, and repeat the command",
+    )
+
+
+def _run_checker(node: Node, source: Source, folder: str) -> None:
+    """Check the files on a node with `redis-check-rdb` or `redis-check-aof`."""
+    if isinstance(source, AppendOnlyFiles):
+        append_only.check(source, lambda tool, name: trial.check_on(node, tool, f"{folder}/{name}"))
+    elif not (result := trial.check_on(node, trial.CHECK, f"{folder}/{source.path.name}")).ok:
+        reason = last_line(result.stdout + result.stderr)
+        raise RedisHaError(f"cannot load the data: {reason}", server=node.name, fix=UNCHANGED)

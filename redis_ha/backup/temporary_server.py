@@ -1,0 +1,168 @@
+"""Load data into a temporary server, and print the fields of `trial.Trial` as JSON.
+
+This program also runs on nodes: Python 3.9, standard library only. The server has no port, and is a
+replica without a master, so it neither evicts nor expires keys.
+"""
+
+from __future__ import annotations
+
+import argparse
+import glob
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Any
+
+DATA_SETTINGS = re.compile(
+    r"\s*(databases|maxmemory|loadmodule|rename-command|rdbchecksum|sanitize-dump-payload"
+    r"|proto-max-bulk-len|list-compress-depth|hll-\S+|(hash|list|set|zset|stream-node)-max-\S+)\s",
+    re.IGNORECASE,
+)
+"""The lines of a configuration that decide whether data load, and how much memory they take."""
+SOCKET, LOG = "socket", "log"
+OWN_SETTINGS = (
+    *("port 0", f"unixsocket {SOCKET}", "replicaof 127.0.0.1 0"),
+    *('save ""', "aof-load-truncated no"),
+)
+STARTED = "Server initialized"
+LOG_WARNING = re.compile(r"^\d+:\w .*? # (?!WARNING|Warning)(.+)", re.MULTILINE)
+WRONG_DATABASE = "DB index is out of range"
+"""The server only logs this, and applies the next commands of the file to another database."""
+MEMORY_SHARE = 0.75
+"""The share of the machine's available memory that the server may take."""
+REPLY_S, INTERVAL_S = 600, 0.02
+Info = dict[str, str]
+
+
+def parse_options() -> argparse.Namespace:
+    """Return the options of the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("files", nargs="+", type=Path, help="a snapshot, or append-only files")
+    parser.add_argument("--manifest", help="the lines that name the append-only files")
+    parser.add_argument("--server", required=True, help="the program")
+    parser.add_argument("--databases", required=True, help="unless the configuration has a number")
+    parser.add_argument("--config", type=Path, help="the configuration of the real server")
+    parser.add_argument("--account", help="USER:GROUP of the server; it gets the files")
+    parser.add_argument("--memory", type=float, default=spare_memory(), help="a limit in bytes")
+    return parser.parse_args()
+
+
+def spare_memory() -> float:
+    """Return the bytes that the server may take without harm to other programs."""
+    with suppress(OSError):
+        if kib := re.search(r"MemAvailable: +(\d+)", Path("/proc/meminfo").read_text()):
+            return int(kib[1]) * 1024 * MEMORY_SHARE
+    return float("inf")
+
+
+def data_settings(config: Path | None) -> Iterator[str]:
+    """Yield the `DATA_SETTINGS` of a file and of the files that it includes."""
+    if config is None or not config.is_file():
+        return
+    for line in config.read_text(errors="replace").splitlines():
+        if DATA_SETTINGS.match(line):
+            yield line
+        elif line.lower().split()[:1] == ["include"]:
+            for path in sorted(glob.glob(shlex.split(line)[1])):  # noqa: PTH207 - it is absolute
+                yield from data_settings(Path(path))
+
+
+def start(options: argparse.Namespace, stack: ExitStack) -> subprocess.Popen[bytes]:
+    """Start the server in a new folder, which becomes the current one.
+
+    It gets the files open, because their folder is private.
+    """
+    files = [stack.enter_context(path.open("rb")) for path in options.files]
+    lines = [f"databases {options.databases}", *data_settings(options.config), *OWN_SETTINGS]
+    server = Path(shutil.which(options.server) or options.server).absolute()
+    os.chdir(stack.enter_context(tempfile.TemporaryDirectory(prefix="redis-ha-try.")))
+    data = Path("appendonlydir" if options.manifest else ".")
+    data.mkdir(exist_ok=True)
+    for file, path in zip(files, options.files):  # noqa: B905 - Python 3.9
+        (data / (path.name if options.manifest else "dump.rdb")).symlink_to(
+            f"/dev/fd/{file.fileno()}"
+        )
+    if options.manifest:
+        (data / "appendonly.aof.manifest").write_text(options.manifest)
+        lines.append("appendonly yes")
+    Path("server.conf").write_text("\n".join([*lines, ""]))
+    return subprocess.Popen(
+        [server, "server.conf"],
+        stdin=subprocess.DEVNULL,
+        stdout=stack.enter_context(Path(LOG).open("wb")),
+        stderr=subprocess.STDOUT,
+        pass_fds=[file.fileno() for file in files],
+        **hand_over(options.account),
+    )
+
+
+def hand_over(account: str | None) -> dict[str, Any]:
+    """Give the current folder to an account; return the options of a process that runs as it."""
+    if not account:
+        return {}
+    user, group = account.split(":")
+    for path in (Path(), *Path().rglob("*")):
+        shutil.chown(path, user, group)
+    return {"user": user, "group": group, "extra_groups": []}
+
+
+def read_info() -> Info:
+    """Return INFO of the server, empty if it does not answer."""
+    with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(REPLY_S)
+        connection.connect(SOCKET)
+        connection.sendall(b"INFO\r\n")
+        with connection.makefile("rb") as stream:
+            text = stream.read(int(stream.readline()[1:])).decode(errors="replace")
+        return dict(re.findall(r"^(\w+):(.*)\r$", text, re.MULTILINE))
+    return {}
+
+
+def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
+    """Wait until the server has loaded the data, refuses them, or takes too much memory."""
+    info: Info = {}
+    while server.poll() is None:
+        info = read_info() or info
+        if info.get("loading") == "0" or int(info.get("used_memory", 0)) > memory:
+            break
+        time.sleep(INTERVAL_S)
+    log = Path(LOG).read_text(errors="replace")
+    if WRONG_DATABASE in log:
+        return {"error": "they use more databases than the server has"}
+    sizes = {name: info.get(name, 0) for name in ("used_memory", "maxmemory")}
+    if info.get("loading") == "0" and int(sizes["used_memory"]) <= memory:
+        databases = (name for name in info if re.fullmatch(r"db\d+", name))
+        counts = {name[2:]: re.findall(r"\d+", info[name])[0] for name in databases}
+        return {**sizes, "counts": counts}
+    if server.returncode in (None, -signal.SIGKILL):
+        return {**sizes, "obstacle": "the machine has too little free memory"}
+    if warning := LOG_WARNING.search(log.partition(STARTED)[2]):
+        return {"error": warning[1]}
+    return {"obstacle": f"the server does not start: {log.strip()[-200:]}"}
+
+
+def main() -> None:
+    """Print the result, and leave no server and no folder."""
+    options = parse_options()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    with suppress(OSError):  # without memory the kernel kills this server, and not the real one
+        Path("/proc/self/oom_score_adj").write_text("1000")
+    with ExitStack() as stack:
+        server = stack.enter_context(start(options, stack))
+        stack.callback(server.kill)
+        json.dump(watch(server, options.memory), sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,101 @@
+"""Judge data by loading them into a temporary server, on this machine or on a node."""
+
+import shlex
+import shutil
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from pydantic import TypeAdapter
+
+from redis_ha import proc
+from redis_ha.errors import ProviderError
+from redis_ha.nodes import TRANSFER_S, Node
+from redis_ha.proc import Result
+from redis_ha.providers.local import find_tool, locate_server
+from redis_ha.roles.redis import ACCOUNT
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.text import last_line
+
+PROGRAM = Path(__file__).with_name("temporary_server.py")
+CHECK = "redis-check-rdb"
+NODE_PYTHON = "/usr/bin/python3"
+Counts = dict[int, int]
+"""The number of keys in each database that has any."""
+
+
+@dataclass(frozen=True)
+class Trial:
+    """What a temporary server makes of data.
+
+    Args:
+        error: why it refuses them.
+        obstacle: why it could not try, or not to the end. This says nothing about the data.
+        used_memory: the bytes that it has taken so far.
+        maxmemory: the limit in the configuration of the node, 0 for none.
+    """
+
+    error: str = ""
+    obstacle: str = ""
+    counts: Counts = field(default_factory=dict)
+    used_memory: int = 0
+    maxmemory: int = 0
+
+
+def load_here(snapshot: Path, databases: int) -> Trial:
+    """Load a snapshot with the server of this machine."""
+    try:
+        options = (f"--server={locate_server()}", f"--databases={databases}", "--", str(snapshot))
+    except ProviderError:
+        return Trial(obstacle="this machine has no redis-server")
+    command = (sys.executable, "-I", str(PROGRAM), *options)
+    return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S))
+
+
+def load_on(node: Node, files: Sequence[str], databases: int, manifest: str = "") -> Trial:
+    """Load files of a node with the program and the settings of its Redis.
+
+    Args:
+        databases: their number, if the node has lost its configuration.
+        manifest: the lines that name append-only files; empty for a snapshot.
+    """
+    adopted = node.servers.adopted
+    account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
+    options = (
+        f"--server={node.processes.program('redis-server')}",
+        f"--config={node.path(node.processes.named(REDIS).config)}",
+        f"--databases={databases}",
+        f"--manifest={manifest}",
+        f"--account={account if node.is_machine else ''}",
+    )
+    python = NODE_PYTHON if node.is_machine else sys.executable
+    with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
+        command = (python, "-I", f"{folder}/{PROGRAM.name}", *options, *files)
+        return _read(node.run(*command, sudo=True, check=False, timeout_s=TRANSFER_S))
+
+
+def _read(result: Result) -> Trial:
+    if not result.ok:
+        return Trial(obstacle=last_line(result.stderr))
+    return TypeAdapter(Trial).validate_json(last_line(result.stdout))
+
+
+def check_on(node: Node, tool: str, path: str) -> Result:
+    """Run a checker on a file of a node. It needs no memory, and passes files that do not load."""
+    command = (node.processes.program(tool),) if node.is_machine else shlex.split(find_tool(tool))
+    return node.run(*command, path, sudo=True, check=False, timeout_s=TRANSFER_S)
+
+
+def copy(paths: Sequence[Path], node: Node, folder: str, *, sudo: bool = False) -> list[str]:
+    """Copy files of any size to a folder of a node; return their paths there.
+
+    Raises:
+        CommandFailed: the node cannot write them.
+    """
+    for path in paths:
+        with path.open("rb") as file:
+            command = ("dd", f"of={folder}/{path.name}", "bs=1M", "status=none")
+            node.feed(partial(shutil.copyfileobj, file), *command, sudo=sudo).checked(node.name)
+    return [f"{folder}/{path.name}" for path in paths]

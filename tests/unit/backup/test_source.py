@@ -1,0 +1,135 @@
+"""The data to restore: files as people have them, and what a real server makes of them."""
+
+import bz2
+import gzip
+import json
+import lzma
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from redis_ha import proc
+from redis_ha.backup import source, trial
+from redis_ha.encryption import Key
+from redis_ha.errors import RedisHaError
+from redis_ha.providers import local
+from tests.unit import builders
+
+EMPTY = b"REDIS0009\xff" + bytes(8)
+
+
+def commands(*lines):
+    """Return an append-only file."""
+    parts = (
+        [f"*{len(words)}", *(f"${len(w)}\r\n{w}" for w in words)] for words in map(str.split, lines)
+    )
+    return "".join(f"{line}\r\n" for part in parts for line in part).encode()
+
+
+@pytest.fixture
+def upload(tmp_path, monkeypatch):
+    """Return a function that gives data to a local node, and returns what it logs."""
+    environment = builders.folders(tmp_path)
+    builders.make_folders(environment)
+    node, programs = environment.nodes["redis1"], tmp_path / "programs"
+    programs.mkdir()
+    (programs / "redis-server").symlink_to(local.locate_server())
+    monkeypatch.setenv("PATH", f"{programs}{os.pathsep}{os.environ['PATH']}")
+
+    def run(content, config=""):
+        Path(node.path("/etc/redis/redis.conf")).write_text(config)
+        (path := tmp_path / "data").write_bytes(content)
+        lines = []
+        with source.opened(path, Key()) as data, node.upload({}) as folder:
+            source.upload(environment, node, data, folder, lines.append)
+        return "\n".join(lines)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("content", "reason"),
+    [
+        (b"", "is no snapshot"),
+        (b"# a text", "is no snapshot"),
+        (EMPTY[:-3], "is not complete"),
+        (gzip.compress(bytes(1 << 22)), "is no snapshot"),
+        (gzip.compress(EMPTY)[:-5], "cannot be unpacked"),
+        (b"BZh and a text", "cannot be unpacked"),
+    ],
+    ids=["empty", "text", "cut", "packed zeros", "cut gzip", "no bzip2"],
+)
+def test_wrong_file_is_an_error_of_the_user(tmp_path, content, reason):
+    (path := tmp_path / "dump.rdb").write_bytes(content)
+    with pytest.raises(RedisHaError, match=f"^{path} {reason}") as error:
+        source.opened(path, Key()).__enter__()
+    assert error.value.exit_status == 2
+
+
+def test_pipe_is_not_read(tmp_path):
+    os.mkfifo(path := tmp_path / "pipe")
+    with pytest.raises(RedisHaError, match="is no file"):
+        source.opened(path, Key()).__enter__()
+
+
+@pytest.mark.parametrize("packer", [gzip, bz2, lzma])
+@pytest.mark.parametrize("content", [EMPTY, commands("SET a b")], ids=["snapshot", "append-only"])
+def test_packed_file_is_unpacked_for_a_time(tmp_path, packer, content):
+    (path := tmp_path / "dump.rdb.gz").write_bytes(packer.compress(content))
+    with source.opened(path, Key()) as data:
+        assert data.path.read_bytes() == content
+    assert not data.path.exists()
+
+
+def test_keys_are_counted_in_all_databases(upload, write_snapshot):
+    assert "has loaded 3 keys" in upload(write_snapshot("MSET a 1 b 2", "SELECT 15", "SET c 3"))
+    assert "has loaded 1 keys" in upload(commands("SET a 1", "SET b 2", "DEL a"))
+
+
+def test_server_touches_nothing_that_the_configuration_names(upload, write_snapshot, tmp_path):
+    config = f"dir {tmp_path}/missing\nlogfile {tmp_path}/log\nrequirepass secret\nappendonly yes\n"
+    assert "has loaded 1 keys" in upload(write_snapshot("SET a 1"), config)
+    assert not (tmp_path / "log").exists()
+
+
+@pytest.mark.parametrize(
+    ("content", "reason"),
+    [
+        (lambda write: write("SELECT 20", "SET a 1"), "more than 16 databases"),
+        (lambda write: write("SET a before").replace(b"before", b"BEFORE"), "Wrong RDB checksum"),
+        (lambda _: b"REDIS0079\xff" + bytes(8), "Can't handle RDB format version 79"),
+        (lambda _: b"REDIS0009\x07\x01a\x81" + bytes(8) + b"\0\xff" + bytes(8), "module"),
+        (lambda _: commands("SET a 1", "SELECT 20", "FLUSHDB"), "more databases than"),
+        (lambda _: commands("JSON.SET a $ 1"), "JSON.SET"),
+        (lambda _: commands("SET a b", "SET a b")[:-4], "not complete after 27 of 50 bytes"),
+        (lambda write: write("SET a 1", "SETRANGE large 30000000 x"), "`maxmemory` is 20.0 MiB"),
+    ],
+    ids=["database", "checksum", "format", "module", "flush", "command", "cut", "memory"],
+)
+def test_data_that_the_node_cannot_take_are_refused(upload, write_snapshot, content, reason):
+    with pytest.raises(RedisHaError, match=reason) as error:
+        upload(content(write_snapshot), "maxmemory 20mb\n")
+    assert error.value.exit_status == 2
+
+
+def test_included_settings_and_the_inventory_both_count(upload, write_snapshot, tmp_path):
+    (tmp_path / "more.conf").write_text("databases 64\n")
+    with pytest.raises(RedisHaError, match=r"removes databases with keys \(20\)"):
+        upload(write_snapshot("SELECT 20", "SET a 1"), f"include {tmp_path}/*.conf\n")
+
+
+def test_checker_judges_where_no_server_can_start(upload, write_snapshot, monkeypatch):
+    monkeypatch.setattr(trial, "load_on", lambda *_: trial.Trial(obstacle="no Python"))
+    content = write_snapshot("SET a before")
+    assert upload(content).endswith("checked, but not loaded: no Python")
+    with pytest.raises(RedisHaError, match="cannot load the data"):
+        upload(content.replace(b"before", b"BEFORE"))
+
+
+def test_server_ends_before_the_machine_has_no_memory(tmp_path):
+    (path := tmp_path / "dump.rdb").write_bytes(EMPTY)
+    options = (f"--server={local.locate_server()}", "--databases=1", "--memory=1")
+    result = proc.run(sys.executable, "-I", str(trial.PROGRAM), *options, str(path))
+    assert "too little free memory" in json.loads(result.stdout)["obstacle"]
