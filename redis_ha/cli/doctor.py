@@ -8,7 +8,7 @@ from rich.text import Text
 
 from redis_ha.cli.output import coloured, print_json, show, table, verdict
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
-from redis_ha.doctor.finding import Finding, Requirement, failures
+from redis_ha.doctor.finding import FAILOVER, WARNING, Finding, Requirement, failures
 from redis_ha.errors import CheckFailed
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
     requirements = run.doctor_report(environment, snapshot)
     findings = run.examine_settings(environment, snapshot)
     missing = [f"missing: {item.name}" for item in requirements if item.is_blocking]
-    problems = "; ".join([*missing, *failures(findings)])
+    problems = "; ".join([*dict.fromkeys(missing), *failures(findings)])
     if json:
         print_json(
             [*(item.as_json() for item in requirements), *(item.as_json() for item in findings)]
@@ -44,7 +44,10 @@ def doctor(environment: Environment, json: bool = False) -> None:
     else:
         verdict(problems or "nothing is missing, no setting is wrong", good=not problems)
         needed = [item for item in requirements if item.needed]
-        others = [item for item in requirements if not item.needed]
+        of_set = [item for item in requirements if item.name in (FAILOVER, WARNING)]
+        others = [item for item in requirements if not item.needed and item not in of_set]
+        if of_set:
+            show(requirements_table("Servers", of_set))
         show(requirements_table(f"Needed by {environment.choice.name} nodes", needed))
         if findings:
             show(settings_table(findings))

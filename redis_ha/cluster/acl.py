@@ -99,9 +99,38 @@ def passwords(rules: Rules) -> Rules:
 
 
 def accepts(lines: Iterable[str], settings: Mapping[str, str]) -> bool:
-    """Say whether a server with these users accepts the login of a replica with these settings."""
-    rules = parse_users(lines).get(settings.get("masteruser") or DEFAULT_USER[1], frozenset())
-    return bool({"nopass", hashed(settings.get("masterauth", ""))} & rules)
+    """Say whether a server with these users lets a replica with these settings log in and copy.
+
+    Without a password a replica does not log in. AUTH without a user fails if none is needed.
+    """
+    password = settings.get("masterauth", "")
+    user = settings.get("masteruser", "") if password else ""
+    rules = parse_users(lines).get(user or DEFAULT_USER[1], frozenset())
+    is_valid = bool(user or not password) if "nopass" in rules else hashed(password) in rules
+    return is_valid and "on" in rules and not _denies(rules, "psync")
+
+
+VOTE = "sentinel|is-master-down-by-addr"
+
+
+def denies_vote(lines: Iterable[str], peer: Mapping[str, str]) -> bool:
+    """Say whether a Sentinel with these users denies its vote to one with these settings."""
+    rules = parse_users(lines).get(peer.get("sentinel-user") or DEFAULT_USER[1])
+    return bool("sentinel-user" in peer and rules and _denies(rules, VOTE))
+
+
+def _denies(rules: Rules, command: str) -> bool:
+    """Say whether rules deny an administrative command. The most specific rule decides."""
+    levels = ((command,), command.split("|")[:1], ("@admin", "@dangerous", "@slow"), ("@all",))
+    for names in levels:
+        if signs := {rule[0] for rule in rules if rule[0] in "+-" and rule[1:] in names}:
+            return "+" not in signs
+    return True
+
+
+def is_open(lines: Iterable[str]) -> bool:
+    """Say whether a server with these users needs no password."""
+    return "nopass" in parse_users(lines).get(DEFAULT_USER[1], ())
 
 
 def user_rights(rules: Rules) -> Rules:

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, NoReturn, cast
 
-from redis_ha.cluster import health, peers, query
+from redis_ha.cluster import health, peers, query, replication
 from redis_ha.cluster.client import connection, send
 from redis_ha.cluster.sentinel import SentinelClient, SentinelInfo, pairs
 from redis_ha.cluster.state import UNREACHABLE, RedisState, Snapshot, UnexpectedServer
@@ -391,8 +391,6 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
         master: the master that lists it as connected.
     """
     priority = node.running_priority
-    if priority is None and node.info:
-        priority = node.info.get("slave_priority")
     refusal = node.refusal and by_hand(node.refusal)
     if node.is_locked:
         refusal = Diagnosis(
@@ -406,7 +404,6 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
     return replace(
         node,
         priority=node.priority if priority is None else priority,
-        running_priority=priority,
         follows=master.address if master and node.follows else node.follows,
         refusal=refusal,
     )
@@ -419,6 +416,8 @@ BY_HAND = {
     "few_replicas": "start the missing replicas",
     "memory": "raise `maxmemory` or delete keys",
     "network": "look at the network and its firewalls",
+    "replica_login": "set `masteruser` and `masterauth` there, for a user with the right to PSYNC",
+    "standby_setting": "set it as on the master",
     "own_rights": "log in as a user who has it (--user, --sentinel-user)",
     "password": "",
     "protected_mode": "set a password there, or run this command on that machine",
@@ -437,15 +436,15 @@ def by_hand(diagnosis: Diagnosis, fixes: Mapping[str, str] = BY_HAND) -> Diagnos
 def diagnose(existing: ExistingSet, snapshot: Snapshot) -> list[Diagnosis]:
     """Return all problems of an existing set."""
     return [
-        *map(by_hand, health.diagnose_servers(snapshot)),
+        *map(by_hand, (*health.diagnose_servers(snapshot), *health.hidden_problems(snapshot))),
         *_no_candidate(snapshot),
         *(_remembered_problem(existing, snapshot, server) for server in remembered(snapshot)),
     ]
 
 
 def problems(existing: ExistingSet, snapshot: Snapshot) -> list[str]:
-    """Return the result of `diagnose` in words."""
-    return [*map(str, diagnose(existing, snapshot))]
+    """Return in words what prevents an adoption: all problems, and renamed commands."""
+    return [*map(str, (*diagnose(existing, snapshot), *health.renamed_commands(snapshot)))]
 
 
 def require_master(existing: ExistingSet) -> None:
@@ -499,6 +498,8 @@ def _remembered_problem(
     name, kind = f"{server.kind} {server.address}", REMEMBERED[server.kind]
     if server.lives:
         problem = "answers the Sentinels, but the master does not list it as connected"
+        if server.kind == "replica" and (cause := replication.master_cause(snapshot.masters[0])):
+            problem += f": {cause}"
         return Diagnosis(problem, name, kind=kind)
     problem = "is remembered, does not answer"
     if server.kind == "Sentinel":

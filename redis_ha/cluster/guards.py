@@ -3,32 +3,56 @@
 The rules are those of the guard itself.
 """
 
-from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
+from redis_ha.cluster.acl import client_fields
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.redis_replies import key_count
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each, run_each
+from redis_ha.errors import Diagnosis
 from redis_ha.guard import mark, rules
 from redis_ha.guard.disk import ALARM
 from redis_ha.guard.survey import REPORTS
-from redis_ha.guard.view import Sentinel, Server, View
+from redis_ha.guard.view import Report, Sentinel, Server, View
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.roles.guard import REPLACED
 from redis_ha.text import printable
 
+REPLACED_DATA = "replaced_data"
+ACKNOWLEDGE = f"check, then `{CMD} heal --acknowledge`"
+LOW_DISK = 5
+"""The percent of free disk space from which there is a warning."""
+HANG_S = 5
+"""A guard that has sent no command for this long hangs. It sends several in a second."""
+
 
 @dataclass(frozen=True)
 class GuardedSet:
-    """The servers with their marks and the reports of their guards."""
+    """The servers with their marks and the reports of their guards.
+
+    Args:
+        idle_s: by node, the seconds since the last command of its guard.
+    """
 
     snapshot: Snapshot
     view: View
+    idle_s: Mapping[str, int] = field(default_factory=dict)
+
+    @property
+    def reports(self) -> dict[str, Report]:
+        """Return the reports of the guards by node."""
+        return {name: server.report for name, server in self.servers.items() if server.report}
+
+    @property
+    def unguarded(self) -> list[str]:
+        """Return the servers that answer, and whose guard is not connected or hangs."""
+        return [name for name in self.servers if self.idle_s.get(name, HANG_S) >= HANG_S]
 
     @property
     def servers(self) -> dict[str, Server]:
@@ -100,10 +124,11 @@ def utc(epoch_s: float) -> str:
 def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
     """Ask the servers of a snapshot for their marks and the reports of their guards."""
     states = sorted((one for one in snapshot.nodes if one.info), key=lambda one: one.priority)
-    servers = run_each(states, lambda state: _read_server(environment, state))
+    replies = run_each(states, lambda state: _read_server(environment, state))
+    answers = {one.name: reply for one in states if isinstance(reply := replies[one.name], tuple)}
     addresses = {state.name: state.address for state in snapshot.nodes}
     view = View(
-        servers=tuple(one for state in states if isinstance(one := servers[state.name], Server)),
+        servers=tuple(server for server, _ in answers.values()),
         size=len(snapshot.nodes),
         min_replicas=environment.topology.redis.min_replicas_to_write,
         sentinels=tuple(
@@ -114,10 +139,12 @@ def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
         sentinel_count=len(snapshot.sentinels),
         is_durable=environment.topology.redis.is_append_only,
     )
-    return GuardedSet(snapshot, view)
+    idle_s = {name: min(times_s) for name, (_, times_s) in answers.items() if times_s}
+    return GuardedSet(snapshot, view, idle_s)
 
 
-def _read_server(environment: Environment, state: RedisState) -> Server:
+def _read_server(environment: Environment, state: RedisState) -> tuple[Server, list[int]]:
+    """Return a server, and for how many seconds the connections of its guard have been idle."""
     with redis_client(environment, environment.node(state.name)) as client:
         pipeline = client.pipeline(transaction=False)
         send(pipeline, "CLIENT", "LIST")
@@ -125,7 +152,47 @@ def _read_server(environment: Environment, state: RedisState) -> Server:
             send(pipeline, *mark.READ)
         clients, *marks = pipeline.execute(raise_on_error=False)
     text = next((reply for reply in marks if isinstance(reply, str)), None)
-    return Server.of(state.address, state.info, text, REPORTS.findall(str(clients)))
+    own = map(client_fields, filter(REPORTS.search, str(clients).splitlines()))
+    server = Server.of(state.address, state.info, text, REPORTS.findall(str(clients)))
+    return server, [int(fields.get("idle", 0)) for fields in own]
+
+
+def guard_problems(guarded: GuardedSet, running: Collection[str] | None) -> Iterator[Diagnosis]:
+    """Yield guards that do not work, the reason for a wait, and alarms about replaced data.
+
+    Args:
+        running: the nodes whose guard runs, None if unknown. Then only these are checked.
+    """
+    for name in guarded.unguarded:
+        if running is not None and name not in running:
+            continue
+        if name in guarded.idle_s:
+            problem = f"guard hangs: it has sent no command for {guarded.idle_s[name]} s"
+            fix = "its watchdog restarts it within seconds"
+        else:
+            problem = f"guard {'runs and ' if running else ''}does not watch its Redis"
+            fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` gives it its files and rights"
+        yield Diagnosis(problem, node=name, fix=fix, kind="unguarded", is_temporary=True)
+    yield from (Diagnosis(reason, kind="waiting") for reason in wait_reasons(guarded))
+    for name, report in guarded.reports.items():
+        if report.alarms:
+            problem = "a copy of the master has replaced data: confirmed writes may be among them"
+            yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=REPLACED_DATA)
+
+
+def guard_warnings(guarded: GuardedSet) -> Iterator[Diagnosis]:
+    """Yield disks that are nearly full, and replicas that an operator has excluded."""
+    for name, report in guarded.reports.items():
+        if 0 <= report.free <= LOW_DISK:
+            problem = f"the disk with its data is {100 - report.free} % full"
+            fix = "make room, for Redis refuses writes on a full disk"
+            yield Diagnosis(problem, node=name, fix=fix, kind="low_disk")
+    excluded = {name for name, report in guarded.reports.items() if not report.is_eligible}
+    for replica in guarded.snapshot.replicas:
+        if replica.priority and replica.name in excluded:
+            problem = "runs with `replica-priority` 0, and is never promoted"
+            fix = "`CONFIG SET replica-priority 100` there ends that"
+            yield Diagnosis(problem, replica.name, replica.name, fix, "excluded")
 
 
 def wait_reasons(guarded: GuardedSet) -> Iterator[str]:
@@ -156,11 +223,15 @@ class ReplacedData:
     name: str
     is_alarm: bool
 
+    @property
+    def diagnosis(self) -> Diagnosis:
+        problem, fix = f"a copy of the master has replaced data, which are kept as {self.name}", ""
+        if self.is_alarm:
+            problem, fix = f"{problem}: confirmed writes may be among them", ACKNOWLEDGE
+        return Diagnosis(problem, node=self.node, fix=fix, kind=REPLACED_DATA)
+
     def __str__(self) -> str:
-        text = f"{self.node}: a copy of the master has replaced data, which are kept as {self.name}"
-        if not self.is_alarm:
-            return text
-        return f"{text}: confirmed writes may be among them; check, then `{CMD} heal --acknowledge`"
+        return str(self.diagnosis)
 
     def as_json(self) -> dict[str, Any]:
         """Return its entry in the record of `status`."""

@@ -6,7 +6,7 @@ from dataclasses import asdict, replace
 from typing import Any
 
 from redis_ha import version
-from redis_ha.cluster import peers
+from redis_ha.cluster import acl, peers, redis_replies, replication
 from redis_ha.cluster.state import (
     KnownServer,
     MissingPermission,
@@ -23,6 +23,9 @@ SOON_S = 3.0
 RECONNECTS_S = 15.0
 """The time that all Sentinels need to reconnect after a start."""
 PROVISION = f"`{CMD} provision` sets it"
+RENAMED = "renamed_command"
+STALE_FACTOR = 10
+"""Sentinel promotes no replica that lost its master this many down-after before Sentinel did."""
 
 
 def blockers(snapshot: Snapshot) -> Iterator[Diagnosis]:
@@ -36,7 +39,7 @@ def blockers(snapshot: Snapshot) -> Iterator[Diagnosis]:
 def cluster_blockers(snapshot: Snapshot) -> Iterator[Diagnosis]:
     """Yield missing permissions, duplicate Sentinel ids and wrong Sentinel settings."""
     for node in snapshot.nodes:
-        yield from _missing_rights(node)
+        yield from _missing_rights(node, denials(node, snapshot))
     for sentinels in _with_same_myid(snapshot):
         yield Diagnosis(
             "have the same myid and count as one",
@@ -65,21 +68,37 @@ def _about(state: RedisState | SentinelState, kind: str, problem: str, fix: str 
     return Diagnosis(problem, state.name, state.name, fix, kind)
 
 
-def _missing_rights(node: RedisState) -> Iterator[Diagnosis]:
-    unknown = [permission for permission in node.denials if permission.is_unknown]
-    if unknown:
+def denials(node: RedisState, snapshot: Snapshot) -> list[MissingPermission]:
+    """Return the commands that Sentinels cannot run on a Redis for certain.
+
+    Existing Sentinels may have the new name of a renamed command, and no reply tells that.
+    """
+    return [denial for denial in node.denials if snapshot.watched or not denial.is_unknown]
+
+
+def renamed_commands(snapshot: Snapshot) -> Iterator[Diagnosis]:
+    """Yield the commands whose new names existing Sentinels must have."""
+    for node in snapshot.nodes:
+        if unknown := [denial for denial in node.denials if denial.is_unknown]:
+            problem = f"has no {_commands(unknown)} under this name"
+            fix = "check that each sentinel.conf has `sentinel rename-command` for it"
+            yield _about(node, RENAMED, problem, fix)
+
+
+def _missing_rights(node: RedisState, missing: list[MissingPermission]) -> Iterator[Diagnosis]:
+    if unknown := [permission for permission in missing if permission.is_unknown]:
         problem = f"has no {_commands(unknown)} for Sentinel, and takes part in no failover"
         fix = "take `rename-command` out of its redis.conf and restart it"
-        yield _about(node, "renamed_command", problem, fix)
+        yield _about(node, RENAMED, problem, fix)
     by_effect = defaultdict(list)
-    for permission in node.denials:
+    for permission in missing:
         if not permission.is_unknown:
             by_effect[permission.user, permission.effect].append(permission)
-    for (user, effect), missing in by_effect.items():
-        problem = f"denies Sentinel's user {user} {_commands(missing)}, and {effect}"
-        rules = " ".join(permission.rule for permission in missing)
+    for (user, effect), denied in by_effect.items():
+        problem = f"denies Sentinel's user {user} {_commands(denied)}, and {effect}"
+        rules = " ".join(permission.rule for permission in denied)
         kind, fix = "user_rights", f"`ACL SETUSER {user} {rules}` there allows it"
-        if user == DEFAULT or missing[0].is_managed:
+        if user == DEFAULT or denied[0].is_managed:
             kind, fix = "sentinel_rights", f"`{CMD} provision` gives it all rights again"
         yield _about(node, kind, problem, fix)
 
@@ -96,12 +115,19 @@ def _with_same_myid(snapshot: Snapshot) -> list[list[SentinelState]]:
 
 
 def _redis_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
-    alive = {node.name: node for node in snapshot.nodes if not (node.has_error or node.denials)}
+    alive = {
+        node.name: node
+        for node in snapshot.nodes
+        if not (node.has_error or denials(node, snapshot))
+    }
     lost = {
         server.node: _has_refused_login(alive[server.node], server)
         for server in sentinel.servers_seen
         if server.node and server.node in alive and not server.is_usable
     }
+    if protected := ", ".join(name for name in lost if _is_protected(alive[name])):
+        problem = f"cannot use {protected}: protected mode refuses other machines"
+        return _about(sentinel, "protected", problem, "set a password there")
     return _connection_blocker(
         sentinel,
         lost,
@@ -110,6 +136,10 @@ def _redis_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | N
         "cannot use {names}, which answers: the network between them is cut, or a command that it "
         "needs is denied",
     )
+
+
+def _is_protected(node: RedisState) -> bool:
+    return node.settings.get("protected-mode") == "yes" and acl.is_open(node.users)
 
 
 def _peer_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
@@ -124,12 +154,14 @@ def _peer_blocker(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | No
         for peer in sentinel.peers_seen
         if peer.node and (peer.node, peer.port) in alive and not peer.is_usable
     }
+    others = [peer for peer in alive.values() if peer.name in lost]
+    mode = ", or they are in protected mode" * any(acl.is_open(peer.users) for peer in others)
     return _connection_blocker(
         sentinel,
         lost,
-        _has_just_started(sentinel, [peer for peer in alive.values() if peer.name in lost]),
+        _has_just_started(sentinel, others),
         "cannot log in to Sentinels {names}: its `sentinel-pass` is wrong",
-        "cannot reach Sentinels {names}, which answer: the network between them is cut",
+        "cannot reach Sentinels {names}, which answer: the network between them is cut" + mode,
     )
 
 
@@ -183,6 +215,7 @@ INTERNAL = {
     "denials",
     "follows",
     "info",
+    "is_held",
     "is_locked",
     "is_syncing",
     "refused_login_s",
@@ -202,12 +235,61 @@ def diagnose(snapshot: Snapshot) -> list[Diagnosis]:
     return [
         *(Diagnosis(text, kind="version") for text in version.too_old(snapshot.versions)),
         *diagnose_servers(snapshot),
+        *hidden_problems(snapshot),
         *peers.peer_problems(snapshot),
     ]
 
 
+def hidden_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
+    """Yield the problems that clients notice only after the loss of the master.
+
+    No wait depends on them: all servers work, and the command that repairs them has to run.
+    """
+    for node in snapshot.nodes:
+        if masters := ", ".join(refusing_masters(node, snapshot)):
+            problem = f"could not replicate from {masters}: its `masterauth` is refused there"
+            yield _about(node, "replica_login", problem, PROVISION)
+    for replica in snapshot.replicas:
+        if snapshot.master and (setting := _standby_setting(replica, snapshot)):
+            problem = f"would take no writes as master, because of its `{setting}`"
+            yield _about(replica, "standby_setting", problem, PROVISION)
+    for sentinel in snapshot.sentinels:
+        if any(acl.denies_vote(sentinel.users, peer.running) for peer in snapshot.sentinels):
+            fix = f"`{CMD} provision` gives their user all rights again"
+            problem = f"denies the other Sentinels `{acl.VOTE}`, and gives no vote"
+            yield _about(sentinel, "sentinel_rights", problem, fix)
+
+
+def refuses_login(master: RedisState, replica: RedisState) -> bool:
+    """Say whether it is certain that one server would not let another one copy."""
+    is_known = bool(master.users) and "masterauth" in replica.settings
+    return is_known and not acl.accepts(master.users, replica.settings)
+
+
+def refusing_masters(node: RedisState, snapshot: Snapshot) -> list[str]:
+    """Return the present and possible masters that refuse the login of a server."""
+    return [
+        other.name
+        for other in snapshot.nodes
+        if other is not node and (other.priority or other.role == "master")
+        if refuses_login(other, node)
+    ]
+
+
+def _standby_setting(replica: RedisState, snapshot: Snapshot) -> str | None:
+    """Return the setting that differs from the master's and would stop writes."""
+    master, name = snapshot.masters[0], "min-replicas-to-write"
+    if not replica.priority:
+        return None
+    allowed = max(len(snapshot.nodes) - len((master, replica)), int(master.settings.get(name, 0)))
+    if int(replica.settings.get(name, 0)) > allowed:
+        return name
+    differs = replica.info.get("maxmemory") != master.info.get("maxmemory")
+    return "maxmemory" if differs and redis_replies.memory_error(replica.info) else None
+
+
 def diagnose_servers(snapshot: Snapshot) -> list[Diagnosis]:
-    """Return the problems of servers, without old versions and unexpected servers."""
+    """Return why not all servers work."""
     if all(node.is_down for node in snapshot.nodes) and all(
         sentinel.error for sentinel in snapshot.sentinels
     ):
@@ -350,7 +432,9 @@ def _replica_problem(replica: RedisState, snapshot: Snapshot) -> Iterator[Diagno
     if replica.refusal:  # already a problem; it explains the link, for example while data load
         return
     if replica.link != "up":
-        yield Diagnosis(f"the link to its master is {replica.link}", node=replica.name, kind="link")
+        cause = master and replication.info_cause(master, replica)
+        problem = f"the link to its master is {replica.link}" + (f": {cause}" if cause else "")
+        yield Diagnosis(problem, node=replica.name, kind="link")
     elif not replica.is_in_sync:
         yield _about(replica, "lag", f"is not in sync ({replica.lag_bytes} bytes behind)")
 
@@ -363,7 +447,7 @@ def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis 
         kind, problem = "other_master", f"names {_master_name(sentinel, snapshot)} as master"
     elif sentinel.is_in_tilt:
         kind, problem = "tilt", "is in TILT: it watches and does not act"
-    elif blocker := sentinel_blocker(sentinel, snapshot):
+    elif blocker := sentinel_blocker(sentinel, snapshot) or _stale_replicas(sentinel, snapshot):
         return blocker
     elif not sentinel.quorum_ok and not peers.outnumber(sentinel):
         kind, problem = "no_quorum", "sees no quorum"
@@ -372,6 +456,29 @@ def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis 
     else:
         return None
     return _about(sentinel, kind, problem)
+
+
+def _stale_replicas(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
+    """Return why a Sentinel that has noticed the loss of the master late never replaces it.
+
+    Guards end this state by themselves.
+    """
+    master, name = sentinel.master_seen, sentinel.running.get("name")
+    ages_s = [replica.unlinked_s for replica in sentinel.replicas_seen if replica.is_usable]
+    if snapshot.watched or not (master and master.down_s and ages_s):
+        return None
+    late_s = min(ages_s) - master.down_s
+    if late_s * 1000 <= STALE_FACTOR * sentinel.settings["down-after-milliseconds"]:
+        return None
+    problem = (
+        f"promotes no replica: it noticed the loss of the master {late_s:.0f} s after them, as "
+        f"after TILT, and allows {STALE_FACTOR} times `down-after-milliseconds`"
+    )
+    fix = (
+        f"send it `SENTINEL SET {name} down-after-milliseconds {round(late_s * 200)}` and "
+        f"`SENTINEL FAILOVER {name}`, then set the old value"
+    )
+    return _about(sentinel, "stale_replicas", problem, fix)
 
 
 def _master_name(sentinel: SentinelState, snapshot: Snapshot) -> str | None:

@@ -1,22 +1,22 @@
 """Processes on the nodes: their state and version, and why they do not run, copy or write."""
 
-import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import asdict, dataclass, replace
 from itertools import chain
 from typing import Any
 
 from redis_ha import roles, version
-from redis_ha.cluster import acl
+from redis_ha.cluster import replication
+from redis_ha.cluster.health import refuses_login
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import RedisHaError, UnsupportedVersion
+from redis_ha.errors import Diagnosis, RedisHaError, UnsupportedVersion
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.roles.adopted import Adopted, is_adopted
 from redis_ha.roles.process import Process
-from redis_ha.roles.redis import NAME, NEWER_DUMP
+from redis_ha.roles.redis import NAME
 from redis_ha.version import Version
 from redis_ha.wait import poll
 
@@ -55,14 +55,21 @@ class ProcessState:
     error: str | None = None
 
     @property
-    def problem(self) -> str | None:
+    def diagnosis(self) -> Diagnosis | None:
         """Return the problem, None if it works or is optional."""
         if self.error:
-            return self.error
+            problem = self.error.removeprefix(f"{self.node}: ")
+            return Diagnosis(problem, node=self.node * (problem != self.error), kind="process")
         if self.state == RUNNING or roles.registry()[self.role].optional:
             return None
         word = "does not run" if self.state == STOPPED else "is not known to run"
-        return f"{self.node}: {self.process} {word}; `{CMD} provision.{self.role}` starts it"
+        fix = f"`{CMD} provision.{self.role}` starts it"
+        return Diagnosis(f"{self.process} {word}", node=self.node, fix=fix, kind="process_down")
+
+    @property
+    def problem(self) -> str | None:
+        """Return the same in words."""
+        return str(self.diagnosis) if self.diagnosis else None
 
     def as_json(self) -> dict[str, Any]:
         """Return its entry in the record of `status`."""
@@ -206,18 +213,30 @@ def upgrade_hint(environment: Environment) -> str:
 
 
 def stop_reasons(environment: Environment, snapshot: Snapshot) -> list[str]:
-    """Return why servers do not run and why links of replicas are down, one line for each.
+    """Return the result of `diagnose_stops` in words."""
+    return [*map(str, diagnose_stops(environment, snapshot))]
+
+
+def diagnose_stops(environment: Environment, snapshot: Snapshot) -> list[Diagnosis]:
+    """Return why servers do not run and why links of replicas are down.
 
     The result leaves out servers that run but do not answer, and nodes that take no commands.
     """
 
-    def stop_reason(silent: _ProcessOnNode) -> str | None:
+    def stop_reason(silent: _ProcessOnNode) -> Diagnosis | None:
         is_active = silent.node.units.is_active(silent.process.name)
-        return None if is_active else str(silent.node.why_down(silent.process.name))
+        return None if is_active else silent.node.why_down(silent.process.name)
 
     reasons = run_each(_silent_processes(environment, snapshot), stop_reason)
-    stopped = [reason for reason in reasons.values() if isinstance(reason, str)]
-    return [*stopped, *copy_reasons(environment, snapshot)]
+    stopped = [
+        replace(reason, kind=reason.kind or "start")
+        for reason in reasons.values()
+        if isinstance(reason, Diagnosis)
+    ]
+    return stopped + [
+        Diagnosis(f"cannot copy its master's data: {cause}", name, name, kind="copy")
+        for name, cause in copy_problems(environment, snapshot).items()
+    ]
 
 
 def _silent_processes(environment: Environment, snapshot: Snapshot) -> Iterator[_ProcessOnNode]:
@@ -231,72 +250,30 @@ def _silent_processes(environment: Environment, snapshot: Snapshot) -> Iterator[
 
 LINES = 200
 """The log lines to read. A replica tries every second and writes a few lines each time."""
-COPIED = re.compile(r"sync: Finished with success|Successful partial resync")
-"""A successful copy. Errors before it are over."""
-
-
-@dataclass(frozen=True)
-class CopyCause:
-    """A reason for a failed copy.
-
-    Args:
-        pattern: a regular expression for its log line.
-        text: the reason and the fix.
-    """
-
-    pattern: str
-    text: str
-
-
-CAUSES = (
-    CopyCause(
-        NEWER_DUMP,
-        "its server is older than its master and cannot read its data; install the master's "
-        "version there",
-    ),
-    CopyCause(r"No space left on device", "its disk is full; make room there"),
-    CopyCause(r"Read-only file system", "its file system is read-only; mount it for writing"),
-    CopyCause(
-        r"Permission denied",
-        f"it may not write its data folder; `{CMD} provision` repairs that",
-    ),
-)
 REFUSED = f"its master refuses its `masterauth`; `{CMD} provision` sets it"
 """The log cannot show this: the login of a held server fails as well."""
 
 
 def copy_problems(environment: Environment, snapshot: Snapshot) -> dict[str, str]:
     """Return by name why replicas have no link to their master, if the reason is known."""
-    unlinked = {
-        one.name: one for one in snapshot.replicas if one.link != "up" and not one.is_syncing
-    }
-    users = snapshot.masters[0].users if snapshot.master else ()
+    unlinked = {one.name: one for one in snapshot.replicas if one.link != "up"}
+
+    def log(name: str) -> list[str]:
+        node = environment.nodes[name]
+        command = node.units.log_command(NAME, LINES, follow=False)
+        return node.run(*command, check=False).stdout.splitlines()
 
     def read_cause(node: Node) -> str | None:
-        settings = unlinked[node.name].settings
-        if users and settings and not acl.accepts(users, settings):
-            return REFUSED
-        command = node.units.log_command(NAME, LINES, follow=False)
-        return copy_cause(node.run(*command, check=False).stdout.splitlines())
+        replica, master = unlinked[node.name], snapshot.master
+        if not replica.is_syncing:
+            if master and refuses_login(snapshot.masters[0], replica):
+                return REFUSED
+            if cause := replication.replica_log_cause(log(node.name)):
+                return cause
+        return replication.master_log_cause(log(master), replica) if master else None
 
     causes = run_each([environment.nodes[name] for name in sorted(unlinked)], read_cause)
     return {name: cause for name, cause in causes.items() if isinstance(cause, str)}
-
-
-def copy_reasons(environment: Environment, snapshot: Snapshot) -> list[str]:
-    """Return the same as sentences."""
-    causes = copy_problems(environment, snapshot)
-    return [f"{name} cannot copy its master's data: {cause}" for name, cause in causes.items()]
-
-
-def copy_cause(lines: Iterable[str]) -> str | None:
-    """Return the last error in a replica's log, None without one since its last copy."""
-    newest = None
-    for line in lines:
-        if COPIED.search(line):
-            newest = None
-        newest = next((cause.text for cause in CAUSES if re.search(cause.pattern, line)), newest)
-    return newest
 
 
 OWNER_FIX = f"`{CMD} provision` gives them back to Redis"
@@ -334,11 +311,16 @@ def unwritable_on(node: Node) -> tuple[str, ...]:
 
 
 def write_problems(environment: Environment) -> list[str]:
-    """Return the same as sentences."""
+    """Return the result of `diagnose_files` in words."""
+    return [*map(str, diagnose_files(environment))]
+
+
+def diagnose_files(environment: Environment) -> list[Diagnosis]:
+    """Return a problem for each node with files that its servers cannot write."""
     account = environment.topology.table(Adopted).account
     fix = f"`chown {account}` repairs that" if is_adopted(environment.topology) else OWNER_FIX
+    problem = "Redis or Sentinel cannot write {}, so a restart undoes the next failover"
     return [
-        f"{name}: Redis or Sentinel cannot write {', '.join(paths)}, so a restart undoes the next "
-        f"failover; {fix}"
+        Diagnosis(problem.format(", ".join(paths)), node=name, fix=fix, kind="unwritable")
         for name, paths in unwritable_files(environment).items()
     ]

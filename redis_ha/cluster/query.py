@@ -10,13 +10,14 @@ from redis_ha.cluster import client as cluster_client
 from redis_ha.cluster.client import redis_client, with_address
 from redis_ha.cluster.config_file import NAMES
 from redis_ha.cluster.redis_replies import RedisReplies
-from redis_ha.cluster.sentinel import sentinel_client
+from redis_ha.cluster.sentinel import own_user, sentinel_client
 from redis_ha.cluster.state import SHARED_SETTINGS, KnownServer, RedisState, SentinelState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import Diagnosis, ServerRefused, SeveralFailed, Unreachable, WrongPassword
 from redis_ha.guard.view import HELD
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.providers import EXISTING
 from redis_ha.roles.users import DEFAULT, REPLICA, SENTINEL
 
 
@@ -125,7 +126,7 @@ def _redis_state(environment: Environment, node: Node) -> RedisState:
     try:
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
-            replies = redis_replies.ask_redis(client, account)
+            replies = redis_replies.ask_redis(client, account, own_user(environment, "redis"))
         server = with_address(node.name, node.address, down.port)
         _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:
@@ -156,7 +157,8 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         server=server.product,
         follows=info["master_host"] if is_replica and info.get("master_port") != 0 else None,
         is_syncing=bool(is_replica and info["master_sync_in_progress"]),
-        running_priority=replies.number("replica-priority"),
+        running_priority=info.get("slave_priority", replies.number("replica-priority")),
+        is_held=_is_held(replies.settings) if "masteruser" in replies.settings else None,
         refusal=replace(error, server=down.name, node=down.name) if error else None,
         stays_refused=bool(error and not error.is_temporary),
         denials=tuple(
@@ -165,19 +167,25 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         ),
         refused_login_s=replies.refused_login_s,
         serves=replies.replicas,
-        settings=_released(environment, replies.settings),
+        settings=_released(environment, replies),
         users=replies.users,
         clock_s=replies.clock_s,
         info=info,
     )
 
 
-def _released(environment: Environment, settings: Mapping[str, str]) -> Mapping[str, str]:
+def _is_held(settings: Mapping[str, str]) -> bool:
+    return settings.get("masteruser", "").partition(":")[0] == HELD
+
+
+def _released(environment: Environment, replies: RedisReplies) -> Mapping[str, str]:
     """Return the settings of a held server with the login that its guard sets for a copy."""
-    held, has_user, user = settings.get("masteruser", "").partition(":")
-    if held != HELD:
+    if not _is_held(settings := replies.settings):
         return settings
-    if not has_user:
+    _, has_user, user = settings["masteruser"].partition(":")
+    if not has_user and environment.choice.name == EXISTING:  # no inventory tells its users
+        user = REPLICA if REPLICA in acl.parse_users(replies.users) else ""
+    elif not has_user:
         user = environment.accounts.of("redis", REPLICA).user
     password = "" if settings["masterauth"] == HELD else settings["masterauth"]
     login = {"masteruser": user, "masterauth": password}
@@ -238,5 +246,7 @@ def _known_server(environment: Environment, entry: dict[str, str]) -> KnownServe
         entry["ip"],
         int(entry["port"]),
         tuple(entry["flags"].split(",")),
-        int(entry.get("last-ok-ping-reply", 0)) / 1000,
+        unheard_s=int(entry.get("last-ok-ping-reply", 0)) / 1000,
+        down_s=int(entry.get("s-down-time", 0)) / 1000,
+        unlinked_s=int(entry.get("master-link-down-time", 0)) / 1000,
     )

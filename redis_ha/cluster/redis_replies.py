@@ -9,14 +9,14 @@ from typing import Any
 import redis
 
 from redis_ha.cluster import acl, logs
-from redis_ha.cluster.client import HINTS, redis_client, send
+from redis_ha.cluster.client import HINTS, redis_client, send, server_reply
 from redis_ha.cluster.sentinel import PING_S
 from redis_ha.cluster.state import MissingPermission, RedisState, SentinelState
 from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.roles.users import DEFAULT
+from redis_ha.roles.users import BACKUP, DEFAULT, MONITOR
 from redis_ha.wait import now_s
 
 
@@ -31,6 +31,7 @@ class RedisReplies:
         refused_login_s: the seconds since the last refused login.
         users: ACL LIST; empty if it is not permitted.
         clock_s: as in `RedisState`.
+        write_error: its reply to a write, if the settings are unknown and it refuses.
     """
 
     info: Mapping[str, Any]
@@ -39,6 +40,7 @@ class RedisReplies:
     refused_login_s: float | None = None
     users: tuple[str, ...] = ()
     clock_s: float | None = None
+    write_error: str = ""
 
     def number(self, setting: str) -> int | None:
         """Return a setting as a number, None if it is unknown."""
@@ -48,27 +50,36 @@ class RedisReplies:
     @property
     def replicas(self) -> tuple[str, ...]:
         """Return the addresses and ports that its replicas announce."""
-        count = int(self.info.get("connected_slaves", 0))
-        entries = (self.info.get(f"slave{number}") for number in range(count))
-        return tuple(f"{entry['ip']}:{entry['port']}" for entry in entries if entry)
+        return tuple(replica_states(self.info))
 
 
-def ask_redis(client: redis.Redis, account: str = DEFAULT) -> RedisReplies:
+def replica_states(info: Mapping[str, Any]) -> dict[str, str]:
+    """Return the states of a server's replicas, such as `online`, by address and port."""
+    entries = (info.get(f"slave{number}") for number in range(int(info.get("connected_slaves", 0))))
+    return {f"{entry['ip']}:{entry['port']}": entry["state"] for entry in entries if entry}
+
+
+def ask_redis(client: redis.Redis, account: str = DEFAULT, user: str | None = None) -> RedisReplies:
     """Query a Redis for a snapshot.
 
     Args:
         account: the ACL user of the Sentinels.
+        user: that of the client, if it is one of redis-ha. It sends only what it may.
 
     Raises:
         redis.RedisError: it does not answer, or refuses INFO.
     """
+    if user == BACKUP:
+        return RedisReplies(client.info("everything"), {})
     pipeline = client.pipeline(transaction=False)
     pipeline.info("everything")
-    pipeline.config_get("*")
-    pipeline.acl_list()
+    if user != MONITOR:
+        pipeline.config_get("*")
+        pipeline.acl_list()
     acl.add_rights(pipeline, account)
     sent_s = now_s()
-    info, settings, users, *rights = pipeline.execute(raise_on_error=False)
+    info, *rest = pipeline.execute(raise_on_error=False)
+    settings, users, *rights = [None, None, *rest] if user == MONITOR else rest
     if isinstance(info, redis.RedisError):
         raise info
     if "role" not in info:  # Redis 5 does not know INFO everything
@@ -80,7 +91,31 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT) -> RedisReplies:
         acl.refused_login_s(rights[acl.ACL_LOG]),
         tuple(users) if isinstance(users, list) else (),
         logs.clock_of_info(info, sent_s),
+        "" if isinstance(settings, dict) else _write_error(client, info),
     )
+
+
+PROBE = "redis-ha:probe"
+"""A key that never exists."""
+
+
+def _write_error(client: redis.Redis, info: Mapping[str, Any]) -> str:
+    """Return the reply of a server that refuses writes for a reason that INFO does not show.
+
+    A server checks a write when it queues it, so nothing is executed.
+    """
+    try:
+        if info.get("rdb_last_bgsave_status") == "err":
+            client.ping()
+        if info["role"] == "master" and "min_slaves_good_slaves" in info:
+            send(client, "MULTI")
+            try:
+                send(client, "DEL", PROBE)
+            finally:
+                send(client, "DISCARD")
+    except redis.ResponseError as error:
+        return server_reply(error) or ""
+    return ""
 
 
 MIB = 1 << 20
@@ -97,9 +132,9 @@ def write_refusal(replies: RedisReplies, replicas: int) -> Diagnosis | None:
     Args:
         replicas: the number of replicas of a master if all nodes run.
     """
-    rules: Iterable[WriteRule] = (_aof_error,)
+    rules: Iterable[WriteRule] = (_aof_error, _snapshot_error)
     if replies.info["role"] == "master":
-        rules = (_memory_error, _aof_error, _snapshot_error, partial(_replica_error, replicas))
+        rules = (lambda one: memory_error(one.info), *rules, partial(_replica_error, replicas))
     errors = (rule(replies) for rule in (_loading_error, _connection_error, *rules))
     return next(filter(None, errors), None)
 
@@ -143,36 +178,48 @@ def _connection_error(replies: RedisReplies) -> Diagnosis | None:
 def _replica_error(replicas: int, replies: RedisReplies) -> Diagnosis | None:
     needed = replies.number("min-replicas-to-write") or 0
     good = replies.info.get("min_slaves_good_slaves")
-    if good is None or good >= needed:
+    if replies.write_error.startswith("NOREPLICAS"):
+        reason = f"{good} replicas are in sync, `min-replicas-to-write` is higher"
+    elif good is not None and good < needed:
+        lag_s = replies.number("min-replicas-max-lag")
+        reason = (
+            f"{good} replicas have answered within {lag_s} s, `min-replicas-to-write` is {needed}"
+        )
+    else:
         return None
-    lag_s = replies.number("min-replicas-max-lag")
-    problem = (
-        f"takes no writes: {good} replicas have answered within {lag_s} s, "
-        f"`min-replicas-to-write` is {needed} (NOREPLICAS)"
-    )
+    problem = f"takes no writes: {reason} (NOREPLICAS)"
     if needed > replicas:
         return Diagnosis(problem, fix=f"set it to {replicas} at most", kind="min_replicas")
+    copying = [place for place, state in replica_states(replies.info).items() if state != "online"]
+    if copying and int(good or 0) + len(copying) >= needed:
+        fix = f"writes wait for the full copy to {', '.join(copying)}"
+        return Diagnosis(problem, fix=fix, kind="waits_for_copy", is_temporary=True)
     return replace(HINTS["NOREPLICAS"], problem=problem, fix=f"`{CMD} up` starts missing nodes")
 
 
 def _aof_error(replies: RedisReplies) -> Diagnosis | None:
     if replies.info.get("aof_last_write_status", "ok") == "ok":
         return None
+    return _disk_error(replies, "it could not write its append-only file")
+
+
+def _disk_error(replies: RedisReplies, reason: str) -> Diagnosis:
+    """Such a server refuses PING too, so Sentinels consider it down."""
     takes = "takes" if replies.info["role"] == "master" else "would take"
-    problem = f"{takes} no writes: it could not write its append-only file (MISCONF)"
-    return replace(HINTS["MISCONF"], problem=problem)
+    return replace(HINTS["MISCONF"], problem=f"{takes} no writes: {reason} (MISCONF)")
 
 
 def _snapshot_error(replies: RedisReplies) -> Diagnosis | None:
     settings = replies.settings
     stops = settings.get("stop-writes-on-bgsave-error") == "yes" and settings.get("save")
-    if not stops or replies.info.get("rdb_last_bgsave_status", "ok") == "ok":
-        return None
-    return replace(HINTS["MISCONF"], problem="takes no writes: its last snapshot failed (MISCONF)")
+    has_failed = replies.info.get("rdb_last_bgsave_status", "ok") != "ok"
+    if has_failed and (stops or replies.write_error.startswith("MISCONF")):
+        return _disk_error(replies, "its last snapshot failed")
+    return None
 
 
-def _memory_error(replies: RedisReplies) -> Diagnosis | None:
-    info = replies.info
+def memory_error(info: Mapping[str, Any]) -> Diagnosis | None:
+    """Return why a server has no memory for the writes of clients, None if it has."""
     limit, used = int(info.get("maxmemory", 0)), memory_counted(info)
     if not limit or used <= limit or evictable(info):
         return None

@@ -13,6 +13,7 @@ from redis_ha.concurrency import run_each
 from redis_ha.errors import Unreachable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.roles.users import MONITOR
 from redis_ha.version import Version, of_info
 
 PING_S = 1.0
@@ -53,10 +54,14 @@ class SentinelClient:
 
     Args:
         name: what errors call it, for example "Sentinel redis1:26379".
+        reads_passwords: its user may run the commands that show passwords or their hashes.
     """
 
-    def __init__(self, client: redis.Redis, master_name: str, name: str) -> None:
+    def __init__(
+        self, client: redis.Redis, master_name: str, name: str, *, reads_passwords: bool = True
+    ) -> None:
         self._client, self._master_name, self._name = client, master_name, name
+        self._reads_passwords = reads_passwords
 
     def info(self) -> SentinelInfo:
         """Read its state in one round trip.
@@ -69,12 +74,14 @@ class SentinelClient:
         for command in ("MASTER", "REPLICAS", "SENTINELS", "CKQUORUM"):
             send(pipeline, "SENTINEL", command, self._master_name)
         send(pipeline, "SENTINEL", "MYID")
-        pipeline.info("sentinel", "server")
+        pipeline.info()  # Redis 6.2 takes no list of sections
         send(pipeline, "ACL", "LOG", acl.LOG_LENGTH)
-        send(pipeline, "SENTINEL", "CONFIG", "GET", "*")
-        send(pipeline, "ACL", "LIST")
+        if self._reads_passwords:
+            send(pipeline, "SENTINEL", "CONFIG", "GET", "*")
+            send(pipeline, "ACL", "LIST")
         replies = pipeline.execute(raise_on_error=False)
-        master, replicas, peers, quorum, myid, info, log, settings, users = replies
+        master, replicas, peers, quorum, myid, info, log, *private = replies
+        settings, users = private or (None, None)
         if isinstance(master, redis.ResponseError) and "No such master" in str(master):
             raise Unreachable(f"watches no `{self._master_name}`: {master}", server=self._name)
         if isinstance(myid, redis.ResponseError) and "unknown" in str(myid).lower():
@@ -90,7 +97,7 @@ class SentinelClient:
             myid=str(myid),
             is_in_tilt=bool(info["sentinel_tilt"]),
             refused_login_s=acl.refused_login_s(log),
-            settings={} if isinstance(settings, redis.RedisError) else pairs(settings),
+            settings=pairs(settings) if isinstance(settings, list) else {},
             users=tuple(users) if isinstance(users, list) else (),
             uptime_s=info.get("uptime_in_seconds"),
             server_version=of_info(info) if "redis_version" in info else None,
@@ -140,8 +147,14 @@ def sentinel_client(environment: Environment, node: Node, port: int) -> Iterator
         Unreachable, ServerRefused, WrongPassword: as for `client.connection`.
     """
     with sentinel_connection(environment, node, port) as client:
-        name = f"Sentinel {node.name}:{port}"
-        yield SentinelClient(client, environment.topology.sentinel.master_name, name)
+        name, master = f"Sentinel {node.name}:{port}", environment.topology.sentinel.master_name
+        reads_passwords = own_user(environment, "sentinel") != MONITOR
+        yield SentinelClient(client, master, name, reads_passwords=reads_passwords)
+
+
+def own_user(environment: Environment, role: str) -> str | None:
+    """Return the user of this tool if it is one of redis-ha, whose rights are known."""
+    return environment.client_options(role).get("user") if environment.accounts.has_users else None
 
 
 def pairs(flat: object) -> dict[str, str]:

@@ -74,6 +74,7 @@ class RedisState:
         refusal: the commands that it refuses and why.
         stays_refused: the refusal does not end by itself.
         is_locked: it refuses the password of the environment.
+        is_held: it cannot log in to a master before its guard releases it; None if unknown.
         busy_s: the shortest time for which a script or function may have blocked it.
         denials: the permissions that Sentinels lack.
         refused_login_s: the seconds since the last refused login, None without one.
@@ -102,6 +103,7 @@ class RedisState:
     refusal: SavedDiagnosis | None = None
     stays_refused: bool = False
     is_locked: bool = False
+    is_held: bool | None = None
     busy_s: float | None = None
     denials: tuple[MissingPermission, ...] = ()
     refused_login_s: float | None = None
@@ -145,6 +147,8 @@ class RedisState:
 
 UNREACHABLE = frozenset({"s_down", "disconnected"})
 """The flags of a server that a Sentinel cannot reach."""
+HEARD_S = 5.0
+"""Sentinel promotes no replica whose last reply to PING is older."""
 
 
 @dataclass(frozen=True)
@@ -155,6 +159,8 @@ class KnownServer:
         node: its name, None if it is not in the inventory.
         flags: Sentinel's flags, such as `slave`, `s_down`, `disconnected`.
         unheard_s: the seconds since its last reply to PING.
+        down_s: the seconds since the Sentinel considers it down.
+        unlinked_s: the seconds since a replica has lost its master.
     """
 
     node: str | None
@@ -162,11 +168,18 @@ class KnownServer:
     port: int
     flags: tuple[str, ...]
     unheard_s: float = 0.0
+    down_s: float = 0.0
+    unlinked_s: float = 0.0
 
     @property
     def is_usable(self) -> bool:
         """Say whether the Sentinel is connected to it and gets replies."""
         return not UNREACHABLE & set(self.flags)
+
+    @property
+    def is_heard(self) -> bool:
+        """Say the same without waiting for `down-after-milliseconds`, which may be minutes."""
+        return self.is_usable and self.unheard_s <= HEARD_S
 
 
 @dataclass(frozen=True)
@@ -225,6 +238,11 @@ class SentinelState:
     def peers(self) -> dict[str, bool]:
         """Return the known Sentinels of the inventory by name, each with whether it is usable."""
         return {f"{peer.node}:{peer.port}": peer.is_usable for peer in self.peers_seen if peer.node}
+
+    def can_use(self, node: RedisState) -> bool:
+        """Say whether it knows a Redis and gets its replies."""
+        is_known = node.name in (self.master, *dict(self.replicas))
+        return is_known and all(one.is_heard for one in self.servers_seen if one.node == node.name)
 
     @property
     def known_replicas(self) -> int:

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 from redis_ha.cluster import acl, existing, health
 from redis_ha.cluster.existing import ExistingSet
-from redis_ha.cluster.state import NO_FAILOVER, RedisState, SentinelState, Snapshot
+from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
+from redis_ha.cluster.verdict import Verdict, read_verdict
 from redis_ha.doctor import differences, rules, server_rules
 from redis_ha.doctor.finding import Finding, Requirement, Severity
 from redis_ha.doctor.settings import read_settings
@@ -36,69 +37,24 @@ ADVICE: Mapping[str, Mapping[str, str]] = {
 
 def examine(environment: ExistingSet) -> tuple[list[Requirement], list[Finding]]:
     """Return whether a failover would work, all problems and versions, and unwise settings."""
-    snapshot = existing.read_snapshot(environment)
-    obstacles = failover_obstacles(snapshot)
-    detail = "; ".join(obstacles) or f"{successor(snapshot)} would replace {snapshot.master}"
+    verdict = read_verdict(environment)
     checks = [
-        Requirement("able to fail over", not obstacles, detail, True, ""),
-        *_problems(environment, snapshot),
-        *_missing_rights(environment, snapshot),
-        *_versions(snapshot),
+        Requirement("able to fail over", verdict.is_ready, verdict.failover_text, True, ""),
+        *_problems(verdict),
+        *_missing_rights(environment, verdict.snapshot),
+        *_versions(verdict.snapshot),
     ]
-    return checks, examine_settings(environment, snapshot)
+    return checks, examine_settings(environment, verdict.snapshot)
 
 
-def failover_obstacles(snapshot: Snapshot) -> list[str]:
-    """Return in words why no replica would replace the master if it failed now."""
-    if snapshot.master is None:
-        return ["there is no master that answers"]
-    obstacles = []
-    if not candidates(snapshot):
-        obstacles.append("no replica is connected, in sync and allowed to become master")
-    known = max(sentinel.known_sentinels for sentinel in snapshot.sentinels)
-    needed = max(known // 2 + 1, snapshot.quorum)
-    voters = sum(_can_vote(sentinel, snapshot) for sentinel in snapshot.sentinels)
-    if voters < needed:
-        obstacles.append(f"it takes {needed} of {known} Sentinels, and {voters} can take part")
-    return obstacles
-
-
-def candidates(snapshot: Snapshot) -> list[RedisState]:
-    """Return the replicas that Sentinel could promote."""
-    return [
-        replica
-        for replica in snapshot.replicas
-        if replica.priority
-        and replica.is_in_sync
-        and not replica.refusal
-        and not any(denial.effect == NO_FAILOVER for denial in replica.denials)
-    ]
-
-
-def successor(snapshot: Snapshot) -> str:
-    """Return the replica that Sentinel would select: by priority, offset and run id."""
-    return min(
-        candidates(snapshot),
-        key=lambda node: (node.priority, -(node.offset or 0), str(node.info.get("run_id"))),
-    ).name
-
-
-def _can_vote(sentinel: SentinelState, snapshot: Snapshot) -> bool:
-    """Say whether a Sentinel answers, names the master, and reaches the other servers."""
-    return (
-        not sentinel.error
-        and not sentinel.is_in_tilt
-        and sentinel.master == snapshot.master
-        and not health.sentinel_blocker(sentinel, snapshot)
-    )
-
-
-def _problems(environment: ExistingSet, snapshot: Snapshot) -> Iterator[Requirement]:
+def _problems(verdict: Verdict) -> Iterator[Requirement]:
     """Yield the problems that `status` reports; a remembered replica does not hinder a failover."""
-    for diagnosis in existing.diagnose(environment, snapshot):
+    for diagnosis in verdict.problems:
         name = diagnosis.server if diagnosis.kind in existing.REMEMBERED.values() else "healthy"
         needed = diagnosis.kind != existing.REMEMBERED["replica"]
-        yield Requirement.failed(name, diagnosis, needed=needed)
+        if diagnosis.kind != "replica_login":  # it is among the settings
+            yield Requirement.failed(name, diagnosis, needed=needed)
+    yield from map(Requirement.warning, verdict.warnings)
 
 
 def _missing_rights(environment: ExistingSet, snapshot: Snapshot) -> Iterator[Requirement]:
@@ -133,13 +89,12 @@ def examine_settings(environment: ExistingSet, snapshot: Snapshot) -> list[Findi
     if any(sentinel.error for sentinel in snapshot.sentinels):
         unknown |= {"Sentinels", "Sentinels per node"}
     found = rules.check_settings(settings) if settings.redis and settings.sentinels else []
-    info = {node.name: node.info for node in snapshot.nodes if node.info}
     return rules.join_findings(
         {
             "": [
                 *(_for_existing(finding) for finding in found if finding.setting not in unknown),
                 *replication_passwords(snapshot),
-                *server_rules.check_limits(info),
+                *server_rules.check_running(snapshot),
                 *map(_for_existing, differences.node_differences(snapshot)),
             ]
         }
@@ -158,13 +113,7 @@ def replication_passwords(snapshot: Snapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
         user = node.settings.get("masteruser") or DEFAULT
         password = node.settings.get("masterauth", "")
-        refusing = [
-            other.name
-            for other in snapshot.nodes
-            if other is not node and node.settings and other.users
-            if not acl.accepts(other.users, node.settings)
-        ]
-        if refusing:
+        if refusing := health.refusing_masters(node, snapshot):
             yield Finding(
                 "masterauth",
                 Severity.WRONG,

@@ -281,6 +281,10 @@ def partition(settings: Settings) -> Iterator[Finding]:
     )
 
 
+HOSTNAMES = "hostnames"
+"""The kind of these findings."""
+
+
 def hostnames(settings: Settings) -> Iterator[Finding]:
     """Check that Sentinels are set to use hostnames where the configuration has some."""
     processes: list[ProcessSettings] = [*settings.redis, *settings.sentinels]
@@ -301,7 +305,8 @@ def hostnames(settings: Settings) -> Iterator[Finding]:
     }
     for option, (nodes, severity, why) in options.items():
         if nodes:
-            yield Finding(option, severity, f"no ({', '.join(dict.fromkeys(nodes))})", "yes", why)
+            now = f"no ({', '.join(dict.fromkeys(nodes))})"
+            yield Finding(option, severity, now, "yes", why, kind=HOSTNAMES)
 
 
 Rule = Callable[[Settings], Iterator[Finding]]
@@ -328,7 +333,16 @@ def check_settings(settings: Settings) -> list[Finding]:
     """Return the findings of all rules, the worst first."""
     role_rules = (roles.capability("doctor", name, "RULES") or () for name in roles.registry())
     rules = chain(RULES, *role_rules)
-    return worst_first(finding for rule in rules for finding in rule(settings))
+    findings = [finding for rule in rules for finding in rule(settings)]
+    return worst_first(_with_one_advice(finding, findings) for finding in findings)
+
+
+def _with_one_advice(finding: Finding, findings: list[Finding]) -> Finding:
+    """For different values, advise the one that another rule advises, not the most common one."""
+    others = (one for one in findings if one.setting == finding.setting and one is not finding)
+    if finding.kind == server_rules.UNEVEN and (other := next(others, None)):
+        return replace(finding, better=f"{other.better} everywhere")
+    return finding
 
 
 def join_findings(findings_by_source: dict[str, list[Finding]]) -> list[Finding]:

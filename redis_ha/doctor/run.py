@@ -2,14 +2,15 @@
 
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 
 from redis_ha import recover, roles
 from redis_ha import version as version_module
-from redis_ha.cluster import health, processes, query
+from redis_ha.cluster import guards, health, processes, query, verdict
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.doctor import access, differences, firewall, host, rules, server_rules
-from redis_ha.doctor.finding import Finding, Requirement, Severity
+from redis_ha.doctor.finding import FAILOVER, Finding, Requirement, Severity
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
@@ -92,6 +93,7 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
         checks += [*_silent_servers(snapshot), *_server_findings(environment, snapshot)]
         living = environment.without(snapshot.stopped)
         checks += [*_failing_servers(living, snapshot), *_unfinished_changes(living)]
+        checks += _failover_checks(living, snapshot)
         checks += firewall.firewall_checks(living)
         checks += access.access_checks(living)
         checks += access.certificate_checks(living)
@@ -160,7 +162,7 @@ def _failing_servers(environment: Environment, snapshot: Snapshot) -> Iterator[R
 
 
 def _server_findings(environment: Environment, snapshot: Snapshot) -> Iterator[Requirement]:
-    """Yield the server version of each node, and problems that prevent a failover."""
+    """Yield the server version of each node."""
     try:
         installed = {} if snapshot.stopped else processes.installed_versions(environment, snapshot)
     except RedisHaError:  # the nodes are not reachable; `./inv status` says so
@@ -168,8 +170,21 @@ def _server_findings(environment: Environment, snapshot: Snapshot) -> Iterator[R
     for name, version in {**installed, **snapshot.versions}.items():
         detail, mend = version.problem or str(version), processes.upgrade_hint(environment)
         yield Requirement(f"supported server on {name}", version.is_supported, detail, True, mend)
-    for blocker in health.blockers(snapshot):
-        yield Requirement.failed("able to fail over", blocker)
+
+
+def _failover_checks(environment: Environment, snapshot: Snapshot) -> Iterator[Requirement]:
+    """Yield whether a failover would work, and the problems that prevent or endanger one.
+
+    The first blocks nothing: an inventory may need every node for a write.
+    """
+    guarded = guards.read_guarded(environment, snapshot)
+    found = verdict.judge(guarded)
+    verb = "would work now" if found.is_ready else "would not work now"
+    yield Requirement(FAILOVER, found.is_ready, f"{verb}: {found.failover_text}", False, "")
+    yield from map(Requirement.warning, found.warnings)
+    hanging = guards.guard_problems(guarded, running=guarded.idle_s)
+    for problem in (*health.blockers(snapshot), *health.hidden_problems(snapshot), *hanging):
+        yield Requirement.failed("able to fail over", problem)
 
 
 def _unfinished_changes(environment: Environment) -> Iterator[Requirement]:
@@ -193,7 +208,8 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
 
     def check_files(texts: ConfigTexts) -> list[Finding]:
         settings = read_settings(topology, texts)
-        return [*rules.check_settings(settings), *rules.guarantee(settings)]
+        found = [*rules.check_settings(settings), *rules.guarantee(settings)]
+        return found if is_adopted(topology) else [*map(_without_hostnames, found)]
 
     # The inventory has only a part of the settings of adopted servers.
     planned = [] if is_adopted(topology) else check_files(provision_files.planned_texts(topology))
@@ -205,7 +221,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
         findings["nodes"] = [
             *(check_files(texts) if texts and not missing else missing),
             *_process_findings(environment),
-            *_limit_findings(snapshot),
+            *server_rules.check_running(snapshot),
             *_role_findings(environment),
             *_automatic_restarts(environment),
         ]
@@ -222,10 +238,11 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     return rules.join_findings(findings)
 
 
-def _limit_findings(snapshot: Snapshot) -> list[Finding]:
-    return server_rules.check_limits(
-        {server.name: server.info for server in snapshot.nodes if server.info}
-    )
+def _without_hostnames(finding: Finding) -> Finding:
+    """An inventory has no setting for hostnames: its servers announce addresses."""
+    if finding.kind != rules.HOSTNAMES:
+        return finding
+    return replace(finding, better=f"addresses instead of hostnames: `{CMD} provision` sets them")
 
 
 def _process_findings(environment: Environment) -> list[Finding]:

@@ -1,5 +1,6 @@
 """Rules about passwords, data and limits of each server."""
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
@@ -7,6 +8,7 @@ from typing import Any
 
 from redis_ha.cluster import redis_replies
 from redis_ha.cluster.redis_replies import MIB
+from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.inventory.model import Client
@@ -55,6 +57,10 @@ SENTINEL_OPTIONS = {
 }
 
 
+UNEVEN = "uneven"
+"""The kind of a finding about different values."""
+
+
 def different_between_nodes(settings: Settings) -> Iterator[Finding]:
     """Check that all Redis servers have the same settings, and all Sentinels."""
     for name, attribute in REDIS_OPTIONS.items():
@@ -71,7 +77,9 @@ def _different_setting(
     if len(most_common) > 1:
         now = ", ".join(f"{node} {value}" for node, value in values)
         why = "the effective value depends on which node is master or which Sentinel is elected"
-        yield Finding(name, Severity.RISKY, now, f"{most_common[0][0]} everywhere", why)
+        yield Finding(
+            name, Severity.RISKY, now, f"{most_common[0][0]} everywhere", why, kind=UNEVEN
+        )
 
 
 UNSUITABLE_POLICIES = {
@@ -159,6 +167,40 @@ EVICTABLE = 0.1
 """At least this share of `maxmemory` should then be evictable."""
 CLIENT_SHARE = 0.8
 """A warning appears when this share of `maxclients` is in use."""
+
+
+def check_running(snapshot: Snapshot) -> list[Finding]:
+    """Return the findings about the limits and buffers of the servers that answer."""
+    servers = [node for node in snapshot.nodes if node.info]
+    buffers = [finding for node in servers for finding in replication_buffers(node)]
+    return [*check_limits({node.name: node.info for node in servers}), *buffers]
+
+
+SMALL_BACKLOG = MIB
+"""The default of Redis."""
+SMALL_BUFFER = 8 * MIB
+REPLICA_LIMITS = re.compile(r"(?:slave|replica) (\d+) (\d+)")
+
+
+def replication_buffers(node: RedisState) -> Iterator[Finding]:
+    """Check that a replica can resume, that a full copy can finish, and that keys have room."""
+
+    def finding(setting: str, size: int, better: str, why: str) -> Finding:
+        now = f"{size} bytes on {node.name}"
+        return Finding(setting, Severity.RISKY, now, better, why, node=node.name)
+
+    backlog, memory = (int(node.info.get(name, 0)) for name in ("repl_backlog_size", "maxmemory"))
+    if 0 < backlog < SMALL_BACKLOG and not 0 < memory < 32 * backlog:
+        why = "a short interruption or a failover costs a full copy of all data"
+        yield finding("repl-backlog-size", backlog, "the writes of a minute, 1mb at least", why)
+    elif 0 < memory < 2 * backlog:
+        why = "the backlog counts for `maxmemory`: it evicts keys, or Redis refuses writes"
+        yield finding("repl-backlog-size", backlog, "an eighth of `maxmemory`", why)
+    limits = REPLICA_LIMITS.search(node.settings.get("client-output-buffer-limit", ""))
+    smallest = min(filter(None, map(int, limits.groups() if limits else ())), default=SMALL_BUFFER)
+    if smallest < SMALL_BUFFER:
+        why = "the writes during a full copy exceed it, and the copy starts again for ever"
+        yield finding("client-output-buffer-limit", smallest, "replica 256mb 64mb 60", why)
 
 
 def check_limits(info_by_node: Mapping[str, InfoReply]) -> list[Finding]:

@@ -3,17 +3,18 @@
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from redis_ha import recover
-from redis_ha.cluster import existing, guards, health, persist, processes, query
+from redis_ha.cluster import existing, guards, health, persist, processes, query, verdict
 from redis_ha.cluster.guards import GuardedSet, ReplacedData
 from redis_ha.cluster.processes import RUNNING, ProcessState
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor.differences import node_differences
 from redis_ha.doctor.finding import Finding
+from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
 from redis_ha.provision import observed
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.wait import poll
@@ -27,23 +28,30 @@ class EnvironmentStatus:
     """The cluster and everything else on its nodes.
 
     Args:
-        problems: everything that makes the environment unhealthy.
+        diagnoses: everything that makes the environment unhealthy.
         processes: the processes of other roles.
         unfinished: changes that a killed command has not reverted.
         drift: settings of running servers that differ from the inventory, without harm.
         differences: what a failover would change for clients.
         is_up: whether all nodes run.
         replaced: data that copies have replaced.
+        warnings: what an operator should know, although the set is healthy.
     """
 
     snapshot: Snapshot
-    problems: list[str]
+    diagnoses: Sequence[Diagnosis]
     processes: Sequence[ProcessState] = ()
     unfinished: Sequence[str] = ()
     drift: Sequence[str] = ()
     differences: Sequence[Finding] = ()
     is_up: bool = True
     replaced: Sequence[ReplacedData] = ()
+    warnings: Sequence[Diagnosis] = ()
+
+    @property
+    def problems(self) -> list[str]:
+        """Return the diagnoses in words."""
+        return [*map(str, self.diagnoses)]
 
     @property
     def verdict(self) -> str:
@@ -64,6 +72,7 @@ class EnvironmentStatus:
             "left": list(self.unfinished),
             "changed": list(self.drift),
             "differences": [str(difference) for difference in self.differences],
+            "warnings": [str(warning) for warning in self.warnings],
             "replaced": [data.as_json() for data in self.replaced],
         }
 
@@ -76,9 +85,11 @@ def healthy_text(snapshot: Snapshot) -> str:
 def read_status(environment: Environment) -> EnvironmentStatus:
     """Ask all servers on running nodes, and the nodes themselves."""
     if isinstance(environment, existing.ExistingSet):
-        snapshot = existing.read_snapshot(environment)
-        problems = list(existing.problems(environment, snapshot))
-        return EnvironmentStatus(snapshot, problems, differences=node_differences(snapshot))
+        found = verdict.read_verdict(environment)
+        differences = node_differences(found.snapshot)
+        return EnvironmentStatus(
+            found.snapshot, found.problems, differences=differences, warnings=found.warnings
+        )
     running = environment.provider.running()
     environment.require_own()
 
@@ -88,7 +99,7 @@ def read_status(environment: Environment) -> EnvironmentStatus:
     if running:
         return status_of(environment.without(environment.nodes.keys() - running), read_snapshot)
     snapshot = read_snapshot()
-    return EnvironmentStatus(snapshot, health.problems(snapshot), is_up=False)
+    return EnvironmentStatus(snapshot, health.diagnose(snapshot), is_up=False)
 
 
 def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> EnvironmentStatus:
@@ -96,7 +107,7 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
     with ThreadPoolExecutor() as pool:
         # A login on a node takes longer than a query of its servers.
         unfinished = pool.submit(recover.find_unfinished, environment)
-        write_problems = pool.submit(processes.write_problems, environment)
+        unwritable = pool.submit(processes.diagnose_files, environment)
         replaced = pool.submit(guards.read_replaced, environment)
         snapshot = read_snapshot()
         guarded = pool.submit(guards.read_guarded, environment, snapshot)
@@ -104,38 +115,37 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
         deletions = pool.submit(persist.deletion_notes, environment, snapshot)
         drift = observed.runtime_drift(environment, snapshot)
         others = process_states.result()
-        reasons = [
-            *processes.stop_reasons(environment, snapshot),
-            *_unguarded(environment, guarded.result(), others),
-            *guards.wait_reasons(guarded.result()),
-            *write_problems.result(),
-            *(str(data) for data in replaced.result() if data.is_alarm),
+        found = _verdict(environment, guarded.result(), others)
+        diagnoses = [
+            # The nodes have the names of replaced data, and know an acknowledgement at once.
+            *(problem for problem in found.problems if problem.kind != guards.REPLACED_DATA),
+            *dict.fromkeys(state.diagnosis for state in others if state.diagnosis),
+            *processes.diagnose_stops(environment, snapshot),
+            *unwritable.result(),
+            *(data.diagnosis for data in replaced.result() if data.is_alarm),
         ]
         return EnvironmentStatus(
             snapshot,
-            [*health.problems(snapshot), *processes.process_problems(others), *reasons],
+            diagnoses,
             others,
             [str(change) for change in unfinished.result()],
             [*observed.drift_notes(environment, snapshot, drift), *deletions.result()],
             node_differences(snapshot, {setting.name for setting in drift}),
             is_up=not environment.dead,
             replaced=replaced.result(),
+            warnings=found.warnings,
         )
 
 
-def _unguarded(
+def _verdict(
     environment: Environment, guarded: GuardedSet, states: Sequence[ProcessState]
-) -> list[str]:
-    """Return in words the guards that run and are not connected to a Redis that answers."""
+) -> verdict.Verdict:
+    """Return the verdict when all guards that run have had the time to connect."""
     running = {state.node for state in states if (state.role, state.state) == (GUARD, RUNNING)}
-
-    def silent(guarded: GuardedSet) -> list[str]:
-        return [name for name, one in guarded.servers.items() if name in running and not one.report]
-
-    names = silent(guarded) and poll(
-        lambda: silent(guards.read_guarded(environment, guarded.snapshot)),
-        accept=lambda names: not names,
-        timeout_s=REPORT_S,
-    )
-    fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` gives it its files and rights"
-    return [f"{name}: guard runs and does not watch its Redis; {fix}" for name in names]
+    if running.intersection(guarded.unguarded):
+        guarded = poll(
+            partial(guards.read_guarded, environment, guarded.snapshot),
+            accept=lambda guarded: running.isdisjoint(guarded.unguarded),
+            timeout_s=REPORT_S,
+        )
+    return verdict.judge(guarded, running)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from redis_ha.cluster import processes
+from redis_ha.cluster import processes, replication
 from redis_ha.cluster.processes import ProcessState
 from redis_ha.errors import Diagnosis, Unreachable, UnsupportedVersion
 from redis_ha.nodes.environment import Environment
@@ -141,8 +141,8 @@ def queried(monkeypatch: pytest.MonkeyPatch) -> list[str]:
             raise Unreachable("redis3: no SSH")
         return process == "redis2:redis"
 
-    def why_down(node: LocalNode, process: str) -> str:
-        return f"{node.name}: {process} is broken"
+    def why_down(node: LocalNode, process: str) -> Diagnosis:
+        return Diagnosis(f"{process} is broken", node=node.name)
 
     monkeypatch.setattr(SupervisorUnits, "is_active", is_active)
     monkeypatch.setattr(LocalNode, "why_down", why_down)
@@ -198,12 +198,12 @@ DONE = "1:S 19 Dec 2026 00:00:00.002 * MASTER <-> REPLICA sync: Finished with su
     ],
 )
 def test_last_error_counts(lines: list[str], text: str) -> None:
-    assert text in str(processes.copy_cause(lines))
+    assert text in str(replication.replica_log_cause(lines))
 
 
 @pytest.mark.parametrize("lines", [[], [STARTS], [FULL, DONE, STARTS]])
 def test_error_before_the_last_copy_does_not_count(lines: list[str]) -> None:
-    assert processes.copy_cause(lines) is None
+    assert replication.replica_log_cause(lines) is None
 
 
 def test_wrong_login_of_a_replica_is_named(tmp_path: Path) -> None:
@@ -224,9 +224,9 @@ def test_only_logs_of_replicas_without_a_link_are_read(
 
     monkeypatch.setattr(LocalNode, "run", run)
     environment = folders(tmp_path)
-    assert processes.copy_reasons(environment, snapshot()) == []
+    assert processes.stop_reasons(environment, snapshot()) == []
     cluster = snapshot([redis_view("redis1", "master"), redis_view("redis2", link="down")])
-    assert processes.copy_reasons(environment, cluster) == [
+    assert processes.stop_reasons(environment, cluster) == [
         "redis2 cannot copy its master's data: its disk is full; make room there"
     ]
     assert names == ["redis2"]

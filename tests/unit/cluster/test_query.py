@@ -63,7 +63,7 @@ SENTINEL = {
     "ACL LIST": resp.error("NOPERM no"),
     "SENTINEL CONFIG GET *": resp.pairs(loglevel="notice"),
     "SENTINEL MYID": resp.bulk("a1"),
-    "INFO sentinel server": resp.bulk("# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\n"),
+    "INFO": resp.bulk("# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\n"),
 }
 
 

@@ -29,12 +29,12 @@ HEALTHY = {
     "SENTINELS": resp.array(resp.pairs(ip="10.0.0.4")),
     "CKQUORUM": b"+OK 3 usable Sentinels. Quorum and failover authorization can be reached\r\n",
     "MYID": resp.bulk("a1"),
-    "sentinel": in_tilt(0),
+    "INFO": in_tilt(0),
     "LOG": resp.array(),
     "LIST": resp.array(resp.bulk("user default on")),
     "CONFIG": resp.pairs(loglevel="notice"),
 }
-"""The replies of a healthy Sentinel, by the second word of the command."""
+"""The replies of a healthy Sentinel, by the subcommand or command."""
 
 
 @pytest.fixture
@@ -46,8 +46,8 @@ def sentinel() -> Iterator[Connect]:
             def answer(words: list[str]) -> bytes:
                 if words[0] == "AUTH":
                     return resp.OK
-                assert words[2:] in ([], ["mymaster"], ["10"], ["GET", "*"], ["server"])
-                return answers[words[1]]
+                assert words[2:] in ([], ["mymaster"], ["10"], ["GET", "*"])
+                return answers[words[:2][-1]]
 
             port = stack.enter_context(resp.served(answer))
             client = connect("127.0.0.1", port, "secret")
@@ -83,7 +83,7 @@ def test_sentinel_before_redis_6_2_has_no_id(sentinel: Connect) -> None:
     assert client.info().myid == ""
 
 
-@pytest.mark.parametrize("verb", ["MASTER", "REPLICAS", "SENTINELS", "MYID", "sentinel"])
+@pytest.mark.parametrize("verb", ["MASTER", "REPLICAS", "SENTINELS", "MYID", "INFO"])
 def test_refused_command_is_an_error(verb: str, sentinel: Connect) -> None:
     client = sentinel(HEALTHY | {verb: resp.error("NOPERM no")})
     with pytest.raises(redis.ResponseError, match="no"):
@@ -116,7 +116,7 @@ def test_refused_failover_is_an_error(sentinel: Connect) -> None:
 
 
 def test_tilt_is_recognized(sentinel: Connect) -> None:
-    assert sentinel(HEALTHY | {"sentinel": in_tilt(1)}).info().is_in_tilt
+    assert sentinel(HEALTHY | {"INFO": in_tilt(1)}).info().is_in_tilt
 
 
 def test_period_is_set_although_one_sentinel_does_not_answer(

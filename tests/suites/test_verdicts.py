@@ -1,0 +1,225 @@
+"""The verdict "a failover would work" against the truth: ask for it, kill the master, compare."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+
+from redis_ha.cluster.state import HEARD_S
+from redis_ha.cluster.verdict import Verdict
+from redis_ha.wait import poll
+from tests.contract.existing_servers import (
+    AUTH_PASS,
+    ONE_PASSWORD,
+    PORT,
+    SENTINEL,
+    SENTINEL_PORT,
+    SOUND,
+    run_id,
+)
+from tests.contract.test_existing_servers import OPERATOR, SENTINEL_USERS, USERS
+from tests.servers import SERVERS
+from tests.suites.bare_sets import ALL, FAVOURITE, FOLLOWER, MASTER, NETWORK, BareSet, running
+
+pytestmark = pytest.mark.timeout(300)
+
+FIRST, SECOND, BOTH = (FAVOURITE,), (FOLLOWER,), (FAVOURITE, FOLLOWER)
+PLAIN = BareSet()
+WITH_USERS = BareSet(
+    settings=SOUND + USERS.replace(" +failover", ""),
+    sentinel=SENTINEL_USERS,
+    login=OPERATOR,
+    sentinel_login=OPERATOR,
+)
+NO_LIMIT = BareSet(settings=f"{SOUND}{ONE_PASSWORD}min-replicas-to-write 0")
+OPEN = BareSet(
+    settings=f"{SOUND}protected-mode no", sentinel="", login=("", ""), sentinel_login=("", "")
+)
+RENAMED = BareSet(
+    settings=f"{SOUND}{ONE_PASSWORD}rename-command CONFIG hidden",
+    sentinel=f"{SENTINEL}{AUTH_PASS}sentinel rename-command {{master}} CONFIG hidden",
+)
+Plant = Callable[[BareSet], object]
+
+
+def remembering(sentinels: int = 0, replicas: int = 0) -> BareSet:
+    """Return a set whose Sentinels know servers that are gone."""
+    lines = [
+        f"sentinel known-sentinel {{master}} {NETWORK}.{240 + at} {SENTINEL_PORT} {run_id(9 + at)}"
+        for at in range(sentinels)
+    ]
+    lines += [f"sentinel known-replica {{master}} {NETWORK}.240 {PORT}"] * replicas
+    return BareSet(sentinel=SENTINEL + AUTH_PASS + "\n".join(lines))
+
+
+def setting(numbers: tuple[int, ...], *words: object) -> Plant:
+    return lambda servers: servers.to_redis(numbers, "CONFIG", "SET", *words)
+
+
+def user(numbers: tuple[int, ...], *words: str) -> Plant:
+    return lambda servers: servers.to_redis(numbers, "ACL", "SETUSER", *words)
+
+
+def to_sentinels(numbers: tuple[int, ...], command: str) -> Plant:
+    return lambda servers: servers.to_sentinels(numbers, *command.split())
+
+
+def fail_snapshots(numbers: tuple[int, ...]) -> Plant:
+    """A folder has the name of the snapshot."""
+
+    def plant(servers: BareSet) -> None:
+        for number in numbers:
+            path = Path(servers.info(number)["config_file"]).with_name("dump.rdb")
+            path.unlink(missing_ok=True)
+            path.mkdir()
+        servers.to_redis(numbers, "CONFIG", "SET", "save", "3600 1")
+        servers.to_redis(numbers, "BGSAVE", "SCHEDULE")
+
+    return plant
+
+
+@dataclass(frozen=True)
+class Case:
+    """A set with one fault at most.
+
+    Args:
+        obstacle: the kind of the first obstacle, empty if a failover works.
+        problem: the kind of a problem that names the fault, if there has to be one.
+    """
+
+    servers: BareSet
+    plant: Plant = id
+    obstacle: str = ""
+    problem: str = ""
+
+
+WRONG = ("masterauth", "wrong")
+NO_VOTE = "ACL SETUSER peer -sentinel|is-master-down-by-addr"
+CASES = {
+    "sound": Case(PLAIN),
+    "sound, with users": Case(WITH_USERS),
+    "sound, without passwords": Case(OPEN),
+    "sound, with quorum 3": Case(replace(PLAIN, quorum=3)),
+    "CONFIG is renamed, and the Sentinels know it": Case(RENAMED),
+    "one Sentinel is dead": Case(PLAIN, lambda one: one.kill_sentinels(0), problem="down"),
+    "one Sentinel is remembered": Case(remembering(sentinels=1), problem="remembered_sentinel"),
+    "one replica is remembered": Case(remembering(replicas=1), problem="remembered_replica"),
+    "one replica has priority 0": Case(PLAIN, setting(FIRST, "replica-priority", 0)),
+    "one replica is dead, and none is needed": Case(NO_LIMIT, lambda one: one.kill_redis(*FIRST)),
+    "wrong masterauth on the successor": Case(PLAIN, setting(FIRST, *WRONG), "", "replica_login"),
+    "wrong masterauth on the master": Case(PLAIN, setting((MASTER,), *WRONG), "", "replica_login"),
+    "the follower needs two replicas": Case(
+        PLAIN, setting(SECOND, "min-replicas-to-write", 2), problem="standby_setting"
+    ),
+    "the follower answers MISCONF": Case(PLAIN, fail_snapshots(SECOND), problem="disk"),
+    "three Sentinels have one id": Case(
+        replace(PLAIN, is_acquainted=False), id, "no_majority", "same_myid"
+    ),
+    "two Sentinels are dead": Case(PLAIN, lambda one: one.kill_sentinels(0, 1), "no_majority"),
+    "quorum 3, and one Sentinel is dead": Case(
+        replace(PLAIN, quorum=3), lambda one: one.kill_sentinels(0), "no_majority"
+    ),
+    "quorum 4": Case(replace(PLAIN, quorum=4), id, "no_majority", "no_quorum"),
+    "three Sentinels are remembered": Case(remembering(sentinels=3), id, "no_majority"),
+    "two Sentinels are in TILT": Case(
+        PLAIN, to_sentinels((0, 1), "SENTINEL DEBUG TILT-TRIGGER 1"), "no_majority", "tilt"
+    ),
+    "Sentinels deny their vote": Case(
+        WITH_USERS, to_sentinels(ALL, NO_VOTE), "no_majority", "sentinel_rights"
+    ),
+    "wrong sentinel-pass": Case(
+        PLAIN, to_sentinels(ALL, "SENTINEL CONFIG SET sentinel-pass wrong"), "no_majority"
+    ),
+    "wrong auth-pass": Case(
+        PLAIN, to_sentinels(ALL, "SENTINEL SET mymaster auth-pass wrong"), "no_majority"
+    ),
+    "both replicas are dead": Case(NO_LIMIT, lambda one: one.kill_redis(*BOTH), "no_candidate"),
+    "both replicas have priority 0": Case(
+        PLAIN, setting(BOTH, "replica-priority", 0), "no_candidate", "no_candidate"
+    ),
+    "both replicas answer MISCONF": Case(PLAIN, fail_snapshots(BOTH), "no_candidate", "disk"),
+    "the successor denies SLAVEOF": Case(
+        WITH_USERS, user(FIRST, "sentinel", "-slaveof"), "no_promotion", "user_rights"
+    ),
+    "the follower denies CONFIG REWRITE": Case(
+        WITH_USERS, user(SECOND, "sentinel", "-config|rewrite"), "no_follower", "user_rights"
+    ),
+    "wrong masterauth on both replicas": Case(
+        PLAIN, setting(BOTH, *WRONG), "no_follower", "replica_login"
+    ),
+    "needless masterauth": Case(OPEN, setting(SECOND, *WRONG), "no_follower", "replica_login"),
+    "the successor denies PSYNC": Case(
+        WITH_USERS, user(FIRST, "replica", "-psync"), "no_follower", "replica_login"
+    ),
+    "the successor has disabled the user of replicas": Case(
+        WITH_USERS, user(FIRST, "replica", "off"), "no_follower", "replica_login"
+    ),
+    "one replica is dead, and one is needed": Case(
+        PLAIN, lambda one: one.kill_redis(*SECOND), "no_writes"
+    ),
+    "the successor needs two replicas": Case(
+        PLAIN, setting(FIRST, "min-replicas-to-write", 2), "no_writes", "standby_setting"
+    ),
+    "the successor has too little memory": Case(
+        PLAIN, setting(FIRST, "maxmemory", "100kb"), "no_writes", "standby_setting"
+    ),
+}
+LATE_S = 5
+"""A set gets this much more time than the slowest one that works: enough for another election."""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    verdict: Verdict
+    has_worked: bool
+
+
+@pytest.fixture(
+    scope="module",
+    params=[None, *(pytest.param(server, marks=pytest.mark.night) for server in SERVERS)],
+    ids=lambda server: server.name if server else "default",
+)
+def outcomes(request, tmp_path_factory) -> dict[str, Outcome]:
+    """Run all sets side by side."""
+    sets = {
+        name: replace(case.servers, first=1 + 3 * number)
+        for number, (name, case) in enumerate(CASES.items())
+    }
+    with running(tmp_path_factory.mktemp("sets"), *sets.values(), server=request.param):
+        for name, servers in sets.items():
+            CASES[name].plant(servers)
+        time.sleep(HEARD_S + 1)
+        verdicts = {name: servers.verdict() for name, servers in sets.items()}
+        for servers in sets.values():
+            servers.kill_redis(MASTER)
+            servers.hurry()
+        for name, servers in sets.items():
+            if verdicts[name].is_ready:
+                poll(servers.has_failed_over, timeout_s=60)
+        time.sleep(LATE_S)
+        return {name: outcome(servers, verdicts[name]) for name, servers in sets.items()}
+
+
+def outcome(servers: BareSet, verdict: Verdict) -> Outcome:
+    has_worked = poll(servers.has_failed_over, timeout_s=10 * verdict.is_ready)
+    return Outcome(verdict, has_worked)
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_verdict_agrees_with_what_happens(name: str, outcomes: dict[str, Outcome]) -> None:
+    case, verdict = CASES[name], outcomes[name].verdict
+    assert verdict.is_ready is outcomes[name].has_worked, verdict.failover_text
+    assert next((obstacle.kind for obstacle in verdict.obstacles), "") == case.obstacle
+    kinds = {problem.kind for problem in verdict.problems}
+    assert case.problem in {"", *kinds}
+    assert "network" not in kinds
+    if name.startswith(("sound", "CONFIG")):
+        assert verdict.problems == []
+
+
+def test_verdict_names_the_condition_of_a_renamed_command(outcomes: dict[str, Outcome]) -> None:
+    verdict = outcomes["CONFIG is renamed, and the Sentinels know it"].verdict
+    assert verdict.failover_text.endswith("if the Sentinels know the renamed commands")
+    assert "`sentinel rename-command`" in verdict.warnings[0].fix
