@@ -105,6 +105,7 @@ DisturbingCommand = Literal[
     "failover",
     "memory --fill",
     "restart",
+    "restore",
     "write-and-read",
 ]
 

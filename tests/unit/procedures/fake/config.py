@@ -22,6 +22,7 @@ DEFAULTS = {
     "masteruser": "",
     "maxclients": "10000",
     "maxmemory": "0",
+    "maxmemory-clients": "0",
     "maxmemory-policy": "noeviction",
     "min-replicas-max-lag": "10",
     "min-replicas-to-write": "0",

@@ -1,6 +1,7 @@
 """A fake machine as the product sees it: a `Node` with its `Units`."""
 # ruff: noqa: C901, PLR0911 - one branch for each command
 
+import json
 from contextlib import contextmanager
 from io import BytesIO
 
@@ -16,6 +17,12 @@ from tests.unit.procedures.fake.world import Refused, Unknown
 UPLOAD = "/tmp/redis-ha.upload"
 MARK = "/run/redis-ha."
 UNITS = {"redis": "redis-server.service", "sentinel": "redis-sentinel.service"}
+
+
+def temporary_server(content):
+    if (keys := rdb.load(content)) is None:
+        return {"error": "Can't handle RDB format version"}
+    return {"counts": {0: len(keys)}}
 
 
 class FakeUnits:
@@ -73,6 +80,8 @@ class FakeNode(Node):
                 if not (run := SCRIPTS.get(script.partition("/provision/")[2])):
                     raise Unknown(f"{self.name}: {script}")
                 return run(self.machine, Call(words, self._uploads))
+            case ["/usr/bin/python3", "-I", program, *_, path] if "temporary_server" in program:
+                return [json.dumps(temporary_server(self.machine.files[path]))]
             case ["dd", target, *_]:
                 command.stdin(content := BytesIO())
                 self.machine.files[target.removeprefix("of=")] = content.getvalue()

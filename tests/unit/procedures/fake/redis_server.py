@@ -136,6 +136,8 @@ class Redis(Server):
             case ["FUNCTION", "DELETE", "redis_ha"]:
                 self.write_mark(None)
                 self.record(*words)
+            case ["BGREWRITEAOF"]:
+                self.record(*words)
             case ["BGSAVE"]:
                 path = f"{self.settings['dir']}/{self.settings['dbfilename']}"
                 self.machine.files[path] = rdb.dump(self.keys, self.mark)

@@ -111,6 +111,14 @@ def keep_data(machine, call):
         yield f"its old data are saved: {' '.join(saved)}"
 
 
+def put_data_back(machine, call):
+    assert "redis" not in machine.running, "the data of a running Redis are replaced"
+    for name in call.all("--saved"):
+        machine.move(f"{DATA}/{name}", f"{DATA}/{name.rpartition('.replaced-')[0]}")
+    machine.record("put data back")
+    return ()
+
+
 def load_snapshot(machine, call):
     return _load(machine, call, machine.files[f"{DATA}/{call.one('--snapshot')}"])
 
@@ -171,6 +179,8 @@ SCRIPTS = {
     "common/examine.sh": examine,
     "redis/upgrade.sh": upgrade,
     "redis/keep-data.sh": keep_data,
+    "redis/put-data-back.sh": put_data_back,
+    "redis/highest-database.sh": lambda *_: ["0"],  # the fake has one database
     "redis/load-snapshot.sh": load_snapshot,
     "redis/load-aof.sh": load_append_only,
     "redis/put-back.sh": put_back,
