@@ -130,6 +130,12 @@ def lifecycle(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def verdicts(session: nox.Session) -> None:
+    """Compare "a failover would work" with what happens; at night on every supported server."""
+    _pytest(session, "tests/suites/test_verdicts.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
 def servers(session: nox.Session) -> None:
     """Test up, a failover and a switchover on every supported server, with and without users."""
     session.run(PYTHON, "-m", "tests.servers")

@@ -66,7 +66,8 @@ def _show(current: EnvironmentStatus) -> None:
         output.say(f"{line}; `{CMD} up` reverts it")
     for line in current.drift:
         output.say(f"{line}; `{CMD} provision` applies the inventory")
-    for item in (*current.differences, *(one for one in current.replaced if not one.is_alarm)):
+    replaced = [data for data in current.replaced if not data.is_alarm]
+    for item in (*current.warnings, *current.differences, *replaced):
         output.say(str(item))
     show_cluster(current.snapshot)
     if current.processes:
