@@ -163,9 +163,14 @@ def restore_unread_lines(node: Node, path: str, before: ConfigFile) -> str:
     after = read_config_file(node, path)
     restored = config_file.restore_lines(before.text, after, before.included, but=PLACED)
     if config_file.parse_config(restored) != config_file.parse_config(after):
-        with uploaded(node, SCRIPT, {"file": restored.encode()}) as script:
-            script.run("--file", path, "--from", f"{script.folder}/file")
+        replace_config(node, path, restored)
     return after
+
+
+def replace_config(node: Node, path: str, text: str) -> None:
+    """Replace the file of a server; it keeps its owner and its mode."""
+    with uploaded(node, SCRIPT, {"file": text.encode()}) as script:
+        script.run("--file", path, "--from", f"{script.folder}/file")
 
 
 def read_config_file(node: Node, path: str) -> str:

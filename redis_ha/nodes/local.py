@@ -128,7 +128,7 @@ class LocalNode(Node):
     def read(self, *paths: str) -> dict[str, str | None]:
         files = {path: Path(path) for path in paths}
         return {
-            path: file.read_text(encoding="utf-8") if file.exists() else None
+            path: file.read_text(encoding="utf-8", errors="replace") if file.exists() else None
             for path, file in files.items()
         }
 

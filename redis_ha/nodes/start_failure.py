@@ -6,9 +6,10 @@ from contextlib import contextmanager
 from typing import Protocol
 
 from redis_ha.errors import CommandFailed, Diagnosis, NotStarted
+from redis_ha.places import CMD
 from redis_ha.proc import LATE, Result
 from redis_ha.roles.adopted import Adopted
-from redis_ha.roles.process import PROGRAMS, Process
+from redis_ha.roles.process import PROGRAMS, Process, StartProblem
 from redis_ha.secrets import without_passwords
 
 LINES = 60
@@ -30,6 +31,10 @@ SYSTEMD = re.compile(
     r"Main process|Control process)"
 )
 """Lines of systemd in the journal of a unit. The unit's own lines have the reason."""
+DAMAGED_CONFIG = StartProblem(
+    r"Reading the configuration file|can't open config file|Sentinel config file .* not writable",
+    f"`{CMD} up` repairs a missing or damaged file; correct a setting of your own there",
+)
 
 
 class FailedNode(Protocol):
@@ -86,7 +91,8 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
     programs = {name: node.manual_command(name) for name in PROGRAMS}
     data = (process.adopted or Adopted()).data
     values = {**programs, "node": node.name, "root": node.path(""), "data": data}
-    fixes = filter(None, (trouble.fix_for(line, values) for trouble in process.troubles))
+    troubles = (*process.troubles, DAMAGED_CONFIG)
+    fixes = filter(None, (trouble.fix_for(line, values) for trouble in troubles))
     return Diagnosis(f"{process.name} does not run, {ending}", node=node.name, fix=next(fixes, ""))
 
 

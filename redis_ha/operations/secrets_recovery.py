@@ -21,7 +21,7 @@ from redis_ha.cluster.wait import SETTLE_S, wait_healthy
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, accounts, identity, tls, uploaded
+from redis_ha.nodes import Node, accounts, identity, tls
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.certificates import join_authorities
 from redis_ha.nodes.environment import Environment
@@ -270,8 +270,7 @@ def _add_password(node: Node, process: Process, rule: str) -> None:
     lines = persist.read_config_file(node, path).splitlines()
     new = [f"{one} {rule}" if one.startswith(start) and rule not in one else one for one in lines]
     if new != lines:
-        with uploaded(node, persist.SCRIPT, {"file": "\n".join([*new, ""]).encode()}) as script:
-            script.run("--file", path, "--from", f"{script.folder}/file")
+        persist.replace_config(node, path, "\n".join([*new, ""]))
 
 
 def _obstacle(environment: Environment, server: Server) -> str:

@@ -29,6 +29,7 @@ from redis_ha.provision import (
     live_settings,
     machines,
     plan,
+    repair,
     stages,
     trial,
 )
@@ -181,10 +182,11 @@ class CheckedChange:
 def _check_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     """Choose the data to keep, render all files, and refuse a change that would do harm.
 
-    Only `require_databases` may change something: it starts stopped servers to find their keys.
+    Only stopped servers may change: their files are repaired, and they start to show their keys.
     """
     choice = first_master.choose(run, snapshot)
     files = for_each(run.nodes, lambda node: _read_files(run, node, choice.master))
+    files = repair.disable_refused_lines(run, snapshot, files)
     trial.test_configs(run, files)
     data.check_renames(files)
     if run.has_servers:

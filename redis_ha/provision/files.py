@@ -1,14 +1,14 @@
 """The files of roles: the rendered text, and the current text on each node."""
 
 import difflib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from hashlib import sha1
 from typing import Any
 
 from redis_ha import roles
-from redis_ha.cluster import acl_rules, config_file
+from redis_ha.cluster import acl_rules, config_damage, config_file
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
@@ -90,6 +90,8 @@ class NodeFile:
         processes_to_restart: the processes that restart or reload after a change.
         preserved: unmanaged lines to keep although `current` has lost them.
         restart_pending: an interrupted run has not restarted the process.
+        damaged: the numbers of lines on the node with which its server would not start. In
+            `current` they are comments.
     """
 
     target: TargetFile
@@ -99,6 +101,7 @@ class NodeFile:
     processes_to_restart: tuple[str, ...] = ()
     preserved: tuple[str, ...] = ()
     restart_pending: bool = False
+    damaged: Sequence[int] = ()
 
     @property
     def path(self) -> str:
@@ -143,7 +146,7 @@ class NodeFile:
 
     @property
     def differs(self) -> bool:
-        return self.new_text != self.current
+        return self.new_text != self.current or bool(self.damaged)
 
     @property
     def needs_persist(self) -> bool:
@@ -167,7 +170,8 @@ class NodeFile:
         if self.current is None:
             return ["the file is missing"]
         if self.target.file.is_rewritten:
-            return list(map(str, config_file.setting_differences(self.text, self.current)))
+            settings = config_file.setting_differences(self.text, self.current)
+            return [*(f"line {number} is damaged" for number in self.damaged), *map(str, settings)]
         texts = self.current.splitlines(), self.text.splitlines()
         return list(difflib.unified_diff(*texts, "on the node", "rendered", lineterm="", n=0))
 
@@ -263,6 +267,11 @@ def read_files(
     paths = [*(node.path(target.path) for target in targets), *pending.values()]
     texts = node.read(*paths) if targets else {}
     current: FileTexts = {target.path: texts[node.path(target.path)] for target in targets}
+    damaged = {}
+    for target in targets:
+        if target.role.name in roles.BUILT_IN and target.file.is_rewritten:
+            damaged[target.path] = config_damage.damaged_lines(current[target.path] or "")
+            current[target.path] = _repaired(current[target.path])
     for process in node.servers:
         if process.adopted and process.config in current:
             _require_same_server(environment, node, process, current[process.config])
@@ -278,9 +287,14 @@ def read_files(
             _initial_config(environment, node, target, master),
             _processes_to_restart(node, target),
             restart_pending=bool(texts.get(pending.get(target.path, ""))),
+            damaged=damaged.get(target.path, ()),
         )
         for target in targets
     ]
+
+
+def _repaired(text: str | None) -> str | None:
+    return text and config_damage.repaired(text)
 
 
 def _require_same_server(
@@ -371,18 +385,22 @@ def context_for(environment: Environment, node: Node, master: str) -> RenderCont
             "tls_certificate": node.path(NODE_CERTIFICATE),
             "tls_ca": node.path(NODE_CA),
         },
-        lambda: _installed_version(node),  # type: ignore[arg-type]
+        lambda: _installed_version(environment, node),
     )
 
 
-@cache
-def _installed_version(node: Node) -> Version | None:
+def _installed_version(environment: Environment, node: Node) -> Version | None:
     """Return the version of the server that a node starts, None if it has none."""
     if node.is_machine:
-        return printed(node.run("redis-server", "--version", check=False).stdout)
+        return _packaged_version(node)  # type: ignore[arg-type]
     from redis_ha.providers import local  # slow
 
-    return local.find_server()[1]
+    return local.started_version(environment.folder)
+
+
+@cache
+def _packaged_version(node: Node) -> Version | None:
+    return printed(node.run("redis-server", "--version", check=False).stdout)
 
 
 def planned_texts(topology: Inventory) -> dict[str, dict[str, str]]:
@@ -445,4 +463,4 @@ def read_configs(node: Node) -> FileTexts:
     """Return the configuration files of a node's Redis and Sentinels, None for a missing one."""
     paths = {process.name: node.path(process.config) for process in node.servers}
     texts = node.read(*paths.values()) if paths else {}
-    return {name: texts[path] for name, path in paths.items()}
+    return {name: _repaired(texts[path]) for name, path in paths.items()}

@@ -51,13 +51,20 @@ class Task:
     def restarts_redis(self) -> bool:
         return redis.NAME in self.processes_to_restart(Then.RESTART)
 
-    @property
-    def for_sentinels(self) -> "Task":
-        """Return the part of this task that concerns the Sentinels."""
-        files = tuple(file for file in self.files if file.target.role is sentinel.ROLE)
-        names = {file.target.process.name for file in files if file.target.process}
-        processes = tuple(name for name in self.processes if name in names)
-        return replace(self, roles=(sentinel.ROLE,), processes=processes, files=files)
+    def split(self) -> tuple["Task", "Task"]:
+        """Return the part of this task that concerns the Sentinels, and the rest."""
+        own = [file for file in self.files if file.target.role is sentinel.ROLE]
+        names = {file.target.process.name for file in own if file.target.process}
+
+        def part(*, is_sentinel: bool) -> Task:
+            return replace(
+                self,
+                roles=tuple(one for one in self.roles if (one is sentinel.ROLE) is is_sentinel),
+                processes=tuple(one for one in self.processes if (one in names) is is_sentinel),
+                files=tuple(one for one in self.files if (one in own) is is_sentinel),
+            )
+
+        return part(is_sentinel=True), part(is_sentinel=False)
 
     @property
     def changed_files(self) -> tuple[NodeFile, ...]:
@@ -161,39 +168,41 @@ def plan_stages(
     *,
     running: bool,
     down: Collection[str] = (),
-    lacks_sentinel: bool = False,
+    silent: Collection[str] = (),
 ) -> list[Stage]:
     """Return the tasks in order: Redis and the Sentinels first, then role by role.
-
-    A switchover needs every Sentinel. So that of the master's node comes before the restarts.
 
     Args:
         running: whether a master is running.
         down: the nodes whose Redis is not running; they come first.
-        lacks_sentinel: a Sentinel on the master's node has to start before a switchover.
+        silent: the nodes with a Sentinel that does not answer. Their Sentinels come first too:
+            later stages wait for a quorum, and a switchover needs every Sentinel.
     """
     tasks = list(tasks)
     clustered = [task for task in tasks if task.is_clustered]
-    stages = list(_cluster_stages(clustered, master, running=running, down=down))
+    if running and any(task.changes_servers for task in clustered):
+        stages = list(_rolling_stages(clustered, master, down, silent))
+    else:
+        stages = [Stage(tuple(clustered))] if clustered else []
     by_roles = groupby((task for task in tasks if not task.is_clustered), lambda task: task.roles)
-    last = next((stage for stage in stages if stage.restarts_master), None)
-    if last and lacks_sentinel:
-        first = next(number for number, stage in enumerate(stages) if stage.is_rolling)
-        stages.insert(first, Stage((last.tasks[0].for_sentinels,), waits=True))
     return [*stages, *(Stage(tuple(group)) for _, group in by_roles)]
 
 
-def _cluster_stages(
-    tasks: list[Task], master: str, *, running: bool, down: Collection[str]
+def _rolling_stages(
+    tasks: list[Task], master: str, down: Collection[str], silent: Collection[str]
 ) -> Iterator[Stage]:
-    """Yield the stages of Redis and the Sentinels. A running cluster is changed node by node."""
-    if not running or not any(task.changes_servers for task in tasks):
-        yield from [Stage(tuple(tasks))] if tasks else []
-        return
+    """Yield the stages of a running cluster: what stops no server, and then node by node."""
     waits = len(tasks) > 1
-    if safe := [task for task in tasks if not task.changes_servers or task.node in down]:
+    safe, others = [], []
+    for task in tasks:
+        sentinels, rest = task.split() if task.node in silent else (None, task)
+        if task.node in down or not rest.changes_servers:
+            safe.append(task)
+        else:
+            safe += [sentinels] if sentinels and sentinels.processes else []
+            others.append(rest)
+    if safe:
         yield Stage(tuple(safe), waits=waits)
-    others = [task for task in tasks if task not in safe]
     # Sentinels change their ports together: one that learns the new port of another rewrites its
     # own file, and would undo a change that is not active yet.
     if moving := [task for task in others if task.moves_sentinels]:

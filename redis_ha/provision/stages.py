@@ -34,13 +34,12 @@ def install(
         TimedOut: a node was not in sync again after its change.
     """
     in_place = run.in_place or not _has_successor(run.environment, master)
-    lacks_sentinel = any(state.error for state in snapshot.sentinels if state.node == master)
     stages = plan_stages(
         _tasks(run, files, master),
         master,
         running=bool(snapshot.masters),
         down={server.name for server in snapshot.nodes if server.is_down},
-        lacks_sentinel=lacks_sentinel and not in_place,
+        silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
     )
     if run.is_check:
         for number, stage in enumerate(stages, 1):

@@ -127,13 +127,14 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
 
 
 def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
-    """Return the installation on a node, with the processes that use TLS already."""
+    """Return the installation on a node, with the running processes that use TLS already."""
     configs = {
         process.name: node.path(process.config)
         for process in node.processes.of(SENTINEL, proxy.NAME)
     }
     texts = node.read(node.path(NODE_CA), node.path(NODE_CERTIFICATE), *configs.values())
-    users = tuple(name for name, path in configs.items() if NODE_CA in (texts[path] or ""))
+    names = [name for name, path in configs.items() if NODE_CA in (texts[path] or "")]
+    users = tuple(sorted(node.units.active(*names))) if names else ()
     sentinels = tuple(name for name in users if name in node.processes.of(SENTINEL).names)
     trusted = CA if sentinels else CA_OF_CLIENTS
     files = [_file(node, trusted, store.trusted, texts, users)]

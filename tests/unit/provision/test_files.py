@@ -66,7 +66,7 @@ CASES = [
 def test_configuration_equals_its_golden_file(
     kind: str, environment: Environment, name: str, process: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(provision_files, "_installed_version", lambda _: None)
+    monkeypatch.setattr(provision_files, "_installed_version", lambda *_: None)
     texts = rendered(environment, name, "redis1")
     golden = GOLDEN / f"{kind}-{name}-{process}.conf"
     if os.environ.get("GOLDEN") == "write":

@@ -23,7 +23,7 @@ AUTH = re.compile(r"send-binary ([0-9a-f]+)")
 @pytest.fixture
 def texts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """Return the files of redis1 and web1 by name."""
-    monkeypatch.setattr(provision_files, "_installed_version", lambda _: None)
+    monkeypatch.setattr(provision_files, "_installed_version", lambda *_: None)
     built = builders.folders(tmp_path, inventory.load("default"))
     plain = users.SAVED_BY_SENTINEL
     passwords = {name: "plain-password" if name in plain else ODD for name in names()}

@@ -44,6 +44,8 @@ class Sentinel(Server):
             case ["sentinel", "monitor", master, address, port, quorum]:
                 self.name, self.master, self.quorum = master, (address, int(port)), int(quorum)
             case ["sentinel", "known-replica", _, address, port]:
+                if (address, int(port)) in self.replicas:
+                    raise Refused("Duplicate hostname and port for replica.")
                 self.replicas[address, int(port)] = 100
             case ["sentinel", "known-sentinel", _, address, port, myid]:
                 self.peers[address, int(port)] = myid

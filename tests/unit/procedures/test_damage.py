@@ -1,0 +1,80 @@
+"""`up` repairs missing and damaged configuration files, and `diff` names them."""
+
+import pytest
+
+from redis_ha.operations import drift, lifecycle
+from tests.unit.procedures import sets
+from tests.unit.procedures.sets import KEYS
+
+NODES = ("redis1", "redis2", "redis3")
+DAMAGE = {
+    "deleted": lambda _: None,
+    "empty": lambda _: b"",
+    "cut in a name": lambda text: text[: text.rindex(b"\ndir ") + 4],
+    "zeros at the end": lambda text: text + bytes(100),
+    "no directive": lambda text: text + b"this is none\nnor is this\n",
+}
+OF_SENTINEL = {
+    "a replica twice": lambda text: text + b"sentinel known-replica mymaster 192.0.2.12 6379\n",
+    "half a master": lambda text: text[: text.index(b" 192.0.2.11 6379 2")],
+}
+
+
+def up(fake):
+    lifecycle.up(fake.environment, fake.on_step, fake.log).require_complete()
+
+
+def damage(fake, names, process, change):
+    for machine in map(fake.machine, names):
+        path = machine.config_path(process)
+        if (text := change(machine.files.pop(path))) is not None:
+            machine.files[path] = text
+
+
+@pytest.mark.parametrize(
+    ("process", "change"),
+    [
+        *(pytest.param("redis", change, id=f"redis, {name}") for name, change in DAMAGE.items()),
+        *(pytest.param("sentinel", one, id=name) for name, one in (DAMAGE | OF_SENTINEL).items()),
+    ],
+)
+def test_up_starts_two_servers_with_damaged_files(empty, process, change):
+    fake = sets.with_one_password(empty)
+    for name in NODES[1:]:
+        fake.machine(name).stop(process)
+    damage(fake, NODES[1:], process, change)
+    fake.forget_events()
+    fake.provision(is_check=True)
+    assert fake.events == []
+    up(fake)
+    assert (fake.problems(), fake.keys(), fake.restarts()) == ([], [KEYS] * 3, [])
+    assert drift.examine(fake.environment).drifted == []
+
+
+@pytest.mark.parametrize("change", [DAMAGE["deleted"], OF_SENTINEL["half a master"]])
+def test_up_finds_the_newest_data_without_the_files_of_the_sentinels(empty, change):
+    fake = sets.with_tls(empty)
+    fake.machine("redis1").stop("redis")
+    fake.sleep(10)
+    fake.write(order="paid")
+    lifecycle.down(fake.environment)
+    damage(fake, NODES, "sentinel", lambda text: change(text.replace(b".12 6379 2", b".11 6379 2")))
+    up(fake)
+    assert fake.keys() == [{**KEYS, "order": "paid"}] * 3
+
+
+def test_file_of_a_running_server_is_repaired_without_a_restart(fake):
+    damage(fake, ["redis1"], "sentinel", OF_SENTINEL["a replica twice"])
+    (file,) = (file for file in drift.examine(fake.environment).files if file.differences)
+    assert file.differences[0].endswith(" is damaged")
+    fake.provision()
+    assert [event for event in fake.events if " stop " in event] == []
+    assert fake.machine("redis1").running["sentinel"].restarted()
+
+
+def test_sound_line_of_an_operator_stays(fake):
+    fake.machine("redis2").stop("redis")
+    damage(fake, ["redis2"], "redis", lambda text: text + b"maxclient 7\nmaxclients 77\n")
+    up(fake)
+    assert fake.redis("redis2").settings["maxclients"] == "77"
+    assert "\n# Damaged: maxclient 7\n" in fake.machine("redis2").text("/etc/redis/redis.conf")
