@@ -5,14 +5,14 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from redis_ha import recover, roles, state
-from redis_ha.cluster import data_files, persist, processes
+from redis_ha.cluster import persist, processes
 from redis_ha.cluster.state import Snapshot
-from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed
+from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, no_log
+from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
 from redis_ha.provision import apply, inventory_changes, machines
 from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.scripts import OnStep
@@ -120,10 +120,9 @@ def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list
 def _start_nodes(environment: Environment, log: Log) -> None:
     """Start the nodes, and revert what killed commands have left on them."""
     inventory_changes.hand_over_master(environment, log)  # the provider deletes removed nodes
-    if environment.choice.name == "local" and environment.provider.is_up():  # it may restart all
-        for_each(
-            environment.redis_nodes, lambda one: data_files.prepare_stop(environment, one, log)
-        )
+    if isinstance(environment.provider, Restarting) and environment.provider.needs_restart():
+        identity.require_own(environment)
+        persist.persist_all(environment, log)
     environment.provider.up(log)
     state.remember(environment.topology.name, environment.choice.name)
     recover.undo(environment, log)

@@ -170,6 +170,14 @@ class ExistingMachines(Protocol):
 
 
 @runtime_checkable
+class Restarting(Protocol):
+    """A provider that may have to stop all processes for a new one."""
+
+    def needs_restart(self) -> bool:
+        """Say whether `up` does that now."""
+
+
+@runtime_checkable
 class NodeLister(Protocol):
     """A provider that can list existing nodes, also those that left the inventory.
 

@@ -48,6 +48,8 @@ from redis_ha.wait import poll, wait_until
 
 COMMENT = re.compile(r"^;.*\n", re.MULTILINE)
 """A line of supervisord.conf whose change needs no restart."""
+SERVER_RECORD = "server.json"
+"""The file in the folder of an environment with the version of the server that its nodes start."""
 SERVER_NAMES = ("redis-server", "valkey-server")
 CHECKER = "redis-check-"
 """The beginning of the names of the tools that check files."""
@@ -121,12 +123,22 @@ def require_loadable(record: Path, version: Version) -> None:
     """
     if not record.exists():
         return
-    writer = Version(**json.loads(record.read_text(encoding="utf-8")))
+    writer = _recorded(record)
     if not version.loads(writer):
         raise ProviderError(
             f"{version} cannot load the data of these nodes, which {writer} wrote; use that "
             f"version again, or remove the nodes and their data with `{CMD} down --purge`"
         )
+
+
+def _recorded(record: Path) -> Version:
+    return Version(**json.loads(record.read_text(encoding="utf-8")))
+
+
+def started_version(folder: Path) -> Version:
+    """Return the version that the nodes of an environment start. PATH may have changed since."""
+    record = folder / SERVER_RECORD
+    return _recorded(record) if record.exists() else find_server()[1]
 
 
 def remember_server(record: Path, version: Version) -> None:
@@ -176,7 +188,7 @@ class LocalProvider:
         self._folder = state.folder(topology.name, self.name)
         self._config = self._folder / "supervisord.conf"
         self._address_file = self._folder / "addresses.json"
-        self._server_record = self._folder / "server.json"
+        self._server_record = self._folder / SERVER_RECORD
         self._socket = _runtime_folder() / f"{state.fingerprint(topology.name):08x}.sock"
         self._supervisor = Supervisor(self._socket)
 
@@ -206,28 +218,45 @@ class LocalProvider:
         if not self.is_up():
             self._stop_orphans(log)
         nodes = [self._processes(spec, server) for spec in self._topology.nodes]
-        text = render(
-            "supervisor/supervisord.conf.j2",
-            folder=self._folder,
-            socket=self._socket,
-            nodes=nodes,
-        )
         self._check_ports(nodes, {new: old for old, new in renamed.items()})
-        if self.is_up():
-            current = self._config.read_text(encoding="utf-8")
-            if not renamed and COMMENT.sub("", current) == COMMENT.sub("", text):
-                return
+        if self.needs_restart():
             log("the set of processes changed: restarting supervisord")
             self._shutdown(log)
+            is_running = False
+        elif is_running := self.is_up():
+            self._stop_removed(nodes, log)
         self._rename(renamed, log)
         for node in nodes:
             for folder in ("etc/redis", "var/lib/redis", "var/log", "tmp"):
                 (node.root / folder).mkdir(parents=True, exist_ok=True, mode=0o700)
         remember_server(self._server_record, version)
-        state.write_private(self._config, text)
+        state.write_private(self._config, self._render(nodes))
+        if is_running:
+            return
         proc.run(sys.executable, "-P", "-m", "supervisor.supervisord", "-c", str(self._config))
         wait_until(self.is_up, what="supervisord answers", timeout_s=10)
         log(f"supervisord runs {version} ({server})")
+
+    def needs_restart(self) -> bool:
+        """Say whether `up` stops all processes: a running supervisord takes no new program."""
+        if not self.is_up():
+            return False
+        nodes = [self._processes(spec, locate_server()) for spec in self._topology.nodes]
+        current = _sections(self._config.read_text(encoding="utf-8"))
+        return bool(change_of(self).renamed or _sections(self._render(nodes)) - current)
+
+    def _render(self, nodes: Sequence[NodeProcesses]) -> str:
+        template = "supervisor/supervisord.conf.j2"
+        return render(template, folder=self._folder, socket=self._socket, nodes=nodes)
+
+    def _stop_removed(self, nodes: Sequence[NodeProcesses], log: Log) -> None:
+        """Stop the processes that have left the inventory."""
+        wanted = {f"{node.name}:{one.process.name}" for node in nodes for one in node.processes}
+        for name, status in self._supervisor.processes().items():
+            if name not in wanted and status in ALIVE_STATES:
+                log(f"{name} is no longer in the inventory, and stops")
+                if self._supervisor.stop(name):
+                    log(killed_message(name))
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         if self.is_up():
@@ -238,8 +267,7 @@ class LocalProvider:
 
     def _shutdown(self, log: Log) -> None:
         """Stop all processes, then supervisord, which kills the remaining ones."""
-        self._supervisor.terminate_all()
-        for process in self._supervisor.wait_stopped(self._supervisor.processes()):
+        for process in self._supervisor.terminate(self._supervisor.processes()):
             log(killed_message(process))
         self._supervisor.shutdown()
         wait_until(lambda: not self._socket.exists(), what="supervisord ends", timeout_s=10)
@@ -341,6 +369,12 @@ class LocalProvider:
         paths = ProcessPaths(spec.name, root, self._address(spec), {"redis-server": server})
         programs = supervised_programs(paths, self._topology.processes(spec))
         return NodeProcesses(spec.name, root, tuple(programs))
+
+
+def _sections(config: str) -> set[str]:
+    """Return the sections of supervisord.conf, without the lists of the programs of each node."""
+    sections = COMMENT.sub("", config).split("\n[")
+    return {section.strip() for section in sections if not section.startswith("group:")}
 
 
 def _signal(pids: Sequence[int], *signals: signal.Signals) -> None:

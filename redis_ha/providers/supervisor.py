@@ -5,6 +5,7 @@ import shlex
 import signal
 import xmlrpc.client
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -138,21 +139,18 @@ class Supervisor:
 
     def restart(self, process: str) -> bool:
         """Stop a process with SIGTERM and start it; say whether it had to be killed."""
-        self.terminate([process])
-        was_killed = bool(self.wait_stopped([process]))
+        was_killed = bool(self.terminate([process]))
         if was_killed:
             self.kill(process)
         self.start(process)
         return was_killed
 
-    def wait_stopped(self, processes: Collection[str]) -> list[str]:
-        """Wait until processes have stopped; return those that still run after `STOPS_S`."""
-
-        def running() -> list[str]:
-            states = self.processes()
-            return [name for name in processes if states[name] == RUNNING]
-
-        return poll(running, accept=lambda names: not names, timeout_s=STOPS_S)
+    def stop(self, process: str) -> bool:
+        """Stop a process with SIGTERM; say whether it had to be killed."""
+        was_killed = bool(self.terminate([process]))
+        if self.runs(process):
+            self.kill(process)
+        return was_killed
 
     def kill(self, process: str) -> None:
         """Kill a process; supervisord does not restart it."""
@@ -163,16 +161,24 @@ class Supervisor:
         """Send a signal."""
         self._call("signalProcess", process, number.name.removeprefix("SIG"))
 
-    def terminate(self, processes: Collection[str]) -> None:
-        """Send SIGTERM to those of the processes that run; supervisord does not restart them."""
-        states = self.processes()
-        for process in processes:
-            if states[process] == RUNNING:
-                self.signal(process, signal.SIGTERM)
+    def terminate(self, processes: Collection[str]) -> list[str]:
+        """Send SIGTERM to those that run, and wait; return those that still run after `STOPS_S`.
 
-    def terminate_all(self) -> None:
-        """Send SIGTERM to all processes; supervisord does not restart them."""
-        self._call("signalAllProcesses", "TERM")
+        supervisord starts a process again that ends with an error. The new one does not count.
+        """
+        pids = {name: pid for name, pid in self._pids().items() if name in processes}
+        for name in pids:
+            with suppress(CommandFailed):  # it has just ended
+                self.signal(name, signal.SIGTERM)
+        return poll(
+            lambda: [name for name, pid in self._pids().items() if pids.get(name) == pid],
+            accept=lambda names: not names,
+            timeout_s=STOPS_S,
+        )
+
+    def _pids(self) -> dict[str, int]:
+        infos = self._call("getAllProcessInfo")
+        return {f"{info['group']}:{info['name']}": info["pid"] for info in infos if info["pid"]}
 
     def shutdown(self) -> None:
         """Stop supervisord, which kills the remaining processes."""

@@ -37,6 +37,8 @@ def without_supervisord(monkeypatch: pytest.MonkeyPatch, provider: LocalProvider
     found = Path("/usr/bin/redis-server"), Version("Redis", "8.0.2")
     monkeypatch.setattr(local, "find_server", lambda: found)
     monkeypatch.setattr(Supervisor, "answers", lambda self: bool(calls))
+    monkeypatch.setattr(local, "locate_server", lambda: found[0])
+    monkeypatch.setattr(Supervisor, "processes", lambda self: {})
     monkeypatch.setattr(provider, "_check_ports", lambda *_: None)  # others may run here
     return calls
 
@@ -150,6 +152,27 @@ def test_changed_processes_restart_supervisord(
     assert "[program:redis1-redis]" in provider._config.read_text()
 
 
+def test_only_the_processes_of_a_removed_role_stop(
+    started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    provider, calls = started
+    config = provider._config.read_text()
+    more = config.replace("= redis1-redis,", "= redis1-mailer,redis1-redis,")
+    provider._config.write_text(f"{more}\n[program:redis1-mailer]\ncommand = mailer\n")
+    states = dict.fromkeys(("redis1:redis", "redis1:mailer"), "RUNNING")
+    monkeypatch.setattr(Supervisor, "processes", lambda _: states)
+    monkeypatch.setattr(Supervisor, "stop", lambda _, name: calls.append(name))
+    provider.up(lambda line: None)
+    assert (calls[1:], provider._config.read_text()) == (["redis1:mailer"], config)
+
+
+def test_files_are_rendered_for_the_server_that_the_nodes_start(
+    started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(local, "find_server", lambda: (Path("/opt"), Version("Valkey", "9.1.0")))
+    assert local.started_version(started[0]._folder) == Version("Redis", "8.0.2")
+
+
 def test_server_that_cannot_load_the_data_is_not_started(
     own_state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -243,7 +266,8 @@ def test_process_that_does_not_stop_is_killed_and_logged(
     states = {"redis1:redis": "RUNNING", "redis2:redis": "EXITED", "redis1:guard": "EXITED"}
     monkeypatch.setattr(Supervisor, "answers", lambda _: True)
     monkeypatch.setattr(Supervisor, "processes", lambda _: states)
-    monkeypatch.setattr(Supervisor, "terminate_all", lambda _: done.append("terminate"))
+    monkeypatch.setattr(Supervisor, "_pids", lambda _: {"redis1:redis": 4711})
+    monkeypatch.setattr(Supervisor, "signal", lambda *_: done.append("terminate"))
     monkeypatch.setattr(Supervisor, "shutdown", lambda _: done.append("shutdown"))
     monkeypatch.setattr("redis_ha.providers.supervisor.STOPS_S", 0)
     provider.down(purge=False, log=done.append)

@@ -24,7 +24,11 @@ class Daemon:
         self.calls: Calls = []
         self.states = {"redis": "RUNNING", "sentinel": "STOPPED"}
         self.spawn_error = ""
-        self.ends = False
+        self.ends = self.fails_at_sigterm = False
+
+    def pid(self, state: str) -> int:
+        signals = sum(name == "signalProcess" for name, _ in self.calls)
+        return 4711 + signals * self.fails_at_sigterm if state == "RUNNING" else 0
 
     def _dispatch(self, method: str, params: tuple[Any, ...]) -> Any:
         name = method.removeprefix("supervisor.")
@@ -35,7 +39,7 @@ class Daemon:
                 return {"statename": "RUNNING"}
             case "getAllProcessInfo":
                 return [
-                    {"group": "redis1", "name": key, "statename": value}
+                    {"group": "redis1", "name": key, "statename": value, "pid": self.pid(value)}
                     for key, value in self.states.items()
                 ]
             case "getProcessInfo":
@@ -107,10 +111,14 @@ def test_signal_is_sent_by_its_short_name(daemon: Daemon, supervisor: Supervisor
     assert daemon.calls == [("signalProcess", ("redis1:redis", "STOP"))]
 
 
-def test_terminate_signals_all_processes(daemon: Daemon, supervisor: Supervisor) -> None:
-    supervisor.terminate_all()
-    supervisor.shutdown()
-    assert daemon.calls == [("signalAllProcesses", ("TERM",)), ("shutdown", ())]
+def test_process_that_supervisord_starts_again_after_sigterm_is_not_waited_for(
+    daemon: Daemon, supervisor: Supervisor
+) -> None:
+    daemon.fails_at_sigterm = True
+    assert supervisor.terminate(supervisor.processes()) == []
+    assert daemon.calls == [("signalProcess", ("redis1:redis", "TERM"))]
+    assert not supervisor.stop("redis1:redis")
+    assert daemon.calls[-1] == ("stopProcess", ("redis1:redis",))
 
 
 def test_error_has_the_request_and_the_reason(daemon: Daemon, supervisor: Supervisor) -> None:
