@@ -1,4 +1,4 @@
-"""The tasks `secrets.rotate`, `secrets.export` and `secrets.import`."""
+"""The tasks `secrets.rotate`, `secrets.export`, `secrets.import` and `secrets.recover`."""
 
 from __future__ import annotations
 
@@ -18,27 +18,31 @@ if TYPE_CHECKING:
 
 @environment_task(
     TaskGroup.CHANGE,
-    help={"only": Option("the ACL user whose password changes", None, "all users", "USER")},
+    help={
+        "only": Option("the ACL user whose password changes", None, "all users", "USER"),
+        "finish": "remove the old passwords of a begun rotation, even if clients still use them",
+    },
 )
-def rotate(environment: Environment, only: str = "") -> None:
+def rotate(environment: Environment, only: str = "", finish: bool = False) -> None:
     """Change the passwords under load.
 
     Old and new passwords are valid until everything has the new ones.
-    Exit status 1 if a client still uses an old one, which then stays valid.
+    Exit status 1 if a client may still use an old one, which then stays valid.
     """
     from redis_ha.operations import rotation
 
     environment.require_up()
     with environment.changing(), output.Steps() as steps:
-        result = rotation.rotate(environment, only, steps.add, progress)
+        result = rotation.rotate(environment, only, steps.add, progress, finish=finish)
     note(steps.summary)
     if result.done:
         say(f"new passwords: {', '.join(result.done)}")
     if result.waiting:
         clients = "; ".join(f"{user}: {', '.join(at)}" for user, at in result.waiting.items())
         raise CheckFailed(
-            f"clients still use old passwords ({clients}); give them the new ones, then "
-            f"`{CMD} secrets.rotate` removes the old ones"
+            f"clients may still use old passwords ({clients}); give them the new ones, then "
+            f"`{CMD} secrets.rotate` removes the old ones, with --finish also if these clients are "
+            "idle or send a wrong password"
         )
 
 
@@ -93,4 +97,32 @@ def import_(environment: Environment, file: str = "", key: str = "", key_command
     say(f"{environment.folder}: {', '.join(names)}")
 
 
-TASKS = {"rotate": rotate, "export": export, "import": import_}
+@environment_task(TaskGroup.RECOVER)
+def recover(environment: Environment) -> None:
+    """Replace a lost state folder, from the servers.
+
+    Clients keep their passwords and their CA. With ACL users the servers restart
+    one after the other: writers wait until the master is back. Applies the inventory.
+    """
+    from redis_ha.operations import secrets_recovery
+
+    environment.require_up(*environment.nodes)
+    with environment.changing(is_owner=False), output.Steps() as steps:
+        lost = secrets_recovery.recover(environment, steps.add, progress)
+    note(steps.summary)
+    say(f"recovered: {environment.folder}; back it up with `{CMD} secrets.export`")
+    if lost.kept:
+        say(
+            f"not recovered: the passwords of {', '.join(lost.kept)}. Each user has a new one, and "
+            f"the lost one stays valid until `{CMD} secrets.rotate` removes it"
+        )
+    if lost.replaced:
+        say(f"not recovered: the passwords {', '.join(lost.replaced)}. Only the new ones are valid")
+    if lost.has_lost_ca:
+        say(
+            "not recovered: the key of the CA. The certificates stay valid; before a renewal or a "
+            f"new node, `{CMD} certificates.renew --ca` changes to a new CA"
+        )
+
+
+TASKS = {"rotate": rotate, "export": export, "import": import_, "recover": recover}

@@ -232,6 +232,9 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     if expected.startswith(PARTIAL):
         old = _in_effect(old, new)
     ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
+    if DEFAULT_USER in new and any(key[:2] == MONITOR for key in new):
+        # The user's line counts. A Sentinel writes the `requirepass` of its start until it ends.
+        ignored |= {("requirepass",)}
     return [
         SettingDiff(key, new.get(key), old.get(key))
         for key in sorted(new | old)

@@ -4,6 +4,7 @@
 2. Everything that this tool configures gets the new ones.
 3. The old ones are removed on trial, and connections that may have used them are closed. If a
    client then logs in with an old one, that is accepted again at once, and the client is named.
+   So is one for which a client has not connected again: an idle one would be locked out later.
 
 With one password, this tool and the replicas use it as well. So it is replaced only when all
 servers accept the new one.
@@ -27,6 +28,7 @@ from redis_ha.cluster.client import (
     Server,
     all_servers,
     client_address,
+    is_client,
     send,
     server_connection,
 )
@@ -55,6 +57,8 @@ POLL_S = 0.05
 LOG_LENGTH = "128"
 """The default length of ACL LOG."""
 STEP = "password"
+Logins = set[tuple[str, str]]
+"""Users, each with the address of a client."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +67,8 @@ class Rotation:
 
     Args:
         done: the users with only their new password.
-        waiting: users whose old password is still in use, each with the addresses of its clients.
+        waiting: users whose old password may still be in use, each with the addresses of its
+            clients.
     """
 
     done: tuple[str, ...]
@@ -79,8 +84,14 @@ def user_names(environment: Environment) -> list[str]:
     return [*users.USERS, *default, *(user.name for user in access.applications)]
 
 
-def rotate(environment: Environment, only: str, on_step: OnStep, log: Log) -> Rotation:
+def rotate(
+    environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool = False
+) -> Rotation:
     """Change the passwords of all users, or of one; continue an interrupted rotation.
+
+    Args:
+        finish: begin no rotation, and remove the old passwords whatever clients do. A server does
+            not show which wrong password a client has sent.
 
     Raises:
         NotApplicable: the users are changing, or a server does not answer; nothing was changed.
@@ -94,6 +105,8 @@ def rotate(environment: Environment, only: str, on_step: OnStep, log: Log) -> Ro
         raise RedisHaError(unknown_name("user", only, user_names(environment)))
     _require_servers(environment)
     started = {*environment.secrets.rotating}
+    if finish and not (started >= {*_secrets_of(only)} if only else started):
+        raise NotApplicable(f"--finish: no rotation of {only or 'a password'} has begun")
     if started:
         log(f"continues the rotation of {', '.join(_users_of(environment, started))}")
     selected = [only] if only else [] if started else user_names(environment)
@@ -108,7 +121,8 @@ def rotate(environment: Environment, only: str, on_step: OnStep, log: Log) -> Ro
     environment.reload_secrets()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
     changing = _users_of(environment, {*environment.secrets.rotating})
-    waiting = _Trial(environment, changing, start_s, log).run()
+    forced = ([only] if only else changing) if finish else []
+    waiting = _Trial(environment, changing, forced, start_s, log).run()
     done = tuple(user for user in changing if user not in waiting)
     secrets.end_rotation(environment.folder, [name for user in done for name in _secrets_of(user)])
     environment.reload_secrets()
@@ -178,18 +192,26 @@ class _Trial:
     """All servers refuse the old passwords, unless a client still uses one.
 
     Args:
+        forced: users whose old passwords stay removed in any case.
         start_s: when the nodes began to get the new passwords.
     """
 
     def __init__(
-        self, environment: Environment, selected: Sequence[str], start_s: float, log: Log
+        self,
+        environment: Environment,
+        selected: Sequence[str],
+        forced: Sequence[str],
+        start_s: float,
+        log: Log,
     ) -> None:
         self._accounts, self._selected = environment.accounts, selected
         # This tool logs in with the new password from here on.
         self._environment = environment.with_secrets(environment.secrets.without_old())
         self._start_s, self._log = start_s, log
         self._servers = all_servers(environment)
+        self._watched = {*selected} - {*forced}
         self._waiting: dict[str, list[str]] = {}
+        self._absent: set[tuple[str, str]] = set()
 
     def run(self) -> dict[str, list[str]]:
         """Return the users whose old password is in use, each with the addresses of its clients."""
@@ -197,7 +219,9 @@ class _Trial:
         try:
             self._set_old(self._selected, is_valid=False)
             self._close_old_logins()
-            poll(self._look, accept=lambda _: False, timeout_s=WATCH_S, interval_s=POLL_S)
+            if self._watched:
+                poll(self._look, accept=lambda _: False, timeout_s=WATCH_S, interval_s=POLL_S)
+            self._keep(self._absent, "did not connect again, and may still have")
         except BaseException:
             self._set_old(self._selected, is_valid=True)
             raise
@@ -210,12 +234,28 @@ class _Trial:
 
     def _look(self) -> None:
         """Accept an old password again as soon as a client has used it."""
-        for user, clients in self._refused().items():
+        self._keep(self._logins(self._refused), "was refused, and may still use")
+        if self._absent:
+            self._absent -= self._logins(_connected)
+
+    def _keep(self, logins: Logins, reason: str) -> None:
+        """Accept the old passwords of these users again."""
+        for user, address in sorted(logins):
+            if user not in self._watched or address in self._waiting.get(user, ()):
+                continue
             if user not in self._waiting:
                 self._set_old([user], is_valid=True)
-                names = ", ".join(clients)
-                self._log(f"{user}: {names} still use the old password; it stays valid")
-            self._waiting[user] = sorted({*self._waiting.get(user, ()), *clients})
+            self._waiting.setdefault(user, []).append(address)
+            self._log(f"{user}: {address} {reason} the old password; it stays valid")
+
+    def _logins(self, read: Callable[[redis.Redis], Iterable[tuple[str, str]]]) -> Logins:
+        """Return the logins that a function finds on all servers."""
+
+        def on_server(server: Server) -> Logins:
+            with self._connect(server) as client:
+                return {*read(client)}
+
+        return {*chain.from_iterable(for_each(self._servers, on_server).values())}
 
     def _connect(self, server: Server) -> AbstractContextManager[redis.Redis]:
         return server_connection(self._environment, server)
@@ -246,36 +286,28 @@ class _Trial:
         others = {*self._selected} - {users.REPLICA}
         nodes = {node.address for node in self._environment.nodes.values()}
 
-        def close(server: Server) -> None:
-            with self._connect(server) as client:
-                age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
-                for entry in client.client_list():
-                    # A service of a node has connected again because it got the new password.
-                    has_moved = client_address(entry) in nodes and int(entry["age"]) < age_s
-                    is_old = entry["user"] in others and not has_moved
-                    if is_old and entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}:
-                        send(client, "CLIENT", "KILL", "ID", entry["id"])
+        def close(client: redis.Redis) -> Iterator[tuple[str, str]]:
+            """Yield the logins of the clients that should connect again."""
+            age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
+            for entry in client.client_list():
+                # A service of a node has connected again because it got the new password.
+                has_moved = client_address(entry) in nodes and int(entry["age"]) < age_s
+                is_old = entry["user"] in others and not has_moved
+                if is_old and entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}:
+                    send(client, "CLIENT", "KILL", "ID", entry["id"])
+                    if is_client(entry) and int(entry["age"]) > max(age_s, 0):
+                        yield entry["user"], client_address(entry)
 
-        for_each(self._servers, close)
+        self._absent = self._logins(close)
 
-    def _refused(self) -> dict[str, list[str]]:
-        """Return the clients whose login was refused since the trial began, by user."""
-
-        def read(server: Server) -> list[tuple[str, str]]:
-            with self._connect(server) as client:
-                log = send(client, "ACL", "LOG", LOG_LENGTH)
-                return list(_refused_logins(log, now_s() - self._trial_s))
-
-        refused: dict[str, list[str]] = {}
-        logins = {*chain.from_iterable(for_each(self._servers, read).values())}
-        for user, address in sorted(logins):
-            if user in self._selected:
-                refused.setdefault(user, []).append(address)
-        return refused
+    def _refused(self, client: redis.Redis) -> Iterator[tuple[str, str]]:
+        """Yield the logins that a server has refused since the trial began."""
+        log = send(client, "ACL", "LOG", LOG_LENGTH)
+        for entry in log_entries(log):
+            is_recent = float(entry["age-seconds"]) <= now_s() - self._trial_s
+            if is_recent and entry["reason"] == "auth":
+                yield entry["username"], client_address(client_fields(entry["client-info"]))
 
 
-def _refused_logins(log: object, age_s: float) -> Iterator[tuple[str, str]]:
-    """Yield the user and the address of each refused login that is not older than this."""
-    for entry in log_entries(log):
-        if float(entry["age-seconds"]) <= age_s and entry["reason"] == "auth":
-            yield entry["username"], client_address(client_fields(entry["client-info"]))
+def _connected(client: redis.Redis) -> Iterator[tuple[str, str]]:
+    return ((one["user"], client_address(one)) for one in client.client_list() if is_client(one))

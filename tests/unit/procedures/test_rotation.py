@@ -2,15 +2,16 @@
 
 import pytest
 
+from redis_ha.cluster import switchover
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
-from redis_ha.operations import rotation
+from redis_ha.operations import drift, rotation
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import APPLICATION
 
 
-def rotate(fake, only="app"):
-    return rotation.rotate(fake.environment, only, fake.on_step, fake.log)
+def rotate(fake, only="app", **options):
+    return rotation.rotate(fake.environment, only, fake.on_step, fake.log, **options)
 
 
 def accepted(fake, password, user="app"):
@@ -50,6 +51,32 @@ def test_password_in_use_stays_valid_until_its_client_has_the_new_one(fake):
     fake.sleep(60)
     assert rotate(fake, "") == rotation.Rotation(("app",))
     assert (accepted(fake, old), application.is_connected) == ({False}, True)
+
+
+def test_idle_client_keeps_the_old_password(fake):
+    old = fake.environment.secrets["user_app"]
+    fake.master.accept(APPLICATION, "app", old)  # it connects again only for its next command
+    fake.sleep(5)
+    assert rotate(fake) == rotation.Rotation((), {"app": [APPLICATION]})
+    assert accepted(fake, old) == {True}
+    assert "did not connect again" in fake.lines[-1]
+
+
+def test_rotation_can_be_finished_although_a_client_sends_a_wrong_password(fake):
+    old = fake.environment.secrets["user_app"]
+    with pytest.raises(NotApplicable, match="--finish: no rotation of app has begun"):
+        rotate(fake, finish=True)
+    fake.add_application("app", "mistyped")
+    assert rotate(fake).waiting == {"app": [APPLICATION]}
+    new = fake.environment.secrets["user_app"]
+    assert rotate(fake, "", finish=True) == rotation.Rotation(("app",))
+    assert (accepted(fake, old), accepted(fake, new)) == ({False}, {True})
+
+
+def test_files_do_not_differ_after_a_rotation_and_a_new_master(fake):
+    rotate(fake, "default")
+    switchover.switch_over(fake.environment)
+    assert drift.examine(fake.environment).drifted == []
 
 
 def test_earlier_refused_login_does_not_keep_the_old_password(fake):

@@ -1,0 +1,195 @@
+"""Servers refuse another state folder, and a lost one can be made again."""
+
+import shutil
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+
+from redis_ha import secrets
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import audit, identity
+from redis_ha.operations import lifecycle, rotation, secrets_recovery
+from redis_ha.operations.secrets_recovery import Recovery
+from redis_ha.operations.status import read_status
+from tests.unit.procedures import sets
+from tests.unit.procedures.test_lifecycle import Machines
+
+FOREIGN = (
+    r"^the servers of redis1, redis2, redis3 belong to another state folder: .*secrets.recover"
+)
+
+
+@sets._healthy
+def with_users_and_tls(fake):
+    fake.change(Access(tls=True))
+    fake.provision()
+
+
+def folder_of(fake):
+    return fake.environment.folder
+
+
+def lose_folder(fake):
+    shutil.rmtree(folder_of(fake))
+
+
+def lose_passwords(fake):
+    (folder_of(fake) / secrets.FILE).unlink()
+
+
+def keep_only_passwords(fake):
+    text = (folder_of(fake) / secrets.FILE).read_text()
+    lose_folder(fake)
+    (folder_of(fake) / secrets.FILE).write_text(text)
+
+
+def use_other_folder(fake):
+    lose_folder(fake)
+    fake.environment.secrets.save(folder_of(fake))
+    identity.renew(folder_of(fake), ())
+
+
+def as_earlier_release(fake):
+    (folder_of(fake) / identity.FILE).unlink()
+    for machine in fake.world.machines.values():
+        machine.remove(identity.ON_NODE)
+
+
+def identities(fake):
+    return {machine.text(identity.ON_NODE) for machine in fake.world.machines.values()}
+
+
+def up(fake):
+    return lifecycle.up(fake.environment, fake.on_step, fake.log)
+
+
+def recover(fake):
+    return secrets_recovery.recover(fake.environment, fake.on_step, fake.log)
+
+
+@pytest.mark.parametrize(
+    "loss", [lose_folder, lose_passwords, keep_only_passwords, use_other_folder]
+)
+@pytest.mark.parametrize("is_old", [False, True])
+def test_other_folder_changes_nothing_although_no_server_can_refuse_it(empty, loss, is_old):
+    fake = sets.with_tls(empty)
+    lifecycle.down(fake.environment)
+    if is_old:
+        as_earlier_release(fake)
+    loss(fake)
+    fake.forget_events()
+    had_passwords = (folder_of(fake) / secrets.FILE).exists()
+    with pytest.raises(RedisHaError, match=FOREIGN):
+        up(fake)
+    assert (fake.events, (folder_of(fake) / secrets.FILE).exists()) == ([], had_passwords)
+
+
+@pytest.mark.parametrize("command", [read_status, lifecycle.down, lambda one: one.require_up()])
+def test_every_command_on_existing_machines_names_the_lost_folder(fake, command, monkeypatch):
+    monkeypatch.setattr(audit, "locked", nullcontext)
+    lose_folder(fake)
+    with pytest.raises(RedisHaError, match=FOREIGN):
+        command(replace(fake.environment, provider=Machines(fake)))
+    assert (fake.events, (folder_of(fake) / secrets.FILE).exists()) == ([], False)
+
+
+def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
+    as_earlier_release(fake)
+    fake.provision()
+    (name,) = identities(fake)
+    assert name
+    assert fake.events == [f"redis{number} install identity" for number in (1, 2, 3)]
+    (folder_of(fake) / identity.FILE).unlink()
+    fake.provision()
+    assert identities(fake) == {name} == {(folder_of(fake) / identity.FILE).read_text()}
+
+
+def test_copy_from_before_a_rotation_reads_and_does_not_bring_the_old_password_back(fake):
+    *_, copy = fake.save()
+    rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
+    fake.load((*fake.save()[:3], copy))
+    identity.require_own(fake.environment, is_reading=True)
+    with pytest.raises(RedisHaError, match=FOREIGN):
+        fake.provision()
+    assert fake.events == []
+
+
+def test_recovery_locks_out_no_client(empty):
+    fake = with_users_and_tls(empty)
+    before, certificates = (
+        fake.environment.secrets,
+        [one.certificate for one in fake.world.servers()],
+    )
+    clients = [
+        fake.add_application(user, before[name])
+        for user, name in (("app", "user_app"), ("default", "redis"), ("operator", "user_operator"))
+    ]
+    lose_folder(fake)
+    assert recover(fake) == Recovery(("app", "operator", "console", "monitor", "backup"), (), True)
+    assert [name for name in fake.restarts() if " " not in name] == ["redis2", "redis3", "redis1"]
+    assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
+
+    assert {one.certificate for one in fake.world.servers()} == {*certificates}
+    assert all(client.is_connected for client in clients)
+    assert {address for address, _ in fake.world.refused_logins} == {"192.0.2.1"}  # this tool
+    fake.forget_events()
+    fake.provision()
+    assert fake.events == []
+
+
+def test_rotation_removes_the_lost_passwords(fake):
+    lost = fake.environment.secrets["user_app"]
+    lose_folder(fake)
+    recover(fake)
+    assert fake.master.users["app"].accepts(lost)
+    assert "app" in rotation.rotate(fake.environment, "", fake.on_step, fake.log).done
+    assert not any(server.users["app"].accepts(lost) for server in fake.world.servers())
+    assert fake.environment.secrets.rotating == ()
+
+
+@pytest.mark.parametrize(
+    ("begin", "loss"),
+    [
+        (sets.with_one_password, use_other_folder),
+        (sets.with_tls, lose_folder),
+        (sets.adopted, lose_folder),
+        (with_users_and_tls, keep_only_passwords),
+        (sets.with_one_password, lambda fake: (folder_of(fake) / secrets.FILE).write_text("{")),
+    ],
+)
+def test_nothing_restarts_if_the_login_of_this_tool_is_known(empty, begin, loss):
+    fake = begin(empty)
+    before = fake.environment.secrets
+    loss(fake)
+    assert recover(fake).kept == ()
+    after = fake.environment.secrets
+    assert (after.redis, after.sentinel) == (before.redis, before.sentinel)
+    assert fake.events == [f"redis{number} install identity" for number in (1, 2, 3)]
+
+
+def test_recovery_of_stopped_servers(fake):
+    lost = fake.environment.secrets["user_app"]
+    lifecycle.down(fake.environment)
+    fake.environment.provider.up(fake.log)
+    lose_folder(fake)
+    recover(fake)
+    assert (fake.keys(), fake.master.users["app"].accepts(lost)) == ([sets.KEYS] * 3, True)
+
+
+@pytest.mark.parametrize("event", [5, 14])
+def test_second_run_ends_an_interrupted_recovery(fake, event):
+    client = fake.add_application("app", fake.environment.secrets["user_app"])
+    lose_folder(fake)
+    fake.world.interrupt_at = event
+    with pytest.raises(KeyboardInterrupt):
+        recover(fake)
+    assert "app" in recover(fake).kept
+    assert (fake.problems(), fake.keys(), client.is_connected) == ([], [sets.KEYS] * 3, True)
+
+
+def test_servers_of_another_tool_have_nothing_to_recover(empty):
+    with pytest.raises(NotApplicable, match="nothing to recover"):
+        recover(sets.foreign(empty))
+    assert empty.events == []
