@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Wait until this machine has the addresses that a server listens on. Runs before each start.
+# usage: wait-address.sh FILE   the configuration of the server
+# At boot an address may come late. The server would fail at once, five times, and systemd would give up. With this
+# wait the attempts are further apart than systemd's limit, so they go on until the address is there.
+set -euo pipefail
+
+WAIT_S=20
+
+is_local() { [[ $(ip route get "$1" 2>/dev/null) == local* ]]; }
+
+main() {
+	local address addresses
+	command -v ip >/dev/null || return 0
+	read -ra addresses <<<"$(sed -n 's/^bind //p' "${1:?usage: wait-address.sh FILE}" | tail -n 1 | tr -d '"')"
+	for address in "${addresses[@]}"; do
+		[[ $address =~ ^[0-9a-f]+[.:][0-9a-f.:]+$ ]] || continue
+		until is_local "$address"; do
+			if [ "$SECONDS" -ge "$WAIT_S" ]; then
+				echo "this machine does not have the address $address" >&2
+				exit 1
+			fi
+			sleep 1
+		done
+	done
+}
+
+main "$@"
