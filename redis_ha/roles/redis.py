@@ -218,6 +218,12 @@ DAMAGED_DATA = (
 """Damages of the append-only file and its base file."""
 
 
+def address_script(role: str) -> File:
+    """Return the script with which the servers of a role wait for their address at boot."""
+    path = f"/usr/local/lib/redis-ha/{role}-address.sh"
+    return File("redis/wait-address.sh", path, mode=0o755, only_machines=True, needed=is_own)
+
+
 def configuration(source: str, needed: Callable[[Any], bool] = is_own) -> File:
     """Return the configuration file of Redis or Sentinel, which the server rewrites."""
     return File(
@@ -285,6 +291,7 @@ ROLE = Role(
             mode=0o755,
             only_machines=True,
         ),
+        address_script(NAME),
         File("adopted/hold.sh", "/usr/local/lib/redis-ha/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf", DROP_IN, only_machines=True, needed=is_own),
         File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),

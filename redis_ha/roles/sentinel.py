@@ -184,6 +184,7 @@ ROLE = Role(
         *SCRIPT_FILES,
         redis.configuration("sentinel/redis-sentinel.conf.j2"),
         redis.configuration("adopted/sentinel.conf.j2", is_adopted),
+        redis.address_script(NAME),
         File(
             "sentinel/info-period.sh",
             "/usr/local/lib/redis-ha/info-period.sh",
