@@ -139,7 +139,8 @@ def verdicts(session: nox.Session) -> None:
 def servers(session: nox.Session) -> None:
     """Test up, a failover and a switchover on every supported server, with and without users."""
     session.run(PYTHON, "-m", "tests.servers")
-    _pytest(session, "tests/suites/test_servers.py", "--provider=local")
+    suites = ("tests/suites/test_servers.py", "tests/suites/test_ways_out.py")
+    _pytest(session, *suites, "--provider=local")
 
 
 @nox.session(tags=[REST])
