@@ -1,3 +1,40 @@
 """A Redis environment for TYPO3 that is created, broken on purpose and measured."""
 
+from pathlib import Path
+
 __version__ = "0.1.0"
+"""The last release; the TYPO3 extension has this number too."""
+COMMIT = "%ct %H %(describe:tags=true,match=v*)"
+"""The format of time, hash and tag, here and in `.git_archival.txt`."""
+_ROOT = Path(__file__).parent.parent
+
+
+def source_version(root: Path = _ROOT) -> str:
+    """Return the version of a checkout or of a `git archive`; a package is built with it.
+
+    It grows with the time of the commit, because a shallow clone can count no commits. Only the
+    commit with the tag of the release has no suffix.
+    """
+    import time
+
+    seconds, commit, *tags = _commit(root).split() or ("", "")
+    if not seconds.isdigit() or f"v{__version__}" in tags:
+        return __version__
+    stamp = time.strftime("%Y%m%d%H%M%S", time.gmtime(int(seconds)))
+    return f"{__version__}.post{stamp}+g{commit[:9]}"
+
+
+def _commit(root: Path) -> str:
+    """Return time, hash and tag of the commit. `git archive` writes them into a file."""
+    import subprocess
+    from contextlib import suppress
+
+    with suppress(OSError):  # no such file, or no git
+        text = (root / ".git_archival.txt").read_text(encoding="utf-8").strip()
+        if not text.startswith("$"):
+            return text
+        if (root / ".git").exists():  # otherwise git would find a repository further up
+            words = ("log", "-1", "--no-show-signature", f"--format={COMMIT}")
+            command = ("git", "-C", str(root), *words)
+            return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    return ""

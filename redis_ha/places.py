@@ -1,19 +1,50 @@
 """The folders of this program and of its user, and the command that runs it."""
 
+import os
 import shlex
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 _PACKAGE = Path(__file__).resolve().parent
 _INSTALLED = _PACKAGE / "project"
 """In a wheel this folder has what a checkout has beside the package."""
 _TYPED = Path(sys.argv[0])
+_SIGNS = ("inventories/*.toml", ".state/*/provider", ".state/*/*/secrets.json")
+"""Each of these files makes a folder a project of the user."""
+
+
+def find_workspace(start: Path) -> Path:
+    """Return the nearest project at or above a folder, else that folder.
+
+    The search ends at the top of a git repository, and below the home folder. Files of another user
+    further up do not count: an inventory can run commands.
+    """
+    owner = start.stat().st_uid
+    for folder in (start, *start.parents):
+        if folder != start and str(folder) == os.environ.get("HOME"):
+            break
+        owners = {path.lstat().st_uid for sign in _SIGNS for path in folder.glob(sign)}
+        if owner in owners or (owners and folder == start):
+            return folder
+        if (folder / ".git").exists():
+            break
+    return start
+
+
+def ignore_in_git(folder: Path, *patterns: str) -> None:
+    """Keep files of a folder out of git, unless the folder has rules already or is read-only."""
+    with suppress(OSError), (folder / ".gitignore").open("x", encoding="utf-8") as file:
+        file.writelines(
+            f"{line}\n" for line in ("# Written by redis-ha.", "/.gitignore", *patterns)
+        )
+
 
 IS_CHECKOUT = not _INSTALLED.is_dir()
 PROJECT = _PACKAGE.parent if IS_CHECKOUT else _INSTALLED
 """The folder of templates, scripts, PHP and sample inventories. It may be read-only."""
-WORKSPACE = PROJECT if IS_CHECKOUT else Path.cwd()
-"""The folder of the user's inventories, state and reports: the checkout or the current folder."""
+WORKSPACE = PROJECT if IS_CHECKOUT else find_workspace(Path.cwd())
+"""The folder of the user's inventories, state and reports."""
 
 NAME = "redis-ha"
 CMD = "./inv" if IS_CHECKOUT and _TYPED.name != NAME else NAME

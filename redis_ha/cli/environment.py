@@ -30,27 +30,33 @@ if TYPE_CHECKING:
 STATUS_JSON = "print the record of `status` instead of tables"
 INVENTORY_MODE = 0o644
 INVENTORY_HEADER = f"""\
-# The environment of this folder. `{CMD} up` applies changes.
+# An environment of redis-ha. `{CMD} {{command}}` applies changes.
 # All keys with their meanings and defaults: `{CMD} schema --keys`
 """
 
 
-@task(TaskGroup.ENVIRONMENT)
-def init() -> None:
+@task(TaskGroup.ENVIRONMENT, help={"production": "write the example for your own servers instead"})
+def init(production: bool = False) -> None:
     """Write an inventory with comments, ready to edit.
 
     The file is inventories/default.toml. Without it `up` uses the same settings.
+    With --production it is inventories/production.toml.
     """
     from redis_ha import state
     from redis_ha.inventory.files import INVENTORIES, SAMPLES
 
-    path, sample = INVENTORIES / "default.toml", SAMPLES / "default.toml"
+    path = INVENTORIES / ("production.toml" if production else "default.toml")
+    sample = SAMPLES / ("production.example.toml" if production else "default.toml")
+    command = "up --inventory production" if production else "up"
+    edit = "enter your servers" if production else "edit it"
+    advice = f"{edit}, then `{CMD} {command}` applies it"
     if path.exists():
-        raise RedisHaError(f"{path} exists; edit it, then `{CMD} up` applies it")
-    _, table, rest = sample.read_text(encoding="utf-8").partition("\n[")
+        raise RedisHaError(f"{output.short_path(path)} exists; {advice}")
+    _, table, rest = sample.read_text(encoding="utf-8").replace("./inv", CMD).partition("\n[")
     path.parent.mkdir(exist_ok=True)
-    state.write_private(path, f"{INVENTORY_HEADER}{table}{rest}", INVENTORY_MODE)
-    say(f"{path}: edit it, then `{CMD} up` applies it")
+    header = INVENTORY_HEADER.format(command=command)
+    state.write_private(path, f"{header}{table}{rest}", INVENTORY_MODE)
+    say(f"{output.short_path(path)}: {advice}")
 
 
 @environment_task(
@@ -154,8 +160,7 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
     steps += [] if is_existing else [LAST_STEP]
     say("")
     connect.show_access(environment)
-    say("")
-    output.listing("Next:", {f"{CMD} {command}": purpose for command, purpose in steps})
+    output.next_steps(steps)
 
 
 @environment_task(

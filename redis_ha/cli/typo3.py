@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from redis_ha.cli import options, web
 from redis_ha.cli.options import Option, whole
-from redis_ha.cli.output import note, print_json, say, show, verdict
+from redis_ha.cli.output import note, print_json, say, short_path, show, verdict
 from redis_ha.cli.task import (
     EnvironmentOptions,
     TaskGroup,
@@ -116,6 +116,20 @@ def extension(to: str = "dist") -> None:
     from redis_ha.typo3.extension import build
 
     say(str(build(Path(to))))
+
+
+@task(TaskGroup.INSPECT, help={"to": Option("the folder of the add-on", value="FOLDER")})
+def ddev(to: str = "dist/ddev-redis-ha") -> None:
+    """Write the DDEV add-on: three Redis nodes with Sentinels."""
+    from shlex import quote
+    from shutil import copyfile, copytree
+
+    from redis_ha.templates import FILES
+
+    folder = Path(to).expanduser().absolute()
+    copytree(FILES / "typo3" / "ddev", folder, copy_function=copyfile, dirs_exist_ok=True)
+    say(str(short_path(folder)))
+    note(f"in your DDEV project: `ddev add-on get {quote(str(folder))}`, then `ddev restart`")
 
 
 def _split(names: str) -> tuple[str, ...]:
@@ -340,6 +354,7 @@ NEXT = (("typo3.open", "print the URL and the login of the site"),)
 """What `up` suggests if there is a site."""
 TASKS: dict[str, Task[Any]] = {
     "check": check,
+    "ddev": ddev,
     "extension": extension,
     "open": open_site,
     "settings": settings,

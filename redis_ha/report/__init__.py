@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 from redis_ha.errors import RedisHaError
-from redis_ha.places import WORKSPACE
+from redis_ha.places import WORKSPACE, ignore_in_git
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 REPORTS = WORKSPACE / "reports"
 HISTORIES = REPORTS / "histories"
+OWN_FILES = ("/histories/", "/report.*", "/*-????????T?????????*")
+"""What git ignores below `reports/`; a project may have files of its own there."""
 
 
 def report_folder(suite: str, provider: str) -> Path:
@@ -28,6 +30,8 @@ def report_folder(suite: str, provider: str) -> Path:
 def save_report(path: Path, data: Any) -> None:
     """Write a record, and create its folder if necessary."""
     path.parent.mkdir(parents=True, exist_ok=True)
+    if path.is_relative_to(REPORTS):
+        ignore_in_git(REPORTS, *OWN_FILES)
     path.write_text(json.dumps(data, indent=2) + "\n", encoding="utf-8")
 
 

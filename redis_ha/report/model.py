@@ -295,8 +295,9 @@ class Summary:
 
     @property
     def lead(self) -> Drill | None:
-        """Return the drill that opens the report: one that failed, else a killed master."""
+        """Return the drill that opens the report: one that failed, else the newest kill."""
         drills = [drill for drill in self.judged if drill.rounds]
+        drills.sort(key=lambda drill: drill.started or "", reverse=True)
         return min(drills, key=lambda drill: (not drill.fails, drill.fault != "kill"), default=None)
 
     @property

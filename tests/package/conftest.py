@@ -94,10 +94,10 @@ def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Installa
 def redis_ha(installed: Installation, tmp_path: Path) -> Callable[..., Result]:
     """Return a function that runs `redis-ha` in an empty folder."""
 
-    def run(*words: str) -> Result:
+    def run(*words: str, cwd: Path = tmp_path) -> Result:
         process = subprocess.run(
             [installed.program, *words],
-            cwd=tmp_path,
+            cwd=cwd,
             env=environment(PATH="/usr/local/bin:/usr/bin:/bin"),
             stdin=subprocess.DEVNULL,
             capture_output=True,

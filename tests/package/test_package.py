@@ -8,7 +8,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from redis_ha import __version__
+from redis_ha import __version__, source_version
 from redis_ha.places import PROJECT
 from redis_ha.typo3 import extension
 from tests.contract.conftest import one_node
@@ -52,10 +52,20 @@ def test_wheel_has_every_file_that_is_used(wheel: Path) -> None:
 
 
 def test_messages_name_the_command_redis_ha(redis_ha: Command) -> None:
-    assert redis_ha("--version").out == f"redis-ha {__version__}\n"
+    assert redis_ha("--version").out == f"redis-ha {source_version()}\n"
     task_list = redis_ha().out
-    assert "  redis-ha up " in task_list
-    assert "./inv" not in task_list
+    assert "Usage: redis-ha TASK" in task_list
+    assert not [word for word in ("./inv", ".md", " ci,") if word in task_list]
+
+
+def test_example_for_servers_and_ddev_add_on_need_no_checkout(
+    redis_ha: Command, tmp_path: Path
+) -> None:
+    assert redis_ha("init", "--production").out.startswith("inventories/production.toml: ")
+    text = (tmp_path / "inventories" / "production.toml").read_text()
+    assert not [word for word in ("./inv", "docs/") if word in text]
+    assert redis_ha("typo3.ddev").out == "dist/ddev-redis-ha\n"
+    assert (tmp_path / "dist" / "ddev-redis-ha" / "redis-ha" / "node.sh").is_file()
 
 
 def test_task_test_fails_without_a_checkout(redis_ha: Command) -> None:
@@ -82,6 +92,13 @@ def test_up_and_down_work_in_an_empty_folder(
     status = redis_ha("status", "--json")
     assert (status.status, status.record["healthy"]) == (0, True), status.err
     assert {path.name for path in tmp_path.iterdir()} == {".state", "inventories"}
+    subprocess.run(("git", "init", "--quiet", tmp_path), check=True)
+    new = subprocess.check_output(("git", "ls-files", "-o", "--exclude-standard"), cwd=tmp_path)
+    assert new == b"inventories/default.toml\n"
+    subfolder = tmp_path / "src"
+    subfolder.mkdir()
+    assert redis_ha("status", cwd=subfolder).status == 0
+    assert [*subfolder.iterdir()] == []
     down = redis_ha("down", "--purge", *LOCAL)
     assert down.status == 0, down.err
     assert not (tmp_path / ".state" / "default" / "local" / "secrets.json").exists()

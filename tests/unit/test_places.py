@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import places
+from redis_ha import places, report
 
 READ = (
     "import json, sys; sys.argv = sys.argv[1:]; from redis_ha import places as p; "
@@ -53,3 +53,42 @@ def test_workspace_of_an_installation_is_the_current_folder(package: Path, tmp_p
         "redis-ha",
         f"sudo '{program}'",
     ]
+
+
+@pytest.mark.parametrize("sign", ["inventories/shop.toml", ".state/default/provider"])
+def test_a_subfolder_finds_its_project(sign: str, tmp_path: Path) -> None:
+    (tmp_path / sign).parent.mkdir(parents=True)
+    (tmp_path / sign).touch()
+    inner = tmp_path / "src" / "app"
+    (inner / ".state" / "default" / "local").mkdir(parents=True)  # as `status` leaves it
+    assert places.find_workspace(inner) == tmp_path
+
+
+def test_the_search_ends_at_a_repository_and_below_home(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("inventories", "other/.git", "other/src", "new"):
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "inventories" / "default.toml").touch()
+    assert places.find_workspace(tmp_path / "other" / "src") == tmp_path / "other" / "src"
+    monkeypatch.setenv("HOME", str(tmp_path))
+    assert places.find_workspace(tmp_path / "new") == tmp_path / "new"
+    assert places.find_workspace(tmp_path) == tmp_path
+
+
+def test_git_ignores_records_and_sees_the_files_of_the_user(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(report, "REPORTS", tmp_path / "reports")
+    report.keep_report("failover", "local", {})
+    report.save_report(report.report_folder("drill", "local") / "01.json", {})
+    (tmp_path / "reports" / "sales.csv").touch()
+    subprocess.run(("git", "init", "--quiet", tmp_path), check=True)
+    new = subprocess.check_output(("git", "ls-files", "-o", "--exclude-standard"), cwd=tmp_path)
+    assert new == b"reports/sales.csv\n"
+
+
+def test_rules_of_the_user_stay(tmp_path: Path) -> None:
+    (tmp_path / ".gitignore").write_text("mine")
+    places.ignore_in_git(tmp_path, "*")
+    assert (tmp_path / ".gitignore").read_text() == "mine"

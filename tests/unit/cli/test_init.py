@@ -19,7 +19,7 @@ def test_init_writes_the_default_settings(folder: Path) -> None:
     without = inventory.load("default")
     environment.init.body.__wrapped__()
     text = (folder / "default.toml").read_text()
-    assert text.startswith("# The environment of this folder")
+    assert text.startswith("# An environment of redis-ha")
     assert "\n[redis]\n" in text
     assert inventory.load("default") == without
     assert [path.name for path in folder.iterdir()] == ["default.toml"]
@@ -31,3 +31,10 @@ def test_init_keeps_an_existing_inventory(folder: Path) -> None:
     with pytest.raises(RedisHaError, match=r"default\.toml exists; edit it"):
         environment.init.body.__wrapped__()
     assert (folder / "default.toml").read_text() == "mine"
+
+
+def test_init_writes_the_example_for_servers(folder: Path) -> None:
+    environment.init.body.__wrapped__(production=True)
+    text = (folder / "production.toml").read_text()
+    assert "`./inv up --inventory production` applies changes" in text
+    assert all(node.address for node in inventory.load("production").nodes)
