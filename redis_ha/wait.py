@@ -55,8 +55,13 @@ def wait_until(
     """
     value = poll(probe, timeout_s=timeout_s, accept=accept, interval_s=interval_s)
     if not accept(value):
-        raise TimedOut(f"{what}: not within {timeout_s:g} s, last seen: {show(value)}")
+        raise timed_out(what, timeout_s, show(value))
     return value
+
+
+def timed_out(what: str, timeout_s: float, last: object) -> TimedOut:
+    """Return the error for a condition that was not met in time."""
+    return TimedOut(f"timed out after {timeout_s:g} s; expected: {what}; last seen: {last}")
 
 
 def pause_until(moment_s: float) -> None:

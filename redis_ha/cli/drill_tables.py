@@ -10,7 +10,7 @@ from rich.console import Group
 from rich.live import Live
 from rich.spinner import Spinner
 
-from redis_ha.cli.output import ERR, coloured, note, paragraph, progress, table
+from redis_ha.cli.output import ERR, coloured, note, paragraph, progress, say, show, table
 from redis_ha.report import phrases
 from redis_ha.wait import ticks
 
@@ -41,6 +41,38 @@ def round_line(result: Round) -> str:
 
 def _late_phase(result: Round) -> str | None:
     return result.late_phase and phrases.slow_phase(result.late_phase, result.elections)
+
+
+def show_drill(drill: Drill, *, verbose: bool) -> None:
+    """Print what the verdict does not say: tables only for clients that the user has asked for."""
+    from redis_ha.report.model import web_tables
+
+    for line in drill_notes(drill):
+        say(line)
+    if verbose:
+        grids = [*drill_details(drill)]
+    else:
+        grids = [clients(drill)] if drill.clients else []
+        grids += [table(*content) for content in web_tables(drill)]
+    if grids:
+        say("")
+    for grid in grids:
+        show(grid)
+
+
+def drill_notes(drill: Drill) -> Iterator[str]:
+    """Yield the masters and problems of a single round, and the losses of other clients."""
+    from redis_ha.report.model import client_figures
+
+    if len(drill.rounds) == 1:  # several rounds have printed a line each
+        (result,) = drill.rounds
+        predicted = result.predicted_s and f"; the settings predict {result.predicted_s:.2f} s"
+        masters = phrases.masters_text(result)
+        yield f"master: {masters}{predicted or ''}{phrases.switchovers(result)}"
+        yield from result.problems
+    others = client_figures(drill)[1:]
+    if losses := [f"{one.kind} {one.total('lost')}" for one in others if one.total("lost")]:
+        yield f"lost by other clients, which the verdict does not count: {', '.join(losses)}"
 
 
 def drill_details(drill: Drill) -> Iterator[Table]:
@@ -242,10 +274,11 @@ class LiveDrill:
         self._round = monitor
 
     def end(self, line: str) -> None:
-        """Print the result of the round."""
+        """Print the result of the round, if there is a line."""
         self._refresh()
         self._round = None
-        progress(line)
+        if line:
+            progress(line)
 
     def _refresh_until_done(self) -> None:
         for _ in ticks(REFRESH_S):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -19,6 +20,7 @@ from rich.table import Table
 from rich.text import Text
 
 from redis_ha.errors import RedisHaError
+from redis_ha.places import CMD
 from redis_ha.roles.process import killed_message
 
 if TYPE_CHECKING:
@@ -64,18 +66,18 @@ ERR = Console(stderr=True, markup=False, emoji=False, highlight=False, soft_wrap
 
 
 def note(text: str) -> None:
-    """Print a message to stderr. A terminal wraps it between words."""
-    ERR.print(text, style="dim", soft_wrap=not ERR.is_terminal)
+    """Print a message to stderr."""
+    ERR.print(wrapped(text, ERR), style="dim")
 
 
 def progress(line: str) -> None:
     """Print a line about the progress of the work."""
-    note(f"  {line}")
+    ERR.print(wrapped(f"  {line}", ERR, "    "), style="dim")
 
 
 def say(text: str, style: str = "") -> None:
     """Print a line of the result."""
-    OUT.print(text, style=style)
+    OUT.print(wrapped(text, OUT), style=style)
 
 
 def listing(title: str, rows: Mapping[str, str]) -> None:
@@ -84,23 +86,42 @@ def listing(title: str, rows: Mapping[str, str]) -> None:
     width = max(map(len, rows))
     for name, text in rows.items():
         head = f"  {name:<{width}}  "
-        say(wrapped(head + text, OUT, " " * len(head)))
+        OUT.print(wrapped(head + text, OUT, " " * len(head)))
+
+
+def next_steps(steps: Iterable[tuple[str, str]]) -> None:
+    """Print commands with their purposes, after an empty line."""
+    say("")
+    listing("Next:", {f"{CMD} {command}": purpose for command, purpose in steps})
 
 
 def wrapped(text: str, console: Console, indent: str = "") -> str:
-    """Break the lines of a text between words, for a terminal only. Paths and URLs stay whole."""
+    """Break a text between words, for a terminal only. Paths, URLs and commands stay whole."""
     if not console.is_terminal:
         return text
     wrapper = TextWrapper(
         console.width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
     )
-    return "\n".join(map(wrapper.fill, text.split("\n")))
+    joined = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), text)
+    return "\n".join(map(wrapper.fill, joined.split("\n"))).replace("\0", " ")
+
+
+_verdicts: list[str] = []
+"""The verdicts that a terminal shows."""
 
 
 def verdict(text: str, *, good: bool) -> None:
     """Print the overall result, before the tables with the details."""
-    style = "green" if good else "red"
-    OUT.print(text, style=style, soft_wrap=not OUT.is_terminal)
+    say(text, style="green" if good else "red")
+    if OUT.is_terminal:
+        _verdicts.append(text)
+
+
+def error_text(message: str) -> str:
+    """Return an error for stderr. In a terminal it leaves out the verdict, and may be empty."""
+    if ERR.is_terminal and _verdicts and message.startswith(_verdicts[-1]):
+        message = message.removeprefix(_verdicts[-1]).lstrip("; ")
+    return message and wrapped(f"redis-ha: {message}", ERR)
 
 
 def paragraph(text: str, style: str = "") -> Text:
@@ -223,16 +244,17 @@ class Steps:
     """The provisioning steps of all nodes.
 
     Args:
-        listed: show every step, on a terminal as a live table. Otherwise a terminal shows the last
-            one, and the log has a line for each script.
+        listed: show the steps that are not ok, on a terminal as a live table. Otherwise a terminal
+            shows the last step, and the log has a line for each script.
+        verbose: list every step.
     """
 
-    def __init__(self, *, listed: bool = False) -> None:
+    def __init__(self, *, listed: bool = False, verbose: bool = False) -> None:
         self.steps: list[Step] = []
-        self._listed = listed
+        self._listed, self._verbose = listed or verbose, verbose
         self._lock = threading.Lock()
-        self._spinner = Spinner("dots", "starting the nodes …")
-        self._live = Live(console=ERR, get_renderable=self._render, transient=not listed)
+        self._spinner = Spinner("dots", "reading the nodes …" if listed else "starting the nodes …")
+        self._live = Live(console=ERR, get_renderable=self._render, transient=True)
 
     def __enter__(self) -> Self:
         if ERR.is_terminal:
@@ -242,6 +264,8 @@ class Steps:
     def __exit__(self, *error: object) -> None:
         if ERR.is_terminal:
             self._live.stop()
+            if listed := self._listed_steps():
+                ERR.print(matrix(listed), soft_wrap=False)
 
     def add(self, step: Step) -> None:
         """Add a step; any thread may call this."""
@@ -253,7 +277,7 @@ class Steps:
             self.steps.append(step)
             if step.result == "killed":
                 progress(killed_message(f"{step.node}: {step.step}"))
-            elif self._listed and not ERR.is_terminal:
+            elif self._is_listed(step) and not ERR.is_terminal:
                 progress(f"{step.node}: {step.step} {step.result} ({step.seconds:.1f} s)")
 
     @property
@@ -267,13 +291,18 @@ class Steps:
         """Return the record."""
         return [step.as_json() for step in self.steps]
 
-    def _render(self) -> RenderableType:
+    def _is_listed(self, step: Step) -> bool:
+        return self._listed and (self._verbose or step.result != "ok")
+
+    def _listed_steps(self) -> list[Step]:
         with self._lock:
-            steps = list(self.steps)
-        if steps and self._listed:
-            return matrix(steps)
-        if steps:
-            self._spinner.update(text=f"{steps[-1].node}: {steps[-1].step} …")
+            return [*filter(self._is_listed, self.steps)]
+
+    def _render(self) -> RenderableType:
+        if listed := self._listed_steps():
+            return matrix(listed)
+        for step in self.steps[-1:]:
+            self._spinner.update(text=f"{step.node}: {step.step} …")
         return self._spinner
 
 

@@ -19,13 +19,14 @@ from invoke.parser.context import ParserContext
 from invoke.parser.parser import Parser
 from invoke.program import Program
 
-from redis_ha import __version__
+from redis_ha import roles, source_version
 from redis_ha.cli import parser
 from redis_ha.cli.options import COMMON
+from redis_ha.cli.output import error_text
 from redis_ha.cli.parser import ALL, HELP, Line
 from redis_ha.cli.task import CliTask, TaskGroup, errors_as_exit
 from redis_ha.errors import RedisHaError
-from redis_ha.places import CMD, WORKSPACE
+from redis_ha.places import CMD, IS_CHECKOUT, NAME, WORKSPACE
 from redis_ha.templates import PROJECT
 from redis_ha.text import printable, unknown_name
 
@@ -67,35 +68,61 @@ def _with_names(tasks: Collection) -> Iterator[tuple[list[str], CliTask]]:
 
 WIDTH = 78
 """The maximum length of a line."""
-FIRST_TASKS = {
-    "up": "start nodes, Redis and Sentinel",
-    "status": "show the master, the replicas and the Sentinels",
-    "failover": "kill the master under load and check that no write is lost",
-    "doctor": "find missing programs and risky settings",
-    "down": "stop the nodes; --purge also deletes them and their data",
+EVERYDAY = {
+    "First steps": ("up", "connect", "status", "failover", "report", "doctor", "down"),
+    "Every day": (
+        *("init", "provision", "provision.ROLE", "diff", "logs.ROLE", "events", "switchover"),
+        *("restart", "upgrade", "backup", "restore", "heal", "drill", "typo3.settings"),
+    ),
 }
-"""The first steps of a new user, in order."""
+"""The tasks that the list explains, in order. Of the others it has only the names."""
+ROLE_FAMILIES = {
+    "provision": "Apply the inventory to one role only",
+    "logs": "Show the logs of a role on all nodes, sorted by time",
+}
+"""The families with a task for each role; each takes one line."""
+OF_CHECKOUT = ("test", "ci")
+EVERY_TASK = "all"
 FOOTER = (
-    f"`{CMD} help TASK` explains a task and its options. docs/commands.md lists all.",
-    "README.md explains how to enable completion with the Tab key.",
+    f"`{CMD} help TASK` explains a task, `{CMD} help {EVERY_TASK}` lists each in a line.",
+    f"Completion with Tab: source <({CMD} --print-completion-script bash)",
 )
 GAP = "  "
 
 
 def list_lines(tasks: Mapping[str, CliTask]) -> Iterator[str]:
-    """Yield the task list; takes the tasks by their shortest names."""
-    yield "Runs Redis with Sentinel and tests that a failover loses no data. First steps:"
+    """Yield the task list, the everyday tasks first; takes the tasks by their shortest names."""
+    summaries = {name: task.summary for name, task in tasks.items()}
+    summaries |= {f"{family}.ROLE": text for family, text in ROLE_FAMILIES.items()}
+    everyday = [name for names in EVERYDAY.values() for name in names if name in summaries]
+    yield "Runs Redis with Sentinel, and tests that a failover loses no data."
+    yield f"Usage: {CMD} TASK [options]"
+    for heading, names in EVERYDAY.items():
+        yield from ("", heading)
+        rows = {name: summaries[name] for name in names if name in summaries}
+        yield from _rows(rows, max(map(len, everyday)))
+    of_roles = {f"{family}.{role}" for family in ROLE_FAMILIES for role in roles.names()}
+    others = {name: task for name, task in tasks.items() if name not in {*everyday, *of_roles}}
+    yield from ("", "More tasks")
+    yield from _rows({group: ", ".join(names) for group, names in _by_group(others).items()})
     yield ""
-    yield from _rows({f"{CMD} {name}": text for name, text in FIRST_TASKS.items()})
-    width = max(map(len, tasks))
-    for group in TaskGroup:
-        yield ""
-        yield group.capitalize()
-        yield from _rows(
-            {name: task.summary for name, task in tasks.items() if task.group is group}, width
-        )
-    yield ""
+    yield from _wrap("ROLE is one of ", f"{', '.join(roles.names())}.")
     yield from FOOTER
+
+
+def full_list_lines(tasks: Mapping[str, CliTask]) -> Iterator[str]:
+    """Yield every task with its summary, in groups."""
+    for group, names in _by_group(tasks).items():
+        yield group.capitalize()
+        yield from _rows({name: tasks[name].summary for name in names}, max(map(len, tasks)))
+        yield ""
+    yield f"`{CMD} help TASK` explains a task and its options."
+
+
+def _by_group(tasks: Mapping[str, CliTask]) -> dict[str, list[str]]:
+    usable = [name for name in tasks if IS_CHECKOUT or name not in OF_CHECKOUT]
+    groups = {group: [name for name in usable if tasks[name].group is group] for group in TaskGroup}
+    return {str(group): names for group, names in groups.items() if names}
 
 
 def _rows(texts: Mapping[str, str], width: int = 0) -> Iterator[str]:
@@ -222,6 +249,12 @@ class CommandLine(Program):
         self.list_flat()
         raise Exit
 
+    def print_version(self) -> None:
+        """Print the version with its commit."""
+        from importlib import metadata
+
+        _print_lines([f"{NAME} {source_version() if IS_CHECKOUT else metadata.version(NAME)}"])
+
     def print_help(self) -> None:
         """Print the task list."""
         self.load_collection()
@@ -259,6 +292,9 @@ class CommandLine(Program):
             words = [task, *words]
         else:
             return
+        if words == [EVERY_TASK]:
+            _print_lines(full_list_lines(shortest(self.collection)))
+            raise Exit
         line = self._parse(words)
         line.finish()
         if line.task:
@@ -293,12 +329,12 @@ def _errors_in_one_line() -> Iterator[None]:
     except (ParseError, UnknownFileType, ValueError) as error:
         missing = re.search(r"Argument: ([\w-]+).* needed value", str(error))
         reason = f"`--{missing[1]}` needs a value" if missing else str(error).rstrip("!")
-        raise Exit(f"redis-ha: {printable(reason)}; {ALL}", code=2) from None
+        raise Exit(error_text(f"{printable(reason)}; {ALL}"), code=2) from None
     except Exit as error:
         if error.code in (0, 2):
             raise
         # Invoke's message about a list that it cannot print.
-        raise Exit(f"redis-ha: {printable(error.message or str(error))}; {ALL}", code=2) from None
+        raise Exit(error_text(f"{printable(error.message or str(error))}; {ALL}"), code=2) from None
 
 
 def print_error(error: RedisHaError) -> int:
@@ -323,7 +359,7 @@ def main() -> None:
     prepare_streams()
     gc.set_threshold(GC_OBJECTS)
     try:
-        CommandLine(name="redis-ha", binary="inv", version=__version__, config_class=Settings).run()
+        CommandLine(name=NAME, binary="inv", config_class=Settings).run()
     except RedisHaError as error:  # the tasks cannot be loaded
         sys.exit(print_error(error))
     except OSError as error:  # the last output cannot be written

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -19,6 +20,7 @@ from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
+    from redis_ha.operations.drift import Drift
     from redis_ha.operations.saved_plan import SavedPlan
     from redis_ha.roles.role import Role
 
@@ -33,6 +35,7 @@ OPTIONS: Options = {
     ),
     "yes": output.YES_HELP,
     "confirm": CONFIRM_TLS,
+    "verbose": "show every step, also those that are ok",
 }
 
 
@@ -48,6 +51,7 @@ def provision(
     json: str = "",
     yes: bool = False,
     confirm: str = "",
+    verbose: bool = False,
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
@@ -66,7 +70,7 @@ def provision(
     lines = list(change.lines)
     if change.renamed and (save or plan or not check):
         raise NotApplicable(f"{'; '.join(lines)}: `{CMD} up` does that")
-    steps = output.Steps(listed=check)
+    steps = output.Steps(listed=check, verbose=verbose)
     make_plan = partial(saved_plan.make, environment, selected, in_place=in_place)
     with environment.changing(only_here=check), _writing(steps, json), steps:
         if approved:
@@ -164,11 +168,17 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
     for target in [environment.node(node)] if node else environment.nodes.values():
         for file in files.read_files(environment, target, master):
             OUT.print(f"# {target.name}: {file.path}", style="bold")
-            say(environment.secrets.masked(file.text))
+            OUT.print(environment.secrets.masked(file.text))
 
 
-@environment_task(TaskGroup.INSPECT, help={"json": "print the record instead"})
-def diff(environment: Environment, json: bool = False) -> None:
+@environment_task(
+    TaskGroup.INSPECT,
+    help={
+        "json": "print the record instead",
+        "verbose": "show every file, and how it differs from that of the vendor",
+    },
+)
+def diff(environment: Environment, json: bool = False, verbose: bool = False) -> None:
     """Compare files and running servers with the inventory.
 
     Exit status 1 if they differ.
@@ -180,8 +190,16 @@ def diff(environment: Environment, json: bool = False) -> None:
     if json:
         print_json(report.as_json())
     else:
-        for line, style in report.lines():
+        if not report.drifted:
+            output.verdict(f"no drift: {len(report.files)} files are as rendered", good=True)
+        for line, style in (report if verbose else _findings(report)).lines():
             say(line, style=style)
     if report.drifted:
         nodes = ", ".join(report.drifted)
         raise CheckFailed(f"drift on {nodes}; `{CMD} provision` applies the inventory")
+
+
+def _findings(report: Drift) -> Drift:
+    """Return the files with drift or unmanaged settings, without the vendor's files."""
+    files = (file for file in report.files if file.differences or file.running or file.unmanaged)
+    return replace(report, files=tuple(replace(file, vendor=None) for file in files))

@@ -60,7 +60,7 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
 def _show(current: EnvironmentStatus) -> None:
     output.verdict(current.verdict, good=not current.problems)
-    for line in explain_two_masters(current.snapshot):
+    for line in (*explain_two_masters(current.snapshot), *explain_stopped(current.processes)):
         output.say(line)
     for line in current.unfinished:
         output.say(f"{line}; `{CMD} up` reverts it")
@@ -130,6 +130,20 @@ def process_table(states: Sequence[ProcessState]) -> Table:
         state = Text(process.state, style=colour)
         rows.append((process.node, process.process, state, process.detail))
     return output.table("", ("node", "process", "state", "detail"), rows)
+
+
+def explain_stopped(states: Sequence[ProcessState]) -> Iterator[str]:
+    """Yield a line about optional processes that do not run; the verdict does not count them."""
+    stopped = [
+        f"{state.process} on {state.node}"
+        for state in states
+        if state.state == "stopped" and not state.problem
+    ]
+    if stopped:
+        yield (
+            f"optional, and not running: {', '.join(stopped)}; "
+            f"`{CMD} up` starts them, or says what is missing"
+        )
 
 
 def explain_two_masters(snapshot: Snapshot) -> Iterator[str]:

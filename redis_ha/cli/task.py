@@ -10,6 +10,7 @@ from copy import copy
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import wraps
+from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, cast
 
@@ -18,8 +19,9 @@ from invoke.exceptions import Exit
 from invoke.tasks import Task
 
 from redis_ha.cli.options import COMMON, SERVERS, Flag, Option, flags
-from redis_ha.cli.output import note
+from redis_ha.cli.output import error_text, note
 from redis_ha.errors import RedisHaError
+from redis_ha.places import IS_CHECKOUT, WORKSPACE
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
@@ -69,7 +71,7 @@ def errors_as_exit() -> Iterator[None]:
     try:
         yield
     except RedisHaError as error:
-        raise Exit(f"redis-ha: {error}", code=error.exit_status) from None
+        raise Exit(error_text(str(error)), code=error.exit_status) from None
     except KeyboardInterrupt:
         raise Exit("redis-ha: interrupted; repeat the command to continue", code=2) from None
     except BrokenPipeError:
@@ -155,6 +157,8 @@ class EnvironmentOptions:
         from redis_ha.providers import ExistingMachines
 
         with opened(self.inventory, self.provider) as environment, masked(environment):
+            if Path.cwd() != WORKSPACE and not IS_CHECKOUT:
+                note(f"project: {WORKSPACE}")
             note(f"provider: {environment.choice.name} ({environment.choice.why})")
             try:
                 yield environment

@@ -38,7 +38,9 @@ def test_first_accepted_result_needs_no_sleep(clock: Clock) -> None:
 
 def test_timeout_has_the_condition_and_the_last_result(clock: Clock) -> None:
     numbers = count()
-    with pytest.raises(TimedOut, match=r"^a quorum: not within 2 s, last seen: 4 votes$"):
+    with pytest.raises(
+        TimedOut, match=r"^timed out after 2 s; expected: a quorum; last seen: 4 votes$"
+    ):
         wait_until(
             lambda: next(numbers),
             accept=lambda n: n > 10,

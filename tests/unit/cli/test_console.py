@@ -18,13 +18,13 @@ PRINTS = (
 )
 
 
-def terminal_output(**variables: str) -> str:
+def terminal_output(program: str = PRINTS, **variables: str) -> str:
     """Return the output of a verdict and a note on a terminal of 80 columns."""
     master, terminal_end = pty.openpty()
     environment = {name: value for name, value in os.environ.items() if name != "NO_COLOR"}
     terminal = {"TERM": "xterm-256color", "COLUMNS": "80", "LINES": "24"}
     with subprocess.Popen(
-        (sys.executable, "-c", PRINTS),
+        (sys.executable, "-c", program),
         env={**environment, **terminal, **variables},
         stdout=terminal_end,
         stderr=terminal_end,
@@ -49,6 +49,22 @@ def test_no_color_disables_colours(variables: dict[str, str], coloured: bool) ->
 def test_long_line_wraps_between_words() -> None:
     first, second, *_ = terminal_output(NO_COLOR="1").splitlines()
     assert (first.split(), second.split()) == (["healthy"] * 10, ["healthy"] * 5)
+
+
+def test_commands_and_paths_stay_whole() -> None:
+    text, path = f"{'x' * 70} `./inv logs.guard`", "a-b/" * 30
+    program = f"from redis_ha.cli.output import say; say({text!r}); say({path!r})"
+    assert terminal_output(program).splitlines() == ["x" * 70, "`./inv logs.guard`", path]
+
+
+def test_an_error_does_not_repeat_the_verdict_in_a_terminal() -> None:
+    program = (
+        "from redis_ha.cli.output import *; verdict('bad', good=False); "
+        "print([error_text(text) for text in ('bad', 'bad; do this', 'other')])"
+    )
+    assert "['', 'redis-ha: do this', 'redis-ha: other']" in terminal_output(program)
+    output.verdict("bad", good=False)
+    assert output.error_text("bad") == "redis-ha: bad"
 
 
 @pytest.mark.parametrize("text", ["[fd00:a:1234::1]:6379", "typo3:lock:7"])

@@ -29,12 +29,15 @@ def test_steps_are_shown_as_table() -> None:
     ]
 
 
-def test_steps_are_lines_without_terminal(capsys: pytest.CaptureFixture[str]) -> None:
-    with output.Steps(listed=True) as steps:
+@pytest.mark.parametrize("verbose", [False, True])
+def test_steps_are_lines_without_terminal(
+    verbose: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with output.Steps(listed=True, verbose=verbose) as steps:
         for step in STEPS[:2]:
             steps.add(step)
     assert capsys.readouterr().err.splitlines() == [
-        "  redis1: packages ok (0.1 s)",
+        *["  redis1: packages ok (0.1 s)"] * verbose,
         "  redis2: packages changed (2.0 s)",
     ]
     assert steps.summary == "2 steps, 1 changed"

@@ -136,7 +136,7 @@ def test_refusal_of_sentinel_ends_the_pause_and_changes_no_role(
 
 def test_no_failover_begins_if_the_replica_does_not_catch_up(stage: Stage, tmp_path: Path) -> None:
     stage.behind = 7
-    with pytest.raises(TimedOut, match=r"redis2 has everything: .* 7 bytes behind"):
+    with pytest.raises(TimedOut, match=r"redis2 has everything; .* 7 bytes behind"):
         switchover.switch_over(builders.folders(tmp_path))
     assert stage.commands[2:].count("CLIENT UNPAUSE") == 1
     assert "CLIENT PAUSE 8000 WRITE" not in stage.commands
