@@ -9,7 +9,7 @@ from stat import S_IMODE
 from zlib import crc32
 
 from redis_ha.errors import RedisHaError, Unwritable
-from redis_ha.places import PROJECT, WORKSPACE
+from redis_ha.places import PROJECT, WORKSPACE, ignore_in_git
 
 STATE = WORKSPACE / ".state"
 PRIVATE = 0o700
@@ -39,6 +39,7 @@ def folder(inventory: str, provider: str) -> Path:
     for parent in (STATE, path.parent, path):
         if S_IMODE(parent.stat().st_mode) != PRIVATE:
             parent.chmod(PRIVATE)
+    ignore_in_git(STATE, "*")
     return path
 
 

@@ -26,7 +26,7 @@ from redis_ha.errors import (
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes import TRANSFER_S
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD, WORKSPACE
+from redis_ha.places import CMD, WORKSPACE, ignore_in_git
 from redis_ha.providers import EXISTING, Log, no_log
 from redis_ha.providers.local import find_server
 from redis_ha.provision.capacity import databases_in_use
@@ -130,6 +130,8 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
     draft, encrypted = path.with_suffix(".part"), path.with_suffix(".part.age")
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        if WORKSPACE in folder.resolve().parents:
+            ignore_in_git(folder, "*.rdb", "*.age", "*.part")
         if recipient:
             encryption.require_program()
         source = _source(environment)
