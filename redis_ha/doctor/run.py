@@ -14,7 +14,7 @@ from redis_ha.doctor.finding import FAILOVER, Finding, Requirement, Severity
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
+from redis_ha.places import CMD, IS_CHECKOUT
 from redis_ha.providers import ExistingMachines, docker_engine
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import machines, observed
@@ -34,6 +34,8 @@ PROJECT_TOOLS = (
     Tool("tmux", (), "`logs --tmux`", "apt-get install tmux"),
     Tool("bats", (), "the session `shell`", "apt-get install bats"),
 )
+FOR_TESTS = ("bats", "chromium")
+NOT_FOR_HOSTS = (*FOR_TESTS, "docker", "vagrant", "redis-benchmark", "haproxy", "nginx", "node")
 SEE_STATUS = f"`{CMD} status` says why"
 _UPGRADE = f"and use `{CMD} upgrade`"
 _ROLLING = f"remove it, and use `{CMD} restart --rolling`"
@@ -85,10 +87,9 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
     checks = [
         Requirement("python", True, sys.version.split()[0], True, ""),
         *_tool_checks(provider),
-        _engine_check(provider),
-        _compose_check(provider),
-        _redis_server_check(provider),
     ]
+    if provider != "hosts":  # an inventory of existing machines has no other provider
+        checks += [_engine_check(provider), _compose_check(provider), _redis_server_check(provider)]
     if snapshot:
         checks += [*_silent_servers(snapshot), *_server_findings(environment, snapshot)]
         living = environment.without(snapshot.stopped)
@@ -106,6 +107,10 @@ def _tool_checks(provider: str) -> list[Requirement]:
     """Return one check for each program. Of several uses, one that the provider needs counts."""
     checks: dict[str, Requirement] = {}
     for tool in examine_tools():
+        if (provider == "hosts" and tool.name in NOT_FOR_HOSTS) or (
+            tool.name in FOR_TESTS and not IS_CHECKOUT
+        ):
+            continue
         if tool.name not in checks or provider in tool.providers:
             checks[tool.name] = _tool_check(tool, provider)
     return list(checks.values())

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from redis_ha.doctor import typo3_options, typo3_servers
 from redis_ha.doctor.finding import Finding, Severity, worst_first
+from redis_ha.places import CMD
 from redis_ha.typo3.site import Origin, RedisUse, Site
 from redis_ha.wait import DAY_S
 
@@ -122,7 +123,7 @@ def uses_redis(site: Site) -> Iterator[Finding]:
         )
     else:
         now, why = "not in the settings", "the check does not see what extensions set later"
-    yield Finding("Redis", Severity.NOTE, now, "see docs/typo3-settings.md", why)
+    yield Finding("Redis", Severity.NOTE, now, f"those of `{CMD} typo3.settings`", why)
 
 
 def database_names(site: Site) -> Iterator[Finding]:

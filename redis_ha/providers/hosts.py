@@ -9,6 +9,7 @@ from pathlib import Path
 from redis_ha import inventory, state
 from redis_ha.errors import CheckFailed, ProviderError
 from redis_ha.inventory.hosts import Hosts, Login
+from redis_ha.places import CMD
 from redis_ha.providers import Host, Log, Ssh, no_log, routes, ssh_login
 from redis_ha.providers.passwords import passwords
 from redis_ha.providers.ssh_config import UserConfig
@@ -84,7 +85,7 @@ class HostsProvider:
         if missing := [spec.name for spec in self._topology.nodes if not spec.address]:
             raise ProviderError(
                 f"existing machines need an `address` in {self._topology.path}: "
-                f"{', '.join(missing)}; docs/production.md shows an inventory"
+                f"{', '.join(missing)}; `{CMD} init --production` writes an example"
             )
         config, settings = UserConfig.read(), self._settings
         logins = {}
