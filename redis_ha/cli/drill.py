@@ -127,6 +127,7 @@ def _explore(environment: Environment, url: str, requests_per_s: int | None) -> 
         **LOAD_OPTIONS,
         "json": Option("also write the record to this file (- for stdout)", None, "none", "FILE"),
         "confirm": CONFIRM,
+        "verbose": "also show the tables of phases, writes and clients",
     },
     words=("fault", "target"),
 )
@@ -145,6 +146,7 @@ def failover(
     requests: int | None = None,
     json: str = "",
     confirm: str = "",
+    verbose: bool = False,
 ) -> None:
     """Inject a fault under load and check every write.
 
@@ -165,18 +167,19 @@ def failover(
         drill = drill_run.run_drill(
             prepared,
             plan,
-            lambda result: live.end(drill_tables.round_line(result)),
+            lambda result: live.end(drill_tables.round_line(result) if rounds > 1 else ""),
             on_begin=live.begin,
         )
         path = report.keep_report("failover", environment.choice.name, drill.as_json())
     result = f"{drill.verdict}: {phrases.verdict_text(drill)}"
     if json != "-":
         output.verdict(result, good=drill.verdict == "valid")
-        for grid in drill_tables.drill_details(drill):
-            output.show(grid)
+        drill_tables.show_drill(drill, verbose=verbose)
     if json:
         output.write_json(json, drill.as_json())
     output.saved(path)
+    if not json:
+        output.say(f"Next: {CMD} report {output.short_path(path)}")
     if drill.verdict != "valid":
         raise CheckFailed(result)
 

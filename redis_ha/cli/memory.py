@@ -121,6 +121,11 @@ def _show(memory: Memory, findings: Sequence[Finding]) -> None:
     from redis_ha.memory import model
 
     good = not any(finding.is_wrong for finding in findings)
+    if good and not memory.purposes:
+        verdict(f"Redis has no keys; it uses {model.mib(memory.server.counted)}", good=True)
+        if findings:
+            show(settings_table(findings))
+        return
     verdict(model.memory_verdict(memory), good=good)
     say(memory_facts(memory))
     show(purposes(memory))

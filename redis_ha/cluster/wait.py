@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from redis_ha.cluster import guards, health, processes, query
 from redis_ha.cluster.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
+from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
-from redis_ha.wait import now_s, poll
+from redis_ha.wait import now_s, poll, timed_out
 
 EXTRA_S = 5.0
 """The longest failover after down-after: Sentinels elect and promote within 2 s."""
@@ -177,4 +177,4 @@ def _wait_for_goal(
     )
     if goal.is_stuck(snapshot):
         raise CheckFailed(f"the cluster does not get {goal.name} by itself: {missing}")
-    raise TimedOut(f"the cluster is {goal.name}: not within {timeout_s:g} s, last seen: {missing}")
+    raise timed_out(f"the cluster is {goal.name}", timeout_s, missing)

@@ -57,8 +57,6 @@ class Drift:
         """Yield the lines of the report, each with its style."""
         for file in self.files:
             yield f"{file.node}: {file.path}", "bold"
-            if file.vendor is None:
-                yield "no vendor file here", "dim"
             for line in (file.vendor or "").splitlines():
                 yield line, STYLES.get(line[:1], "")
             for difference in file.differences:

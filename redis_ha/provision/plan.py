@@ -147,12 +147,10 @@ class Stage:
         return self.is_rolling and self.tasks[0].is_master and self.tasks[0].restarts_redis
 
     def lines(self, *, in_place: bool = False) -> Iterator[str]:
-        """Yield a line for each node that changes, and one for all others."""
+        """Yield a line for each node that changes."""
         if self.restarts_master and not in_place:
             yield f"a switchover: {self.nodes[0]} is restarted as a replica"
         yield from (str(task) for task in self.tasks if task.changed_files)
-        if unchanged := [task.node for task in self.tasks if not task.changed_files]:
-            yield f"{', '.join(unchanged)}: no file changes"
 
 
 def _has_new_port(file: NodeFile) -> bool:

@@ -42,8 +42,11 @@ def install(
         silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
     )
     if run.is_check:
-        for number, stage in enumerate(stages, 1):
-            for line in stage.lines(in_place=in_place):
+        number = 0
+        for stage in stages:
+            lines = [*stage.lines(in_place=in_place)]
+            number += bool(lines)
+            for line in lines:
                 run.log(f"{number}. {line}")
             run.configure(stage)
         return

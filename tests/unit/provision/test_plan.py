@@ -97,7 +97,6 @@ def test_stage_lists_changed_files_and_affected_processes(then: Then, words: str
     tasks = (task("redis2", changes=True, then=then), task("redis3", changes=False))
     assert list(Stage(tasks).lines()) == [
         f"redis2 (master): {words}",
-        "redis3: no file changes",
     ]
 
 
