@@ -28,8 +28,8 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     """Save all data of a replica to a file.
 
     Clients go on, and a temporary server loads the file.
-    The oldest files beyond `backup.keep` are deleted, except for the last one before a
-    sudden loss of keys. Exit status 1 if `backup.after` fails.
+    The oldest files beyond `backup.keep` are deleted, except for the last one
+    before a sudden loss of keys. Exit status 1 if `backup.after` fails.
     """
     from redis_ha.backup import rdb
     from redis_ha.cluster import living
