@@ -136,6 +136,12 @@ def verdicts(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def capacity(session: nox.Session) -> None:
+    """Test that no setting and no buffer drops sessions; on every supported server at night."""
+    _pytest(session, "tests/suites/test_capacity.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
 def servers(session: nox.Session) -> None:
     """Test up, a failover and a switchover on every supported server, with and without users."""
     session.run(PYTHON, "-m", "tests.servers")

@@ -66,6 +66,7 @@ def init(production: bool = False) -> None:
         "yes": output.YES_HELP,
         "confirm": CONFIRM_TLS,
         "in_place": output.IN_PLACE_HELP,
+        "evict": output.EVICT_HELP,
         "verbose": "also show the tables of `status`",
         "data_from": Option(
             "the node whose data all others copy, if the newest data cannot be determined",
@@ -83,6 +84,7 @@ def up(
     data_from: str = "",
     confirm: str = "",
     in_place: bool = False,
+    evict: bool = False,
     verbose: bool = False,
 ) -> None:
     """Start the nodes, and apply the inventory.
@@ -99,6 +101,7 @@ def up(
         progress,
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,
+        may_evict=evict,
         confirm=output.confirm(yes=yes),
         confirm_tls=lambda _: confirm == environment.topology.name,
         display=steps,

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from redis_ha.providers import Log
     from redis_ha.provision.scripts import Step
 
+EVICT_HELP = "apply a `redis.maxmemory` below the memory in use: Redis evicts keys"
 IN_PLACE_HELP = "restart the master where it is, without a switchover"
 YES_HELP = "do not ask for confirmation of changes that affect users, such as ended sessions"
 

@@ -30,6 +30,7 @@ OPTIONS: Options = {
     "save": Option("with --check: write the plan to this file", None, "none", "PLAN"),
     "plan": Option("apply a saved plan; stop if anything has changed since", None, "none", "PLAN"),
     "in_place": output.IN_PLACE_HELP,
+    "evict": output.EVICT_HELP,
     "json": Option(
         "write the record of the steps to this file (- for stdout)", None, "none", "FILE"
     ),
@@ -48,6 +49,7 @@ def provision(
     save: str = "",
     plan: str = "",
     in_place: bool = False,
+    evict: bool = False,
     json: str = "",
     yes: bool = False,
     confirm: str = "",
@@ -87,6 +89,7 @@ def provision(
                 lines.append if check else output.progress,
                 is_check=check,
                 in_place=in_place,
+                may_evict=evict,
                 confirm=output.confirm(yes=yes),
                 confirm_tls=lambda _: confirm == environment.topology.name,
             )

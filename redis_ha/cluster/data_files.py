@@ -47,6 +47,18 @@ def write_snapshot(client: redis.Redis, node: Node) -> None:
         raise _not_written(node)
 
 
+def rewrite_append_only(client: redis.Redis, node: Node) -> None:
+    """Replace the append-only file by one without the history of the keys, and wait for it.
+
+    Raises:
+        CheckFailed: Redis cannot write it.
+    """
+    _wait_written(client, node, "aof_last_bgrewrite_status")
+    send(client, "BGREWRITEAOF")
+    if not _wait_written(client, node, "aof_last_bgrewrite_status"):
+        raise _not_written(node)
+
+
 def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
     """Let a Redis that has its data only in memory write them, up to its stop.
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from redis_ha.cluster import config_file, query, restart, switchover, wait
+from redis_ha.cluster import query, restart, switchover, wait
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
@@ -139,8 +139,7 @@ LIMIT = 1 << 40
 
 def change_memory(table: Redis, number: int) -> Redis:
     """Increase `maxmemory` a little, which needs no restart."""
-    ((arguments,),) = config_file.parse_config(f"maxmemory {table.maxmemory}").values()
-    size = (int(arguments[0]) or LIMIT) + _next_value(number) * MEBIBYTE
+    size = (table.maxmemory_bytes or LIMIT) + _next_value(number) * MEBIBYTE
     return replace(table, maxmemory=str(size))
 
 
@@ -178,4 +177,8 @@ def restore_setting(environment: Environment, setting: str) -> Iterator[None]:
 def _provision(environment: Environment) -> None:
     from redis_ha.provision import apply, plan  # slow to import, and `status` needs none
 
-    apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None)
+    # A full cache gives back what a round has added, but no more.
+    highest = environment.topology.redis.maxmemory_bytes + VALUES * MEBIBYTE
+    limits = (one.info.get("maxmemory", 0) for one in query.read_snapshot(environment).masters)
+    may_evict = all(0 < limit <= highest for limit in limits)
+    apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None, may_evict=may_evict)

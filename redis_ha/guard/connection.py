@@ -97,8 +97,11 @@ class Connection:
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             stream = _encrypt(plain, self._config.ca) if self._kinds[0] else plain
             self._open = stream, stream.makefile("rb")
-            self._write([("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)])
-            checked(self.receive(2)[:1])
+            commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
+            if self._place[1] == self._config.port:  # `maxmemory-clients` must not close it
+                commands.append(("CLIENT", "NO-EVICT", "on"))
+            self._write(commands)
+            checked(self.receive(len(commands))[:1])
         except OSError:
             self.close()
             self._kinds.reverse()

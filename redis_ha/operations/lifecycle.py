@@ -64,6 +64,7 @@ def up(
     *,
     data_from: str | None = None,
     in_place: bool = False,
+    may_evict: bool = False,
     confirm: Confirm = never_confirm,
     confirm_tls: Confirm = never_confirm,
     only_required: bool = False,
@@ -72,7 +73,7 @@ def up(
     """Start the nodes, revert what killed commands have left, and apply the inventory.
 
     Args:
-        data_from, in_place, confirm, confirm_tls: as in `apply.provision`.
+        data_from, in_place, may_evict, confirm, confirm_tls: as in `apply.provision`.
         only_required: leave out the optional roles. A change of users or TLS needs them to end.
 
     Raises:
@@ -86,7 +87,9 @@ def up(
     with environment.changing(), display:
         unusable = _check_machines(environment, on_step, log)
         _start_nodes(environment, log)
-        snapshot = apply.provision_required(environment, on_step, log, data_from, in_place=in_place)
+        snapshot = apply.provision_required(
+            environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
+        )
         environment.journal.forget()
         inventory_changes.save_applied(environment)
         if only_required:

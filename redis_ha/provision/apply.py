@@ -22,6 +22,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, no_log
 from redis_ha.provision import (
+    capacity,
     data,
     first_master,
     guard,
@@ -55,6 +56,7 @@ def provision(
     *,
     is_check: bool = False,
     in_place: bool = False,
+    may_evict: bool = False,
     snapshot: Snapshot | None = None,
     confirm: Confirm = never_confirm,
     confirm_tls: Confirm = never_confirm,
@@ -70,6 +72,7 @@ def provision(
         is_check: change nothing, and log the planned changes in order.
         in_place: restart the master without a switchover; writers wait until it has loaded its
             data.
+        may_evict: apply a `maxmemory` that is below the memory in use.
         snapshot: the state of the cluster, if nothing has changed since it was read.
         confirm: asks for confirmation of a change that affects users; not called by a check.
         confirm_tls: the same for a change of TLS that shuts other clients out.
@@ -98,6 +101,7 @@ def provision(
         log=log,
         is_check=is_check,
         in_place=in_place,
+        may_evict=may_evict,
         data_from=data_from,
     )
     identities = identity.require_own(environment) if run.has_servers else {}
@@ -193,7 +197,7 @@ def _check_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
         users.check(run.environment, snapshot, files)
         for_each(run.environment.redis_nodes, partial(guard.require_rights, run.environment))
     live_settings.check_persistence(snapshot, files, stops_all=choice.stops_all(snapshot))
-    snapshot = inventory_changes.require_databases(run, snapshot, files)
+    snapshot = capacity.require_room(run, snapshot, files)
     return CheckedChange(snapshot, choice, files)
 
 
@@ -201,6 +205,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     """Prepare the data, change running servers, and then install files and restart."""
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
+    capacity.rewrite_files(run, change.snapshot, files)
     data.follow_renames(run, files)
     snapshot = first_master.prepare(run, change.snapshot, change.choice)
     snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
@@ -288,13 +293,14 @@ def provision_required(
     data_from: str | None = None,
     *,
     in_place: bool = False,
+    may_evict: bool = False,
 ) -> Snapshot:
     """Provision the required roles, and return the state of the cluster when it is healthy.
 
     The Sentinels then forget unexpected servers that no longer run. One that runs is left alone.
 
     Args:
-        data_from, in_place: as in `provision`.
+        data_from, in_place, may_evict: as in `provision`.
 
     Raises:
         RedisHaError: a script failed, or a password is refused.
@@ -306,6 +312,7 @@ def provision_required(
         on_step,
         log,
         in_place=in_place,
+        may_evict=may_evict,
         data_from=data_from,
         changes_tls=False,  # `provision_optional` does that
     )

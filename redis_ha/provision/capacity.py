@@ -1,7 +1,207 @@
-"""Refuse settings that leave no room for the keys: fewer databases, and a lower `maxmemory`."""
+"""Settings that may leave no room for the keys: fewer databases, and a lower `maxmemory`."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
 from typing import Any
+
+from redis_ha.cluster import config_file, data_files, query
+from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.redis_replies import MIB, memory_counted
+from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import NotApplicable
+from redis_ha.nodes import Node
+from redis_ha.places import CMD
+from redis_ha.provision import data
+from redis_ha.provision.live_settings import LiveFiles
+from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.templates import scripts
+from redis_ha.wait import poll
+
+LOADING_S = 60.0
+"""How long a server may load its data before its keys are counted."""
+DATABASE_SCRIPT = "provision/redis/highest-database.sh"
+REWRITE_STEP = "append-only file"
+DEFAULTS = {"databases": "16", "maxmemory": "0"}
+
+
+@dataclass(frozen=True)
+class Reductions:
+    """The nodes whose Redis gets fewer databases, and those whose Redis gets less memory."""
+
+    databases: Sequence[Node]
+    memory: Sequence[Node]
+
+
+def _reductions(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Reductions:
+    """Compare the inventory with each running Redis, and with the file of a stopped one."""
+    running = {server.name: server.settings for server in snapshot.nodes}
+    present = {
+        run.environment.node(name): {**_configured(file.current or ""), **running.get(name, {})}
+        for name in files
+        for file in files[name]
+        if file.is_managed and file.target.process and file.target.process.role == REDIS
+    }.items()
+    databases = run.environment.topology.redis.databases
+    limit = run.environment.topology.redis.maxmemory_bytes
+    return Reductions(
+        [node for node, old in present if int(old["databases"]) > databases],
+        [node for node, old in present if limit and not 0 < int(old["maxmemory"]) <= limit],
+    )
+
+
+def _configured(text: str) -> dict[str, str]:
+    settings = config_file.parse_config(text)
+    return {name: settings.get((name,), ((value,),))[-1][0] for name, value in DEFAULTS.items()}
+
+
+def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapshot:
+    """Check that all keys survive the new settings; return the state of the cluster.
+
+    If no Redis is running, all are started with their old configuration to find out. After a
+    refusal they are stopped again.
+
+    Raises:
+        NotApplicable: keys would be lost; nothing was changed.
+    """
+    reductions = _reductions(run, snapshot, files)
+    memory = () if run.may_evict else reductions.memory
+    if not (nodes := [*dict.fromkeys((*reductions.databases, *memory))]):
+        return snapshot
+    started = [] if any(server.info for server in snapshot.nodes) else nodes
+    if started and run.is_check:
+        run.log(f"no Redis is running: `{CMD} up` first checks that the keys fit the new settings")
+        return snapshot
+    try:
+        snapshot = _loaded(run, snapshot, started)
+        if reductions.databases:
+            _require_unused_databases(run, snapshot, reductions.databases)
+        _require_memory(run, snapshot, {node.name for node in memory})
+    except NotApplicable:
+        for_each(started, lambda node: data.stop_servers(run, node))
+        raise
+    return snapshot
+
+
+def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snapshot:
+    """Start Redis on these nodes; return the state once the servers have loaded their data.
+
+    Raises:
+        NotApplicable: none has.
+    """
+
+    def has_loaded(snapshot: Snapshot) -> bool:
+        loading = [server.info.get("loading") for server in snapshot.nodes]
+        return bool(snapshot.master) or (1 not in loading and loading.count(0) >= len(stopped))
+
+    if stopped:
+        run.log("Redis starts with its old configuration, to see whether its keys fit the new one")
+        for_each(stopped, lambda node: node.units.start(REDIS))
+        run.has_changed = True
+    if stopped or not has_loaded(snapshot):
+        read = partial(query.read_snapshot, run.environment)
+        snapshot = poll(read, accept=has_loaded, timeout_s=LOADING_S)
+    if not any(server.info.get("loading") == 0 for server in snapshot.nodes):
+        raise NotApplicable(
+            "no Redis has loaded its data, so they may not fit the new settings",
+            fix=f"first `{CMD} up` with the old `redis.databases` and `redis.maxmemory`",
+        )
+    return snapshot
+
+
+def _require_unused_databases(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> None:
+    """Refuse to remove a database with keys, with clients, or with commands in a file.
+
+    Redis would apply the commands for a missing database to another one.
+    """
+    environment = run.environment
+    databases = environment.topology.redis.databases
+    used = {number for server in snapshot.nodes for number in databases_in_use(server.info)}
+    if reason := database_refusal(databases, used):
+        raise NotApplicable(reason)
+    removes = f"`redis.databases = {databases}` removes database"
+    if snapshot.master:
+        with redis_client(environment, environment.node(snapshot.master)) as client:
+            clients = [one for one in client.client_list() if int(one.get("db", 0)) >= databases]
+        if clients:
+            raise NotApplicable(
+                f"{removes} {clients[0]['db']}, which the client {clients[0]['addr']} uses",
+                fix="give it another database first",
+            )
+    others = [node for node in nodes if node.name not in _rewritable(snapshot)]
+    for name, highest in for_each(others, _highest_database).items():
+        if highest >= databases:
+            raise NotApplicable(
+                f"{removes} {highest}, and the append-only file of {name} has commands for it",
+                fix=f"first `{CMD} up` with the old value: only a running set rewrites its files",
+            )
+
+
+def _rewritable(snapshot: Snapshot) -> set[str]:
+    """Return the master and its replicas. The guards compare other servers by their files."""
+    linked = (server.name for server in snapshot.replicas if server.link == "up")
+    return {snapshot.master, *linked} if snapshot.master else set()
+
+
+def _highest_database(node: Node) -> int:
+    with node.upload(scripts(DATABASE_SCRIPT)) as folder:
+        command = ("bash", f"{folder}/{DATABASE_SCRIPT}", *data.place_flags(node))
+        return int(node.run(*command, sudo=True, timeout_s=SCRIPT_TIMEOUT_S).stdout)
+
+
+def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:
+    """Remove the commands for databases that will be missing from the append-only files.
+
+    Raises:
+        CheckFailed: a Redis cannot write its file.
+    """
+
+    def rewrite(node: Node) -> None:
+        with redis_client(run.environment, node) as client:
+            data_files.rewrite_append_only(client, node)
+
+    appending = {server.name for server in snapshot.nodes if _appends(server)}
+    for node in _reductions(run, snapshot, files).databases:
+        if node.name in appending & _rewritable(snapshot):
+            run.log(f"{node.name}: Redis rewrites its append-only file for fewer databases")
+            run.step(node, REWRITE_STEP, partial(rewrite, node))
+
+
+def _appends(server: RedisState) -> bool:
+    return server.settings.get(data_files.APPEND_ONLY) != "no"
+
+
+def _require_memory(run: ScriptRun, snapshot: Snapshot, names: Collection[str]) -> None:
+    """Refuse a `maxmemory` below the memory that these servers use; a check only says so."""
+    table = run.environment.topology.redis
+    servers = [
+        server
+        for server in snapshot.masters or snapshot.nodes
+        if server.name in names and databases_in_use(server.info)
+    ]
+    needed = max((_needed_memory(run, server) for server in servers), default=0)
+    if needed <= table.maxmemory_bytes:
+        return
+    effect = "refuse writes" if table.maxmemory_policy == "noeviction" else "evict keys"
+    impact = (
+        f'`redis.maxmemory = "{table.maxmemory}"` is below the {needed / MIB:,.1f} MiB in use, and '
+        f"Redis would {effect}"
+    )
+    fix = "raise it, or allow that with `--evict`"
+    if not run.is_check:
+        raise NotApplicable(impact, fix=fix)
+    run.log(f"{impact}; {fix}")
+
+
+def _needed_memory(run: ScriptRun, server: RedisState) -> int:
+    """Return the bytes that count for the new limit, with which the backlog shrinks."""
+    size = int(server.settings.get("repl-backlog-size", 0))
+    backlog = min(size, int(server.info.get("mem_replication_backlog", 0)))
+    is_adopted = run.environment.node(server.name).servers.adopted
+    freed = 0 if is_adopted else max(0, backlog - run.environment.topology.redis.backlog_bytes)
+    return memory_counted(server.info) - freed
 
 
 def databases_in_use(info: Mapping[str, Any]) -> dict[int, int]:

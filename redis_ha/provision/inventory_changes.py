@@ -1,6 +1,6 @@
 """Inventory changes that need more than new files.
 
-These are removed nodes, fewer databases, and another name of the master.
+These are removed nodes, and another name of the master.
 
 The Sentinels get a new master name without a restart. If they restarted one after the other, they
 would watch different names meanwhile, without a quorum. So all of them learn the new name before
@@ -8,14 +8,14 @@ the first one forgets the old one.
 """
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 
 import redis
 
 from redis_ha import providers, state
-from redis_ha.cluster import config_file, query, switchover, wait
+from redis_ha.cluster import query, switchover, wait
 from redis_ha.cluster.client import send, sentinel_connection
 from redis_ha.cluster.health import all_servers_up
 from redis_ha.cluster.sentinel import pairs
@@ -28,18 +28,12 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, NodeLister
-from redis_ha.provision import data
-from redis_ha.provision.capacity import database_refusal
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import SCRIPTS, LiveFiles, preview
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.wait import poll
 
 APPLIED_ON_NODE = "/var/lib/redis-ha/inventory.json"
-LOADING_S = 60.0
-"""How long a server may load its data before the databases with keys are read."""
 RENAME_STEP = "master name"
 
 
@@ -152,72 +146,6 @@ def _existing_nodes(environment: Environment, topology: Inventory) -> Iterator[N
         host = first.spec.host + offset
         spec = specs.get(host, NodeSpec(name=node.name, host=host, roles=("redis",)))
         yield replace(spec, name=node.name)
-
-
-def require_databases(
-    run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
-) -> Snapshot:
-    """Check that no database with keys is removed.
-
-    If no Redis is running, all are started with their old configuration to find out. After a
-    refusal they are stopped again.
-
-    Returns:
-        The state of the cluster.
-
-    Raises:
-        NotApplicable: a database with keys would be removed; nothing was changed.
-    """
-    names = [name for name in files if any(map(_removes_databases, files[name]))]
-    if not (nodes := [*map(run.environment.node, names)]):
-        return snapshot
-    is_stopped = not any(server.info for server in snapshot.nodes)
-    if is_stopped:
-        snapshot = _start_redis(run, snapshot, nodes)
-    databases = run.environment.topology.redis.databases
-    if reason := database_refusal(databases, used_databases(snapshot)):
-        if is_stopped and not run.is_check:
-            for_each(nodes, lambda node: data.stop_servers(run, node))
-        raise NotApplicable(reason)
-    return snapshot
-
-
-def used_databases(snapshot: Snapshot) -> frozenset[int]:
-    """Return the databases that have keys on any node."""
-    return frozenset(
-        int(name[2:])
-        for server in snapshot.nodes
-        for name in server.info
-        if name.startswith("db") and name[2:].isdigit()
-    )
-
-
-def _removes_databases(file: NodeFile) -> bool:
-    process, current = file.target.process, file.current or ""
-    if not file.is_managed or process is None or process.role != REDIS:
-        return False
-    return _configured_databases(file.text) < _configured_databases(current)
-
-
-def _configured_databases(text: str) -> int:
-    return int(config_file.parse_config(text).get(("databases",), (("16",),))[-1][0])
-
-
-def _start_redis(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> Snapshot:
-    """Start Redis on these nodes, and return the state once they have loaded their data."""
-    if run.is_check:
-        run.log(f"no Redis is running: `{CMD} up` first checks whether removed databases have keys")
-        return snapshot
-    run.log("Redis starts with its old configuration, to find databases with keys")
-    for_each(nodes, lambda node: node.units.start(REDIS))
-    run.has_changed = True
-    return poll(
-        lambda: query.read_snapshot(run.environment),
-        accept=lambda snapshot: (
-            sum(one.info.get("loading") == 0 for one in snapshot.nodes) >= len(nodes)
-        ),
-        timeout_s=LOADING_S,
-    )
 
 
 @dataclass(frozen=True)

@@ -110,6 +110,7 @@ class ScriptRun:
     Args:
         is_check: change nothing, and report the changes that are due.
         in_place: restart the master without a switchover.
+        may_evict: apply a `maxmemory` that is below the memory in use.
         data_from: the node whose data to keep if the newest data cannot be determined.
         only_on: the nodes to change, None for all.
         has_changed: whether this run has changed anything so far.
@@ -121,6 +122,7 @@ class ScriptRun:
     log: Log
     is_check: bool = False
     in_place: bool = False
+    may_evict: bool = False
     data_from: str | None = None
     only_on: frozenset[str] | None = None
     has_changed: bool = field(default=False, init=False)

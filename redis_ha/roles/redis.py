@@ -99,6 +99,12 @@ def _as_text(value: bool | int | str) -> str:
     return str(value) or '""'
 
 
+def _as_size(size: int) -> str:
+    """Return bytes in the largest unit that divides them."""
+    unit = next(unit for unit in reversed(SIZE_UNITS) if not size % SIZE_UNITS[unit])
+    return f"{size // SIZE_UNITS[unit]}{unit}" if size else "0"
+
+
 def directive_contradictions(
     table: str, directives: DirectiveValues, rendered: Mapping[str, str]
 ) -> Iterator[Contradiction]:
@@ -167,6 +173,15 @@ class Redis:
         return int(number) * SIZE_UNITS[self.maxmemory.removeprefix(number)]
 
     @property
+    def backlog_bytes(self) -> int:
+        """Return the size of the replication backlog, which counts for the memory limit."""
+        return min(BACKLOG, self.maxmemory_bytes // BACKLOG_PARTS or BACKLOG)
+
+    @property
+    def backlog_size(self) -> str:
+        return _as_size(self.backlog_bytes)
+
+    @property
     def is_append_only(self) -> bool:
         """Say whether Redis has an append-only file; only an adopted one may lack it."""
         return _as_text(self.directives.get("appendonly", True)) == "yes"
@@ -179,10 +194,16 @@ class Redis:
     @property
     def lines(self) -> tuple[str, ...]:
         """Return the lines for `directives`, and defaults that they may replace."""
-        return directive_lines({**DEFAULT_DIRECTIVES, **self.directives})
+        clients = {"maxmemory-clients": _as_size(self.maxmemory_bytes // CLIENT_PARTS)}
+        return directive_lines({**DEFAULT_DIRECTIVES, **clients, **self.directives})
 
 
 SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
+BACKLOG, BACKLOG_PARTS = 32 << 20, 8
+"""The replication backlog takes this size, or this part of a smaller `maxmemory`."""
+CLIENT_PARTS = 4
+"""Beyond this part of `maxmemory` for their buffers, Redis disconnects the largest clients. It
+would otherwise evict keys for them."""
 DEFAULT_DIRECTIVES = {"tcp-keepalive": 60}
 """Directives that the inventory may replace."""
 AOF = "{root}{data}/appendonlydir"

@@ -1,20 +1,25 @@
 """Every supported server: a change of master with and without ACL users, and its error messages."""
 
 import os
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import redis
 
 from redis_ha import proc
 from redis_ha.cluster import acl, wait
+from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.accounts import hashed
 from redis_ha.nodes.start_failure import relevant_line
 from redis_ha.places import PROJECT
 from redis_ha.secrets import Secrets
 from redis_ha.version import Version
+from redis_ha.wait import wait_until
 from tests import servers
 from tests.servers import SERVERS, Server
-from tests.suites.local_set import started
+from tests.suites.local_set import LocalSet, started, succeeded
 
 FIRST_NETWORK = 41
 ACCESS = {
@@ -60,6 +65,20 @@ def test_set_changes_its_master_and_loses_no_write(
         # The servers have rewritten their files by now, each version in its own way.
         assert status["changed"] == []
         nodes.run("diff")
+        assert_backup_counts_all_keys(nodes, tmp_path)
+
+
+def assert_backup_counts_all_keys(nodes: LocalSet, folder: Path) -> None:
+    """The command has the bundled server, which cannot read all that Redis 8 writes."""
+    master = nodes.environment.node(str(wait.wait_healthy(nodes.environment).master))
+    with redis_client(nodes.environment, master) as client:
+        client.flushall()
+        client.hset("cart", "book", "1")
+        with suppress(redis.ResponseError):  # Redis 7.0 does not have the command
+            client.hexpire("cart", 3600, "book")
+        wait_until(lambda: client.wait(2, 100) == 2, what="both replicas confirm", timeout_s=60)
+    backup = replace(nodes.inv, variables={})("backup", "--to", str(folder), "--json")
+    assert succeeded(backup).record["keys"] == 1
 
 
 TRIAL = "provision/redis/try.sh"

@@ -31,7 +31,7 @@ def databases(fake):
 def test_live_setting_restarts_nothing(fake):
     change_redis(fake, maxmemory="1mb")
     fake.provision()
-    changed = [event.split()[0] for event in fake.events if "CONFIG SET maxmemory" in event]
+    changed = [event.split()[0] for event in fake.events if "CONFIG SET" in event]
     assert (changed, fake.restarts()) == (["redis2", "redis3", "redis1"], [])
 
 
