@@ -91,17 +91,32 @@ def take(environment: Environment, folder: Path | None = None, log: Log = no_log
             result.write(record, replace(result.read(record), attempt_s=time.time(), error=reason))
         raise
     last, now_s = result.read(record), time.time()
-    new = BackupResult(now_s, "", now_s, file.path.name, file.size, file.keys, losses=last.losses)
-    new.counts.update(last.counts | {file.path.name: counts})
-    older = [path for path in retention.backups(folder, name) if path != file.path]
-    if older:
-        if older[-1].name not in new.counts and is_snapshot(older[-1]):
-            new.counts[older[-1].name] = trial.load_here(older[-1], ANY_DATABASES).counts
-        new = retention.with_losses(new, older[-1].name, file.path.name)
-    result.write(record, retention.rotate([*older, file.path], new, settings.keep, log))
-    for path in retention.abandoned(folder, name):
-        path.unlink()
+    new = replace(
+        last,
+        attempt_s=now_s,
+        error="",
+        good_s=now_s,
+        file=file.path.name,
+        size=file.size,
+        keys=file.keys,
+        after_error=last.after_error if settings.after else "",  # until the command has worked
+        counts=last.counts | {file.path.name: counts},
+    )
+    result.write(record, _rotate(file.path, name, new, settings.keep, log))
     return file
+
+
+def _rotate(path: Path, name: str, last: BackupResult, keep: int, log: Log) -> BackupResult:
+    """Compare a new backup with the one before it, and delete old files."""
+    older = [other for other in retention.backups(path.parent, name) if other != path]
+    for before in older[-1:]:
+        if before.name not in last.counts and is_snapshot(before):  # the result file was lost
+            counts = trial.load_here(before, ANY_DATABASES).counts
+            last = replace(last, counts=last.counts | {before.name: counts})
+        last = retention.with_losses(last, before.name, path.name)
+    for draft in retention.abandoned(path.parent, name):
+        draft.unlink()
+    return retention.rotate([*older, path], last, keep, log)
 
 
 def run_after(environment: Environment, file: BackupFile) -> None:
@@ -121,6 +136,7 @@ def run_after(environment: Environment, file: BackupFile) -> None:
         reason = f"`backup.after` ended with status {error.status}: {output}"
         result.write(record, replace(last, after_error=reason))
         raise CheckFailed(reason, fix="the backup itself is good") from None
+    result.write(record, replace(last, after_error=""))
 
 
 def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile, Counts]:
