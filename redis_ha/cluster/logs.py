@@ -245,9 +245,9 @@ EVENT = re.compile(
 """A log line of a Sentinel with an event; other lines are about the process."""
 GUARD_EVENT = re.compile(
     r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* "
-    r"(?P<detail>(?P<verb>keeps|removes|resumes|asks|steps) .*)$"
+    r"(?P<detail>(?P<verb>keeps|removes|resumes|asks|steps|hands|leaves) .*)$"
 )
-"""A log line of a guard that changes the master, or keeps or removes replaced data."""
+"""A log line of a guard about a change of master, or about replaced data."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
 """Sentinel's words for servers, and those of this tool."""
 

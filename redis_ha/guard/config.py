@@ -23,6 +23,7 @@ class Config(NamedTuple):
         ca: the file with the CAs; empty without TLS.
         may_be_plain: servers may lack TLS, because it is being turned on or off.
         state: the guard's folder.
+        hands_over: `sentinel.handover`.
     """
 
     address: str
@@ -39,6 +40,7 @@ class Config(NamedTuple):
     ca: str
     may_be_plain: bool
     state: Path
+    hands_over: bool = False
 
     @classmethod
     def read(cls, path: Path) -> Config:
@@ -60,4 +62,5 @@ class Config(NamedTuple):
             ca=values.get("ca", ""),
             may_be_plain=values.get("tls") != "only",
             state=Path(values["state"]),
+            hands_over=values.get("handover") == "yes",
         )

@@ -54,7 +54,15 @@ class Connection:
         """Send commands in one packet, without waiting for their replies."""
         if self.wait_closed(0) or not self._open:
             self._connect()
-        self._write(commands)
+        self.write(commands)
+
+    def write(self, commands: Sequence[Command]) -> None:
+        """Send them only on the connection that is open: a later failover closes it."""
+        try:
+            self._parts()[0].sendall(b"".join(map(_encode, commands)))
+        except OSError:
+            self.close()
+            raise
 
     def receive(self, count: int) -> list[Any]:
         """Return the next replies."""
@@ -82,13 +90,6 @@ class Connection:
             raise ConnectionError("the connection is closed")
         return self._open
 
-    def _write(self, commands: Sequence[Command]) -> None:
-        try:
-            self._parts()[0].sendall(b"".join(map(_encode, commands)))
-        except OSError:
-            self.close()
-            raise
-
     def _connect(self) -> None:
         """While TLS is turned on or off, a failure makes the next attempt use the other kind."""
         user, password = self._login
@@ -100,7 +101,7 @@ class Connection:
             commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
             if self._place[1] == self._config.port:  # `maxmemory-clients` must not close it
                 commands.append(("CLIENT", "NO-EVICT", "on"))
-            self._write(commands)
+            self.write(commands)
             checked(self.receive(len(commands))[:1])
         except OSError:
             self.close()

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import sys
 import time
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 
 from . import watchdog
 from .config import Config
+from .handover import Handover, turn
+from .heir import Declined
 from .mark import Mark
 from .priority import Priority
 from .reporter import Reporter
@@ -61,6 +64,9 @@ class Guard:
         self.own, self.survey = OwnServer(config), Survey(config)
         self.reporter = Reporter(self.own, config.state)
         self.priority = Priority(self.own, config.state)
+        self.handover = Handover(config, self.own, self.survey)
+        self.led_s: float | None = None
+        """When it last saw its server as a master that takes writes; None if it has been none."""
         self.action = Action(Step.WAIT, target="it starts")
         self.error = ""
         self.situation: tuple[object, ...] = ()
@@ -72,9 +78,11 @@ class Guard:
     def tick(self) -> None:
         """Look, decide and act once; log an error if it is new."""
         try:
-            self._tick()
+            with turn(self.config) if self.config.hands_over else nullcontext():
+                self._tick()
             self.error = ""
         except OSError as error:
+            self._hand_over_after_crash(error)
             if str(error) != self.error:
                 log(f"cannot go on: {error}")
             self.error = str(error)
@@ -95,8 +103,18 @@ class Guard:
                 self.own.release()
                 log("ends, and has released its server")
 
+    def _hand_over_after_crash(self, error: OSError) -> None:
+        if not self.config.hands_over or self.led_s is None or not self.own.has_ended(error):
+            return
+        led_s, self.led_s = self.led_s, None
+        try:
+            log(f"hands over to {self.handover.after_crash(self.since_s, led_s)}: Redis has ended")
+        except (Declined, OSError) as reason:
+            log(f"leaves the failover to the Sentinels: {reason}")
+
     def _tick(self) -> None:
         start_s, server = time.monotonic(), self.own.read()
+        self.led_s = self.led_s if server.is_master else None
         self.own.hold()
         self._observe(server)
         is_eligible = self.config.is_eligible and not self.priority.is_barred
@@ -108,6 +126,7 @@ class Guard:
             separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
             log(separator.join(filter(None, (action.step.value, action.target))))
         self.action = action
+        self.led_s = start_s if action.step is Step.LEAD else None
         self.priority.set(action.priority if is_eligible or report.is_chosen else NEVER)
         if time.monotonic() - start_s < STALE_S:
             self._act(action, server, report)
@@ -236,3 +255,13 @@ def main(path: str) -> None:
         is_alive()
         guard.own.connection.wait_closed(guard.pause_s)
     guard.end()
+
+
+def hand_over(path: str, wanted: str = "") -> None:
+    """Let a master that runs pass its role on; print the result as JSON. It is `ExecStop` too."""
+    config = Config.read(Path(path))
+    try:
+        result = Handover(config, OwnServer(config), Survey(config)).before_stop(wanted)._asdict()
+    except (Declined, OSError) as reason:
+        result = {"declined": str(reason)}
+    sys.stdout.write(f"{json.dumps(result)}\n")

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import socket
 import time
 
 from . import disk, mark
 from .config import Config
-from .connection import Command, Connection, checked, pairs
+from .connection import Command, Connection, Refused, checked, pairs
 from .survey import INFO, parse_info, parse_server
 from .view import CHANGES, HELD, NO_MASTER, Report, Server, released_user
 
 SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
 HANDSHAKE_S = 1.0
 """The longest time for which a server is released."""
+POLL_S = 0.005
+ENDS_WITHIN = 20
+"""The attempts to connect after which a process that has ended must refuse connections."""
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 
 
@@ -36,6 +40,20 @@ class OwnServer:
         server = parse_server(self._config.address, self.info, reply)
         self._online = server.replicas
         return server
+
+    def has_ended(self, error: OSError) -> bool:
+        """Say whether the cause of an error is that its process has ended."""
+        for _ in range(ENDS_WITHIN):
+            if isinstance(error, (ConnectionRefusedError, Refused, socket.timeout)):
+                break
+            try:
+                self.read()
+            except OSError as next_error:  # a process closes its sockets one after the other
+                error = next_error
+                self.connection.wait_closed(POLL_S)
+            else:
+                break
+        return isinstance(error, ConnectionRefusedError)
 
     def publish(self, report: Report) -> None:
         """Tell the other guards a report, if it is new."""
@@ -64,7 +82,7 @@ class OwnServer:
         """
         self.release(("REPLICAOF", *NO_MASTER), ("REPLICAOF", address, self._config.port))
         deadline_s = time.monotonic() + HANDSHAKE_S
-        while not self.connection.wait_closed(0.005) and time.monotonic() < deadline_s:
+        while not self.connection.wait_closed(POLL_S) and time.monotonic() < deadline_s:
             server = self.read()
             if server.is_linked or server.is_copying or server.follows != address:
                 break

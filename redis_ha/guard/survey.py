@@ -12,6 +12,7 @@ from typing import Any
 from . import mark
 from .config import Config
 from .connection import Connection, checked, pairs
+from .election import hello
 from .rules import PREFERRED, Action, Step
 from .view import NAME, Sentinel, Server
 
@@ -121,10 +122,8 @@ class Survey:
         if action.step is Step.RESET:
             sentinel.call("SENTINEL", "RESET", config.master_name)
             return
-        for other in map(pairs, sentinel.call("SENTINEL", "SENTINELS", config.master_name)[:1]):
-            sender = other["ip"], other["port"], other["runid"], action.epoch
-            master = config.master_name, config.address, config.port, action.epoch
-            sentinel.call("PUBLISH", "__sentinel__:hello", ",".join(map(str, (*sender, *master))))
+        for sender in sentinel.call("SENTINEL", "SENTINELS", config.master_name)[:1]:
+            sentinel.call(*hello(config, sender, config.address, action.epoch))
 
     def _read_sentinel(self, peer: Peer) -> Sentinel:
         questions = ("MASTER", "GET-MASTER-ADDR-BY-NAME", "REPLICAS")

@@ -27,6 +27,8 @@ RIGHTS = {
     "+replicaof": "REPLICAOF NO ONE",
 }
 """The rights of the guard on Redis, each with a command that needs it."""
+HANDOVER_RIGHTS = {"+client|pause": "CLIENT PAUSE 1 WRITE", "+client|unpause": "CLIENT UNPAUSE"}
+VOTE_RIGHT = "+sentinel|is-master-down-by-addr"
 SENTINEL_RIGHTS = (
     "+client|setname +sentinel|get-master-addr-by-name +sentinel|master +sentinel|replicas "
     "+sentinel|failover +sentinel|reset +sentinel|sentinels +publish &__sentinel__:hello"
@@ -55,8 +57,13 @@ def requirements(environment: Environment) -> Iterator[str]:
     redis, sentinel = (_user(environment, role) for role in ("redis", "sentinel"))
     yield f"the guard adds its mark to the data: the function library {mark.LIBRARY}, and no key"
     yield "the guard needs Python 3.9 or newer; without it, the package python3 is installed"
-    yield f"the guard logs in to Redis as {redis}, and needs {' '.join(RIGHTS)}"
-    yield f"the guard logs in to the Sentinels as {sentinel}, and needs {SENTINEL_RIGHTS}"
+    yield f"the guard logs in to Redis as {redis}, and needs {' '.join(_rights(environment))}"
+    vote = f" {VOTE_RIGHT}" if environment.topology.sentinel.handover else ""
+    yield f"the guard logs in to the Sentinels as {sentinel}, and needs {SENTINEL_RIGHTS}{vote}"
+
+
+def _rights(environment: Environment) -> dict[str, str]:
+    return RIGHTS | HANDOVER_RIGHTS if environment.topology.sentinel.handover else RIGHTS
 
 
 def _user(environment: Environment, role: str) -> str:
@@ -65,12 +72,12 @@ def _user(environment: Environment, role: str) -> str:
 
 def missing_rights(environment: Environment, node: Node) -> list[str]:
     """Return in words what an adopted Redis denies its guard; nothing if it does not answer."""
-    user = _user(environment, "redis")
+    user, rights = _user(environment, "redis"), _rights(environment)
     with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
         pipeline = client.pipeline(transaction=False)
-        for command in RIGHTS.values():
+        for command in rights.values():
             send(pipeline, "ACL", "DRYRUN", user, *command.split())
-        replies = zip(RIGHTS, pipeline.execute(raise_on_error=False), strict=True)
+        replies = zip(rights, pipeline.execute(raise_on_error=False), strict=True)
         if rules := " ".join(rule for rule, reply in replies if reply != "OK"):
             return [f"the guard needs `ACL SETUSER {user} {rules}`, and these commands unrenamed"]
     return []

@@ -19,6 +19,7 @@ CANDIDATE = rules.CANDIDATE
 """The `replica-priority` of all replicas that Sentinel may promote. They have the same one, so that
 Sentinel selects the replica with the newest data."""
 PROGRAM = "/usr/local/lib/redis-ha/redis-guard"
+LOCAL_PYTHON = (os.path.realpath(sys.executable), "-ES")
 PACKAGE = "/usr/local/lib/redis-ha/redis_guard"
 STATE = "/var/lib/redis-ha/guard"
 NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
@@ -30,10 +31,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the guard of a node."""
     del spec
     config = ADOPTED_CONFIG if is_adopted(topology) else CONFIG
-    program = Program(
-        (f"{{root}}{PROGRAM}", f"{{root}}{CONFIG}"),
-        wrapper=(os.path.realpath(sys.executable), "-ES"),
-    )
+    program = Program((f"{{root}}{PROGRAM}", f"{{root}}{CONFIG}"), wrapper=LOCAL_PYTHON)
     return (
         Process(
             role=NAME, name=NAME, units=("redis-guard.service",), config=config, program=program

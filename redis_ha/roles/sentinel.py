@@ -74,6 +74,8 @@ def _script_path(topology: Any, key: str) -> Path | None:
 
 
 NAME = "sentinel"
+STARTS_WITH_HANDOVER = False
+"""Whether new environments get `handover`. Running and adopted ones keep what they have."""
 REBOOT = "sentinel master-reboot-down-after-period"
 """With this directive a Sentinel treats a restarted master as down while it loads its data."""
 REBOOT_NAMES = (REBOOT, "sentinel primary-reboot-down-after-period")
@@ -97,6 +99,9 @@ class Sentinel:
     """The timeout of a failover, in milliseconds. After twice this time the Sentinels try again."""
     parallel_syncs: Annotated[int, Field(ge=1, le=1000)] = 1
     """The number of replicas that copy the data of a new master at the same time."""
+    handover: bool | None = None
+    """Whether the guard of a master that crashes or stops collects the votes and promotes a replica
+    at once. Without this key nodes keep what they have; new ones leave it to the Sentinels."""
     notification_script: ScriptPath = ""
     """A script that each Sentinel runs for every warning, with the event and its description. The
     path starts at the folder of the inventory."""

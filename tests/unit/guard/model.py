@@ -7,7 +7,7 @@ Sentinel.
 from collections import deque
 from typing import NamedTuple
 
-from redis_ha.guard import rules
+from redis_ha.guard import heir, rules
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.memory import NOTE_LAG_S, Memory
 from redis_ha.guard.rules import Step
@@ -38,10 +38,12 @@ class Redis:
         self.data = Data()
         self.disk = [(0, self.data, self.data)]
         """Each state of the append-only file: its time, its data, and those of its base file."""
-        self.missing = 0
+        self.missing = self.kills = 0
+        """`kills` rises when it closes the connections of its clients."""
         self.stop()
 
     def stop(self):
+        self.kills += 1
         self.is_up = self.is_hung = self.is_master = self.is_running = False
         self.master = self.link = self.copy = self.down_s = None
         self.offsets, self.acks, self.priority, self.rewritten_s = (), {}, 0, None
@@ -206,14 +208,23 @@ class Guard:
         self.memory = self.report = self.situation = self.late = self.first_mark = None
         self.is_hung = self.is_named = False
         self.marks, self.online = deque(), 0
+        self.led = self.handover = None
 
     def start(self):
         self.memory = self.memory or Memory(self.note)
 
     def step(self):
         redis, world = self.redis, self.world
-        if not self.memory or self.is_hung or not redis.is_up or redis.is_hung:
+        if not self.memory or self.is_hung:
             return
+        self.notice_crash()
+        while self.handover and not (world.is_rough and world.random.random() < 0.3):
+            self.continue_handover()
+        if not self.handover and redis.is_up and not redis.is_hung:
+            self.tick()
+
+    def tick(self):
+        redis, world, self.led = self.redis, self.world, None
         if self.late:
             (action, author), self.late = self.late, None
             if author == redis.author:
@@ -224,11 +235,24 @@ class Guard:
             return
         action = rules.decide(self.view(own))
         redis.priority = action.priority
+        if world.hands_over and action.step is Step.LEAD and redis.offsets:
+            self.led = redis.offsets[0][0], world.now
         if action.step is not Step.WAIT and world.is_rough and world.random.random() < 0.2:
             self.late = action, redis.author
             world.late.append(self)
         else:
             self.act(action)
+
+    def notice_crash(self):
+        if self.led and not self.redis.is_up and not self.handover:
+            self.handover, self.led = Handover(self).after_crash(*self.led), None
+
+    def continue_handover(self):
+        try:
+            self.world.log(f"  {self.redis.address} {next(self.handover)}")
+        except (StopIteration, heir.Declined) as end:
+            self.world.log(f"  {self.redis.address} ends its hand-over: {end}")
+            self.handover = None
 
     def look(self):
         redis, now, memory = self.redis, self.world.now, self.memory
@@ -348,6 +372,64 @@ class Guard:
         return view
 
 
+class Handover:
+    """Does what redis_ha/guard/handover.py does. Anything may happen between two steps.
+
+    It ignores the time after its decision, and its pause of writes: the guard may freeze at any
+    moment.
+    """
+
+    def __init__(self, guard):
+        self.world, self.guard, self.redis = guard.world, guard, guard.redis
+
+    def after_crash(self, history, led_s):
+        view = self.look()._replace(waited_s=self.world.now - led_s)
+        chosen = heir.after_crash(view, history, led_s - self.guard.since_s)
+        has_guarantee = self.world.min_replicas > 0
+        yield from self.promote(view, chosen, self.world.confirmed * has_guarantee)
+
+    def before_stop(self):
+        redis, view, author = self.redis, self.look(), self.redis.author
+        heir.before_stop(view, redis.info(None))
+        yield "has paused writes"
+        if redis.is_up and not redis.is_hung and redis.author == author:
+            redis.follow(None)
+            yield from self.promote(view, heir.before_stop(view, redis.info(None)), ~0)
+
+    def look(self):
+        world, redis = self.world, self.redis
+        others = [one for one in world.servers if one is not redis and world.reaches(redis, one)]
+        self.sentinels = [one for one in world.sentinels if world.reaches(redis, one)]
+        self.kills = {one: one.kills for one in others}
+        self.epoch = 1 + max((max(one.epoch, one.voted) for one in self.sentinels), default=0)
+        servers = tuple(one.info(one.guard.report) for one in others)
+        sentinels = tuple(one.info() for one in self.sentinels)
+        return View(
+            *(servers, len(world.servers), world.min_replicas, sentinels, len(world.sentinels)),
+            *(redis.address, 0, DOWN_AFTER_S),
+        )
+
+    def promote(self, view, address, required):
+        world, redis, chosen = self.world, self.redis, self.world.named[address]
+        world.forgotten |= required & redis.data.writes & ~chosen.data.writes
+        yield f"chooses {address}"
+        votes = 0
+        for one in self.sentinels:
+            votes += world.reaches(redis, one) and one.vote(redis, self.epoch)
+            yield f"has {votes} votes in epoch {self.epoch}"
+        is_connected = world.reaches(redis, chosen) and chosen.kills == self.kills[chosen]
+        if votes < heir.votes_needed(view) or not is_connected:
+            return
+        chosen.promote()
+        chosen.kills += 1
+        world.handovers += 1
+        yield f"promotes {address}"
+        for one in self.sentinels:
+            if world.reaches(redis, one):
+                one.hear(chosen, self.epoch)
+                yield f"tells Sentinel {one.number}"
+
+
 class Watcher:
     """A Sentinel. It reads the replicas with a delay, and hears of other Sentinels with one."""
 
@@ -358,6 +440,7 @@ class Watcher:
 
     def forget(self, master):
         self.master, self.promoted, self.epoch, self.current = master, None, 0, 0
+        self.voted = 0
         self.stop()
 
     def stop(self):
@@ -436,9 +519,17 @@ class Watcher:
             self.master = master
             self.reset()
 
+    def vote(self, master, epoch):
+        """Say whether it votes for a guard."""
+        if master is not self.master or self.voted >= epoch or self.current > epoch:
+            return False
+        self.current = self.voted = epoch
+        self.retry_s = self.world.now + 2 * FAILOVER_S
+        return True
+
     def elect(self):
         world = self.world
-        self.current += 1
+        self.voted = self.current = self.current + 1
         self.retry_s = world.now + 2 * FAILOVER_S
         voters = [
             one
@@ -446,13 +537,13 @@ class Watcher:
             if world.reaches(self, one) and one.master is self.master and one.current < self.current
         ]
         for voter in voters:
-            voter.current, voter.retry_s = self.current, self.retry_s
+            voter.current, voter.voted, voter.retry_s = self.current, self.current, self.retry_s
         if len(voters) + 1 > len(world.sentinels) // 2:
             self.failover = self.current, world.now
 
     def force(self):
         if self.is_up and not self.failover and self.candidates():
-            self.current += 1
+            self.voted = self.current = self.current + 1
             self.failover, self.retry_s = (self.current, self.world.now), self.world.now + 20
 
     def candidates(self):
@@ -469,6 +560,7 @@ class Watcher:
         if best and self.world.reaches(self, best) and not best.is_loading:
             self.world.log(f"  Sentinel {self.number} promotes {best.address}")
             best.promote()
+            best.kills += 1
             self.promoted, self.epoch, self.reconfigured = best, self.failover[0], {best}
         else:
             self.failover = None
@@ -479,6 +571,7 @@ class Watcher:
         for server in others:
             if server not in self.reconfigured and world.reaches(self, server):
                 self.reconfigured.add(server)
+                server.kills += 1
                 server.follow(new)
         is_over = world.now - self.failover[1] > FAILOVER_S
         if world.reaches(self, new) and (is_over or all(one.link is new for one in others)):
@@ -496,8 +589,10 @@ class Watcher:
 class World:
     """The nodes, the network, and the writes of clients."""
 
-    def __init__(self, random, size, min_replicas):
-        self.random, self.min_replicas = random, min_replicas
+    def __init__(self, random, size, min_replicas, hands_over=False):
+        self.random, self.min_replicas, self.hands_over = random, min_replicas, hands_over
+        self.handovers = self.forgotten = 0
+        """The promotions by guards, and the writes that a replica lacked when one chose it."""
         self.now, self.ids, self.lines, self.late = 1000.0, 0, [], []
         self.is_rough, self.is_large = False, random.random() < 0.3
         self.servers = [Redis(self, f"redis{number + 1}") for number in range(size)]

@@ -1,6 +1,7 @@
 """Search for lost writes: random faults against the model, then three checks.
 
-`python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds.
+`python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds, each
+without and with `sentinel.handover`.
 
 A confirmed write may be lost within the limits in docs/design.md, if its files are kept:
 - chosen: `up --data-from` has selected other data.
@@ -14,7 +15,7 @@ from collections import Counter
 from random import Random
 
 from redis_ha.guard import compare
-from tests.unit.guard.model import TILT_S, UNSYNCED_S, Data, World
+from tests.unit.guard.model import TILT_S, UNSYNCED_S, Data, Handover, World
 
 SETS = ((3, 1),) * 10 + ((5, 2), (5, 2), (3, 2), (2, 1), (2, 0), (1, 0), (3, 0), (5, 1), (4, 2))
 """The number of nodes, and `min-replicas-to-write`."""
@@ -175,6 +176,42 @@ FAULTS = (
     *(boot, boot, boot, boot, boot, wake, wake, mend_network) * 6,
 )
 """The more often one is listed, the more often it is drawn."""
+
+
+def interrupt_handover(world, node):
+    """Let a hand-over take some steps. Then its guard ends, freezes, or goes on later."""
+    guard = world.guards[node]
+    for _ in range(world.random.randrange(2 * len(world.sentinels) + 5)):
+        if guard.handover and not guard.is_hung:
+            guard.continue_handover()
+    world.random.choice((kill_guard, hang_guard, mend_network, mend_network))(world, node)
+
+
+def crash_master(world, node):
+    node = after_a_calm_reign(world, node)
+    crash(world, node)
+    world.guards[node].notice_crash()
+    interrupt_handover(world, node)
+
+
+def hand_over_master(world, node):
+    node = after_a_calm_reign(world, node)
+    guard, server = world.guards[node], world.servers[node]
+    if server.is_master and not server.is_hung and guard.memory and not guard.handover:
+        guard.handover = Handover(guard).before_stop()
+        interrupt_handover(world, node)
+
+
+def after_a_calm_reign(world, node):
+    """Return a master that is old enough for a hand-over, and has just taken a write."""
+    for _ in range(world.random.choice((0, 4, 4))):
+        world.advance(1)
+        world.run(world.actors)
+    world.write()
+    return next((number for number, one in enumerate(world.servers) if one.is_master), node)
+
+
+HANDOVER_FAULTS = (*FAULTS, *(crash_master,) * 30, *(hand_over_master,) * 15, *(boot, wake) * 20)
 REPAIRS = (boot, boot_with_wrong_clock, wake)
 
 
@@ -292,6 +329,13 @@ def check_up_ends_it(world, outcomes):
         raise Violation("up --data-from does not end the wait with these data")
 
 
+def check_handovers(world, outcomes):
+    if world.forgotten:
+        raise Violation(f"a guard chose a replica without write {world.forgotten.bit_length()}")
+    if world.handovers:
+        outcomes["handed over"] += world.handovers
+
+
 def check_writes(world, outcomes):
     if world.min_replicas < max(1, len(world.servers) // 2):
         return
@@ -332,14 +376,14 @@ def describe(world):
         world.log(sentinel.info() if sentinel.is_up else "down")
 
 
-def run(seed, outcomes, faults=FAULTS):
+def run(seed, outcomes, faults=FAULTS, *, hands_over=False):
     """Run one sequence, and count how it ended.
 
     Raises:
         Violation: with the seed and the steps.
     """
     random = Random(seed)
-    world = World(random, *random.choice(SETS))
+    world = World(random, *random.choice(SETS), hands_over)
     try:
         for actor in (*world.sentinels, *world.servers, *world.guards):
             actor.start()
@@ -349,6 +393,7 @@ def run(seed, outcomes, faults=FAULTS):
         world.run(world.guards)
         world.advance(random.choice((0.1, 4)))
         disturb(world, faults)
+        check_handovers(world, outcomes)
         check_failover_comes(world)
         check_up_ends_it(world, outcomes)
         check_writes(world, outcomes)
@@ -357,6 +402,7 @@ def run(seed, outcomes, faults=FAULTS):
         describe(world)
         steps = "\n".join(f"{now:7.1f} {line}" for now, line in world.lines)
         nodes = f"{len(world.servers)} nodes, min-replicas-to-write {world.min_replicas}"
+        nodes += ", hand-over" * hands_over
         raise Violation(f"seed {seed} ({nodes}): {violation}\n{steps}") from None
 
 
@@ -366,6 +412,7 @@ def main(first, count):
     for seed in range(first, first + count):
         try:
             run(seed, outcomes)
+            run(seed, outcomes, HANDOVER_FAULTS, hands_over=True)
         except Violation as violation:
             text = str(violation)
             sys.stdout.write(f"{text.splitlines()[0] if outcomes['violations'] else text}\n")

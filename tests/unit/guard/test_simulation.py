@@ -4,14 +4,14 @@ from collections import Counter
 
 import pytest
 
-from redis_ha.guard import compare, rules
+from redis_ha.guard import compare, heir, rules
 from redis_ha.guard.memory import Memory
 from redis_ha.guard.rules import NEVER, Action, Step
 from redis_ha.guard.view import Server
 from tests.unit.guard import simulation
 from tests.unit.guard.simulation import Violation
 
-SEQUENCES = 600
+SEQUENCES, HANDOVER_SEQUENCES = 600, 300
 
 
 def search(count):
@@ -21,6 +21,23 @@ def search(count):
 
 def test_no_sequence_violates_a_check():
     search(SEQUENCES)
+
+
+def search_with_handover(count):
+    outcomes = Counter()
+    for seed in range(count):
+        simulation.run(seed, outcomes, simulation.HANDOVER_FAULTS, hands_over=True)
+    return outcomes
+
+
+def test_no_sequence_with_handovers_violates_a_check():
+    assert search_with_handover(HANDOVER_SEQUENCES)["handed over"] > HANDOVER_SEQUENCES / 10
+
+
+def test_simulation_finds_a_handover_to_a_replica_that_lags(monkeypatch):
+    monkeypatch.setattr(heir, "_offset", lambda server: 0)
+    with pytest.raises(Violation, match="a guard chose a replica without write"):
+        search_with_handover(HANDOVER_SEQUENCES)
 
 
 @pytest.mark.parametrize(

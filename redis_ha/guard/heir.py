@@ -1,0 +1,110 @@
+"""Whether a master's guard may hand the role over, and to which replica: pure functions."""
+
+from __future__ import annotations
+
+from . import compare
+from .view import Server, View
+
+YOUNG_S = 3.0
+"""A master that crashes so soon is left to Sentinel: the cause may hit the next master too."""
+DRILLED = frozenset({"redis 7.0", "redis 8.0", "redis 8.8", "valkey 9.1"})
+"""A hand-over uses the protocol of the Sentinels among each other, which is no public interface."""
+
+
+class Declined(Exception):
+    """The guard leaves the change of master to Sentinel. The text is the reason."""
+
+
+class NotYet(Declined):
+    """The reason may end within milliseconds."""
+
+
+def is_drilled(product: str, version: str) -> bool:
+    """Say whether a version of Redis or Valkey has passed the drills of the hand-over."""
+    return f"{product.lower()} {version.rpartition('.')[0]}" in DRILLED
+
+
+def after_crash(view: View, history: str, reign_s: float) -> str:
+    """Return the replica that replaces a master whose process has ended.
+
+    Args:
+        view: its `waited_s` is the time since the master's last reply.
+        history: the master's replication ID.
+        reign_s: how long it was master.
+
+    Raises:
+        Declined: a condition is not met.
+    """
+    if reign_s < YOUNG_S:
+        raise Declined(f"it was master for less than {YOUNG_S:g} s")
+    if view.waited_s > view.down_after_s / 2:
+        raise Declined("the Sentinels will notice the crash soon")
+    _check_sentinels(view)
+    replicas = _replicas(view, history)
+    if len(replicas) < view.size - 1:
+        raise Declined("a replica does not answer, has no guard, or was not in sync")
+    if len(replicas) <= view.min_replicas:
+        raise Declined("a new master would have too few replicas")
+    if any(replica.is_linked for replica in replicas):
+        raise NotYet("a replica still has its link")
+    return _complete(replicas, max(map(_offset, replicas)))
+
+
+def before_stop(view: View, own: Server, wanted: str = "") -> str:
+    """Return a replica that has all writes of a master that runs: `wanted`, or the preferred one.
+
+    Raises:
+        Declined: a condition is not met.
+    """
+    _check_sentinels(view)
+    replicas = _replicas(view, own.offsets[0][0] if own.offsets else "")
+    backing = compare.enough(view.size, view.min_replicas) if view.min_replicas else 0
+    if len(replicas) < max(view.min_replicas, backing - 1, 1):
+        raise Declined("too few replicas answer, have a guard, and are in sync")
+    return _complete([one for one in replicas if wanted in ("", one.address)], _offset(own))
+
+
+def votes_needed(view: View) -> int:
+    """Return the number of votes that a Sentinel would need."""
+    return max(view.sentinel_count // 2 + 1, *(sentinel.quorum for sentinel in view.sentinels))
+
+
+def _check_sentinels(view: View) -> None:
+    if not view.has_majority or len(view.sentinels) < max(2, votes_needed(view)):
+        raise Declined("too few Sentinels answer")
+    if any((one.master, one.epoch) != (view.address, view.epoch) for one in view.sentinels):
+        raise Declined("the Sentinels do not agree on this master")
+    if any(one.replaces or one.is_down for one in view.sentinels):
+        raise Declined("a failover is under way")
+    if compare.is_patient(view):
+        raise Declined("the master restarts in place")
+
+
+def _replicas(view: View, history: str) -> list[Server]:
+    """Return those that have followed this master without a restart, and would join another one."""
+    others = [server for server in view.servers if server.address != view.address]
+    if any(server.is_master for server in others):
+        raise Declined("another server is master")
+    return [
+        server
+        for server in others
+        if server.report
+        and server.follows == view.address
+        and (server.is_running and server.is_intact and not server.is_copying)
+        and (server.offsets and server.offsets[0][0] == history)
+    ]
+
+
+def _complete(replicas: list[Server], offset: int) -> str:
+    """Return the first one that may become master and has all data up to an offset."""
+    eligible = [server for server in replicas if server.report and server.report.is_eligible]
+    if not eligible:
+        raise Declined("no replica may become master")
+    for server in eligible:
+        if _offset(server) >= offset:
+            return server.address
+    raise NotYet("no replica that may become master has all writes")
+
+
+def _offset(server: Server) -> int:
+    return server.offsets[0][1]
