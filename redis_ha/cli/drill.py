@@ -124,6 +124,7 @@ def _explore(environment: Environment, url: str, requests_per_s: int | None) -> 
             "N",
             options.whole(0, 1000),
         ),
+        "no_handover": "leave the failover to the Sentinels, despite `sentinel.handover`",
         **LOAD_OPTIONS,
         "json": Option("also write the record to this file (- for stdout)", None, "none", "FILE"),
         "confirm": CONFIRM,
@@ -139,6 +140,7 @@ def failover(
     target: str = "",
     rounds: int = 1,
     min_replicas: int | None = None,
+    no_handover: bool = False,
     load: float | None = None,
     clients: str = "",
     site: str = "",
@@ -159,7 +161,7 @@ def failover(
     environment.require_up()
     kinds = _client_kinds(clients, mode)
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
-    plan = replace(plan, site=_explore(environment, site, requests))
+    plan = replace(plan, site=_explore(environment, site, requests), handover=not no_handover)
     with (
         _prepared(environment, mode) as prepared,
         drill_tables.LiveDrill(f"{fault} {plan.spec}") as live,

@@ -44,6 +44,14 @@ COPY_TRIPS = 50
 new master: a fork, the copy written, sent and loaded (0.7 s with round trips of 14 ms)."""
 SLACK_S = 0.35
 """The tolerance for each phase around its median, for the timers of a busy machine."""
+REQUEST_S = 0.3
+"""From half of `down-after` until a Sentinel begins the failover that a guard requests."""
+SHOWN_S = 0.4
+"""From the promotion in such a failover to the INFO that shows it."""
+HANDOVER_S = {"elected_s": 0.02, "promoted_s": 0.04, "visible_s": 0.05, "first_write_s": 0.1}
+"""When each phase of a hand-over is reached, in seconds after the crash or the pause."""
+HANDOVER_TRIPS = 30
+"""Its round trips in sequence: those of two guards, a replica and a client."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,7 +9,16 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 
-from redis_ha.cluster import config_file, data_files, health, peers, persist, switchover, wait
+from redis_ha.cluster import (
+    config_file,
+    data_files,
+    handover,
+    health,
+    peers,
+    persist,
+    switchover,
+    wait,
+)
 from redis_ha.cluster.sentinel import send_to_all, sentinel_client, shorten_info_period
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.concurrency import for_each, run_each
@@ -125,6 +134,7 @@ def restart_all(environment: Environment, log: Log = no_log) -> None:
         TimedOut: the cluster did not get healthy again.
     """
     for_each(environment.server_nodes, lambda node: _prepare(environment, node, log))
+    handover.keep_roles(environment, environment.redis_nodes)
     with reboot_period(environment):
         for_each(environment.server_nodes, lambda node: _restart(environment, node, log))
         wait.wait_healthy(environment)

@@ -8,23 +8,23 @@ master, the old one closes the connections of its clients: some do not look for 
 that.
 
 Valkey's `SENTINEL FAILOVER … COORDINATED` loses no write either, but stops writes more than twice
-as long.
+as long. With `sentinel.handover` the master's guard does these steps, and waits for no Sentinel.
 """
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import redis
 
 from redis_ha.cluster import client as cluster_client
-from redis_ha.cluster import failover_time, logs, peers, persist, wait
+from redis_ha.cluster import failover_time, handover, logs, peers, persist, wait
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.failover_time import NONE_AGREES, FailoverSentinel
 from redis_ha.cluster.sentinel import sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.errors import CheckFailed, Unreachable
+from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, wait_until
@@ -103,7 +103,11 @@ class Timing:
     """When all Sentinels named the new master, after `at_s`; null if one was late."""
     was_asked_early: bool | None = None
     """The Sentinel sent INFO to the replica just before its promotion, and the next one a second
-    later; null in older records of Valkey's COORDINATED failover."""
+    later; null in older records of Valkey's COORDINATED failover, and after a hand-over."""
+    by_handover: bool = False
+    """The guard of the old master has collected the votes and promoted the replica."""
+    declined: str | None = None
+    """Why the guard has left it to a Sentinel despite `sentinel.handover`."""
 
 
 @dataclass(frozen=True)
@@ -127,6 +131,8 @@ class Switchover:
             text += f"; all Sentinels named it after {timing.named_s:.2f} s"
         if timing.was_asked_early:
             text += "; the Sentinel had read its role just before the promotion"
+        if timing.declined:
+            text += f"; the guard did not hand over: {timing.declined}"
         return text
 
 
@@ -164,10 +170,7 @@ def switch_over(
     old_node = environment.node(old.name)
     saved = persist.read_saved(environment, before)
     try:
-        with prefer(environment, before, new):
-            timing = _switch_once(environment, before, old, new)
-            if timing.named_s is not None:  # no Sentinel sends clients back to the old master
-                cluster_client.disconnect_clients(environment, old_node)
+        timing = _switch(environment, before, new)
         wait.wait_healthy(environment)  # after this, Sentinels send no more CONFIG REWRITE
     finally:
         persist.save_role(environment, saved)
@@ -176,6 +179,31 @@ def switch_over(
     if (recorded := _RECORDED.get()) is not None:
         recorded.append(switchover)
     return switchover
+
+
+def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
+    """Let the master's guard do it if it can; otherwise a Sentinel."""
+    old, declined = before.masters[0], None
+    if handover.is_active(environment, old):
+        try:
+            return _switch_by_guard(environment, before, new)
+        except NotApplicable as reason:
+            declined, before = str(reason), wait.wait_settled(environment, wait.LEARNS_S)
+            old, new = before.masters[0], _choose_target(before, new.name)
+    with prefer(environment, before, new):
+        timing = _switch_once(environment, before, old, new)
+        if timing.named_s is not None:  # no Sentinel sends clients back to the old master
+            cluster_client.disconnect_clients(environment, environment.node(old.name))
+    return replace(timing, declined=declined)
+
+
+def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
+    """The guard tells the Sentinels during the pause. It has the times by its node's clock."""
+    old = before.masters[0]
+    result = handover.request(environment, environment.node(old.name), new.address)
+    at_s = now_s() - result.held_s if old.clock_s is None else result.at_s - old.clock_s
+    is_named = failover_time.wait_announced(environment, before, new) is not None
+    return Timing(at_s, result.held_s, result.held_s if is_named else None, by_handover=True)
 
 
 def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
@@ -212,13 +240,13 @@ def _switch_once(
         send(new_client, "CLIENT", "UNPAUSE")
         leader.wait_for_moment()
         start_s = now_s()
-        was_asked_early = _hand_over(environment, before, old_client, new_client, leader)
+        was_asked_early = _pause_and_promote(environment, before, old_client, new_client, leader)
         paused_s = now_s() - start_s
         named_s = failover_time.wait_announced(environment, before, new)
         return Timing(start_s, paused_s, named_s and named_s - start_s, was_asked_early)
 
 
-def _hand_over(
+def _pause_and_promote(
     environment: Environment,
     before: Snapshot,
     old_client: redis.Redis,

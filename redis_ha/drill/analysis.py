@@ -12,7 +12,7 @@ from redis_ha.drill.evidence import Evidence, Verdict, worst
 from redis_ha.drill.expected import MOVES, Expected, Prediction
 from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
 from redis_ha.drill.record import ClientFigures, Round
-from redis_ha.drill.timeline import Event, Phases, election_events, phase_times
+from redis_ha.drill.timeline import Event, Phases, election_events, has_handed_over, phase_times
 
 
 @dataclass(frozen=True)
@@ -246,6 +246,7 @@ def analyze(evidence: Evidence, history: History) -> Round:
         predicted_phases=predicted.phases if predicted else None,
         late_phase=predicted.late_phase(analysis.phases, rto_s) if predicted else None,
         elections=election_events(evidence.events, fault_s),
+        by_handover=has_handed_over(evidence.events, fault_s),
         phases=analysis.phases,
         writes=writes,
         clients={kind: _client_figures(analysis, kind) for kind in kinds},

@@ -85,6 +85,11 @@ class Injection:
     reboot_s: float = 0.0
     """`master-reboot-down-after-period`: how long a restarted master may load its data before
     Sentinels treat it as down; 0 for no limit."""
+    guards_ask: bool = False
+    """The guards of the replicas ask for a failover while the master loads its data; false in
+    evidence of older versions."""
+    hands_over: bool = False
+    """The master's guard passes the role on after a crash, and in a switchover."""
 
     @property
     def spared(self) -> tuple[str, ...]:

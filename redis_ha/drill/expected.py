@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha.cluster import failover_time, health
 from redis_ha.cluster.failover_time import FailoverInputs
+from redis_ha.cluster.sentinel import INFO_S, PING_S
 from redis_ha.drill.history import Seconds
 from redis_ha.drill.timeline import Phases
 
@@ -83,7 +84,7 @@ def _after_loss(injection: Injection) -> Expected:
     writable = _is_writable(injection, remaining)
     if injection.master in remaining:
         return Expected.STAYS if writable else Expected.REFUSES
-    if injection.loads and not injection.reboot_s:
+    if injection.loads and not (injection.reboot_s or injection.guards_ask):
         return Expected.OUTAGE
     if not _can_elect(injection, remaining_sentinels(injection)) or not _has_candidate(
         injection, remaining
@@ -253,10 +254,14 @@ class Prediction:
 def predict(injection: Injection, ping_s: float) -> Prediction | None:
     """Predict the recovery from a fault; None if there is none to predict."""
     expected = expected_result(injection)
+    if expected not in MOVES:
+        return None
+    if _hands_over(injection):
+        return predict_handover(ping_s)
     if expected is Expected.SWITCHOVER:
         return predict_switchover()
-    if expected is not Expected.FAILOVER:
-        return None
+    if injection.loads and injection.guards_ask and _is_asked_first(injection):
+        return predict_request(injection, ping_s)
     return prediction_of(
         FailoverInputs(
             down_after_s=injection.down_after_s,
@@ -268,6 +273,43 @@ def predict(injection: Injection, ping_s: float) -> Prediction | None:
             reboot_s=injection.reboot_s if injection.loads else None,
         )
     )
+
+
+def _hands_over(injection: Injection) -> bool:
+    """Say whether the master's guard acts: in a switchover, or if only its own Redis has ended."""
+    if not injection.hands_over or remaining_sentinels(injection) <= 1:
+        return False
+    if injection.leads_to is not None:
+        return injection.leads_to == Expected.SWITCHOVER
+    return injection.targets == (injection.master,) and not injection.is_silent
+
+
+def predict_handover(ping_s: float) -> Prediction:
+    """Predict a change of master by its guard. No Sentinel has to find it down."""
+    phases = Phases(**failover_time.HANDOVER_S)
+    slack_s = failover_time.SLACK_S + failover_time.HANDOVER_TRIPS * ping_s
+    return Prediction(phases, 0.0, failover_time.HANDOVER_S["first_write_s"] + slack_s)
+
+
+def _is_asked_first(injection: Injection) -> bool:
+    """Say whether a guard asks for a failover before the Sentinels replace a master that loads."""
+    return not injection.reboot_s or injection.down_after_s / 2 < injection.reboot_s + PING_S
+
+
+def predict_request(injection: Injection, ping_s: float) -> Prediction:
+    """Predict a failover that a replica's guard requests, after half of `down-after`.
+
+    The request waits for the INFO that shows the replica's priority, and the next INFO shows the
+    promotion.
+    """
+    elected_s = injection.down_after_s / 2 + failover_time.REQUEST_S
+    promoted_s = elected_s + failover_time.PROMOTE_S
+    visible_s = promoted_s + failover_time.SHOWN_S
+    first_write_s = visible_s + failover_time.REPLICA_S
+    phases = Phases(None, None, elected_s, promoted_s, visible_s, first_write_s)
+    trips = failover_time.TRIPS + failover_time.COPY_TRIPS
+    slack_s = INFO_S + failover_time.SLACK_S + trips * ping_s
+    return Prediction(phases, injection.down_after_s / 2, first_write_s + slack_s)
 
 
 def prediction_of(inputs: FailoverInputs) -> Prediction:

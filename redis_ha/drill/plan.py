@@ -9,7 +9,9 @@ from os import cpu_count
 from pathlib import Path
 
 from redis_ha import faults
+from redis_ha.cluster import handover
 from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import web_clients
@@ -39,6 +41,7 @@ class DrillPlan:
         clients: optional kinds of client, of `load.CLIENT_KINDS`.
         requests_per_s: page requests of visitors per second; None for the default.
         site: a site that gets visitors from this machine.
+        handover: the master's guard may hand over, if the inventory has `sentinel.handover`.
     """
 
     fault: str
@@ -50,6 +53,7 @@ class DrillPlan:
     clients: tuple[str, ...] = ()
     requests_per_s: float | None = None
     site: Site | None = None
+    handover: bool = True
 
     @property
     def kind(self) -> Fault:
@@ -78,9 +82,10 @@ class DrillPlan:
             return topology.redis.min_replicas_to_write
         return self.min_replicas
 
-    def injection(self, target: Target) -> Injection:
-        """Return the record of one injection."""
+    def injection(self, target: Target, before: Snapshot | None = None) -> Injection:
+        """Return the record of one injection; without a state, as if no guard handed over."""
         topology = target.environment.topology
+        masters = before.masters if before and self.handover else []
         return Injection(
             master=target.master,
             targets=tuple(target.names),
@@ -104,6 +109,8 @@ class DrillPlan:
             max_lag_s=topology.redis.min_replicas_max_lag,
             loads=self.kind.restarts,
             reboot_s=topology.sentinel.reboot_ms / 1000,
+            guards_ask=True,
+            hands_over=any(handover.is_active(target.environment, master) for master in masters),
         )
 
     def settings(self, topology: Inventory) -> dict[str, FigureValue]:
@@ -116,6 +123,7 @@ class DrillPlan:
             "nodes": len(topology.redis_nodes),
             "min_replicas_to_write": self.needed(topology),
             "min_replicas_max_lag": topology.redis.min_replicas_max_lag,
+            **({"handover": self.handover} if topology.sentinel.handover else {}),
             **({"typo3_mode": topology.table(Typo3).mode} if self.has_site else {}),
             **({"site": self.site.url} if self.site else {}),
         }

@@ -57,6 +57,8 @@ class Round:
     elections: Count = 0
     """Number of elections after the fault. A split vote elects no leader; the next election starts
     after twice the failover-timeout and up to 1 s more."""
+    by_handover: bool = False
+    """The guard of the old master has won the election, and no Sentinel."""
     phases: Phases = field(default_factory=Phases)
     """Time of each phase of the recovery; null for a phase that did not happen."""
     predicted_phases: Phases | None = None
@@ -127,7 +129,8 @@ class Drill:
     settings: dict[str, FigureValue] = field(default_factory=dict)
     """Settings that influence a failover: `down_after_ms`, `failover_timeout_ms`, `quorum`,
     `sentinels`, `nodes`, `min_replicas_to_write`, `min_replicas_max_lag`; `typo3_mode`
-    with users of the TYPO3 site; `site` with `--site`."""
+    with users of the TYPO3 site; `site` with `--site`; `handover` if the inventory turns it on,
+    false with `--no-handover`."""
     comparison: bool = False
     """It ran with another `min-replicas-to-write` than that of the inventory: its verdict does not
     count."""

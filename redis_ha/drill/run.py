@@ -2,7 +2,7 @@
 
 import secrets
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -12,7 +12,7 @@ from typing import Any, cast
 import redis
 
 from redis_ha import archive, faults, ports, recover
-from redis_ha.cluster import health, processes, query, switchover, wait
+from redis_ha.cluster import handover, health, processes, query, switchover, wait
 from redis_ha.cluster.client import chunks, redis_client
 from redis_ha.cluster.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
@@ -107,7 +107,9 @@ def run_drill(
                 environment, plan.spec, plan.kind.affects, str(before.master), number
             )
             faults.inject(plan.fault, target)  # raises NotApplicable before any load
-            rounds.append(_run_round(plan, target, before, on_begin))
+            master = environment.node(target.master)
+            with nullcontext() if plan.handover else handover.turned_off(environment, master):
+                rounds.append(_run_round(plan, target, before, on_begin))
             on_round(rounds[-1])
     return _drill_record(
         environment,
@@ -197,7 +199,7 @@ def _timestamp() -> str:
 
 def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBegin) -> Round:
     """Inject the fault once, save the evidence and analyze it."""
-    environment, injection = target.environment, plan.injection(target)
+    environment, injection = target.environment, plan.injection(target, before)
     name = f"{plan.fault}-{secrets.token_hex(4)}"
     share = plan.load or drill_load.load_share(
         environment, environment.node(injection.master), injection.min_replicas
@@ -257,7 +259,7 @@ def _inject(
     load.wait_warm()
     pause_until(now_s() + RANDOM.uniform(0, PING_S))
     ping_s = timeline.ping_s()
-    injection = plan.injection(target)
+    injection = plan.injection(target)  # waits for the Sentinels, in case the guard declines
     with (
         switchover.record_switchovers() as switchovers,
         faults.inject(plan.fault, target) as fault_s,

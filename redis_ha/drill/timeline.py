@@ -18,6 +18,7 @@ from redis_ha.cluster import client as cluster_client
 from redis_ha.cluster.client import connect, send
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import Outcome, Seconds
+from redis_ha.guard.election import CANDIDATE
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -26,6 +27,8 @@ from redis_ha.wait import now_s, ticks
 
 if TYPE_CHECKING:
     from redis_ha.drill.load import Workload
+
+VOTE = "+vote-for-leader"
 
 
 @dataclass(frozen=True)
@@ -51,7 +54,7 @@ class Phases:
     odown_s: Seconds = None
     """A quorum of Sentinels agreed (`+odown`)."""
     elected_s: Seconds = None
-    """A Sentinel was elected as leader of the failover."""
+    """A Sentinel was elected as leader of the failover, or the master's guard got a vote."""
     promoted_s: Seconds = None
     """A node reported the role master (read every 20 ms)."""
     visible_s: Seconds = None
@@ -80,12 +83,20 @@ def phase_times(
     return Phases(
         sdown_s=first("+sdown", "master "),
         odown_s=first("+odown", "master "),
-        elected_s=first("+elected-leader"),
+        elected_s=first("+elected-leader") or first(VOTE, CANDIDATE),
         promoted_s=first("role", "master", not_of=old_master),
         # The leader names the new master from `+promoted-slave` on, the others after its hello.
         visible_s=first("+promoted-slave") or first("+switch-master"),
         first_write_s=None if first_write_s is None else first_write_s - since_s,
     )
+
+
+def has_handed_over(events: Iterable[Event], since_s: float) -> bool:
+    """Say whether the Sentinels have changed the master after votes for a guard alone."""
+    later = [event for event in events if event.at_s >= since_s]
+    kinds = {event.kind for event in later}
+    has_vote = any(event.kind == VOTE and event.detail.startswith(CANDIDATE) for event in later)
+    return has_vote and "+switch-master" in kinds and "+elected-leader" not in kinds
 
 
 def election_events(events: Sequence[Event], since_s: float) -> int:
@@ -98,7 +109,7 @@ def election_events(events: Sequence[Event], since_s: float) -> int:
         {
             event.detail.rpartition(" ")[2]
             for event in events
-            if event.kind == "+vote-for-leader" and event.at_s >= since_s
+            if event.kind == VOTE and event.at_s >= since_s
         }
     )
 

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -25,10 +26,13 @@ from redis_ha.faults.target import REDIS, Target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import loses_cache
+from redis_ha.provision import apply
+from redis_ha.provision.plan import required_roles
 from redis_ha.wait import now_s
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
 from tests.suites.visitor_drills import LIGHT_LOAD
+from tests.suites.writes_under_load import under_load
 
 PHASES = ("sdown_s", "odown_s", "elected_s", "visible_s", "first_write_s")
 TOLERANCE_S = 0.5
@@ -347,3 +351,38 @@ def test_a_drill_with_a_master_without_memory_fails_before_the_fault(
         assert words in str(error.value)
     assert "does not answer" not in str(error.value)
     assert query.read_snapshot(environment).master == nearly_full.name
+
+
+@pytest.fixture(scope="module")
+def with_handover(environment: Environment) -> Iterator[Environment]:
+    """Turn `sentinel.handover` on for the last tests of this suite."""
+    changed = environment.with_tables(replace(environment.topology.sentinel, handover=True))
+    apply.provision(changed, required_roles(), lambda _: None)
+    yield changed
+    apply.provision(environment, required_roles(), lambda _: None)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("fault", "limit_s"), [("switchover", 0.3), ("kill", 0.6)])
+def test_the_guard_hands_over_and_no_write_is_lost(
+    with_handover: Environment, save_record: SaveRecord, fault: str, limit_s: float, time_limit
+) -> None:
+    drill = run_round(with_handover, save_record, fault, LIGHT_LOAD)
+    (round_,) = drill.rounds
+    assert (round_.problems, drill.verdict) == ((), "valid")
+    if fault == "switchover":
+        assert {figures.lost for figures in round_.clients.values()} == {0}
+    time_limit(round_.rto_s, limit_s)  # on a busy machine the guard may leave it to Sentinel
+
+
+@machines_only
+@pytest.mark.night
+def test_a_master_that_systemd_stops_hands_over_first(with_handover: Environment) -> None:
+    master = with_handover.node(str(wait.wait_settled(with_handover).master))
+    writes = under_load(
+        with_handover, lambda: master.units.restart(REDIS), "handover-stop", confirmations=0
+    )
+    assert (writes.lost, writes.acknowledged > 0) == (0, True)
+    assert wait.wait_healthy(with_handover).master != master.name
+    log = master.run(*master.units.log_command(REDIS, 200, follow=False)).stdout
+    assert '"held_s"' in log

@@ -1,0 +1,67 @@
+"""The guards' hand-over from outside: ask for one, or keep a master from starting one."""
+
+import json
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+
+from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.state import RedisState
+from redis_ha.concurrency import for_each
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.guard.handover import STAY, Result
+from redis_ha.guard.heir import is_drilled
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles import guard
+from redis_ha.roles.adopted import Adopted
+
+
+def is_active(environment: Environment, master: RedisState) -> bool:
+    """Say whether the inventory turns the hand-over on, and the guard does it with this server."""
+    is_on = bool(environment.topology.sentinel.handover)
+    return is_on and is_drilled(master.server or "", master.version or "")
+
+
+def request(environment: Environment, master: Node, successor: str) -> Result:
+    """Let a master pass its role to the replica with this address.
+
+    Raises:
+        NotApplicable: the guard leaves that to Sentinel.
+        RedisHaError: its program cannot be run.
+    """
+    owner = environment.topology.table(Adopted)
+    as_guard = ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups")
+    program = as_guard if master.is_machine else guard.LOCAL_PYTHON
+    files = map(master.path, (guard.PROGRAM, master.processes.named(guard.NAME).config))
+    reply = json.loads(master.run(*program, *files, "hand-over", successor, sudo=True).stdout)
+    if "declined" in reply:
+        raise NotApplicable(reply["declined"])
+    return Result(**reply)
+
+
+def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
+    """Turn the hand-over off for the present Redis processes of nodes, before all servers stop."""
+
+    def keep(node: Node) -> None:
+        with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
+            with redis_client(environment, node) as client:
+                run_id = str(client.info("server")["run_id"])
+            node.feed(run_id, "install", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
+
+    if environment.topology.sentinel.handover:
+        for_each([node for node in nodes if node in environment.redis_nodes], keep)
+
+
+@contextmanager
+def turned_off(environment: Environment, node: Node) -> Iterator[None]:
+    """Leave the failovers of a node's present Redis process to Sentinel during the block."""
+    keep_roles(environment, [node])
+    try:
+        yield
+    finally:
+        with suppress(RedisHaError):  # the guard ignores an old file
+            node.run("rm", "-f", _stay(node), sudo=True)
+
+
+def _stay(node: Node) -> str:
+    return node.path(f"{guard.STATE}/{STAY}")
