@@ -18,6 +18,10 @@ from redis_ha.proc import Result
 from redis_ha.providers import Host, LocalHost, local
 from redis_ha.providers.supervisor import Supervisor
 from redis_ha.roles.process import Processes
+from redis_ha.templates import FILES
+
+QUICK_PROGRAMS = FILES / "supervisor" / "bin"
+"""The folder with a `supervisorctl` that starts quickly."""
 
 
 class SupervisorUnits:
@@ -114,7 +118,7 @@ class LocalNode(Node):
 
     def _environment(self) -> dict[str, str]:
         """Return the environment variables, with the node's programs first on PATH."""
-        folders = [str(self._folder.binaries), str(Path(sys.executable).parent)]
+        folders = map(str, (self._folder.binaries, QUICK_PROGRAMS, Path(sys.executable).parent))
         path = os.pathsep.join([*folders, os.environ.get("PATH", os.defpath)])
         return {**os.environ, "PATH": path}
 
