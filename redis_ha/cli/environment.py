@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 from functools import partial
 from typing import TYPE_CHECKING
@@ -244,12 +245,11 @@ def reset_master(environment: Environment) -> None:
 def switchover(environment: Environment, to: str = "") -> None:
     """Make another node master without losing a write."""
     from redis_ha.cluster import living
-    from redis_ha.cluster import switchover as cluster_switchover
 
     node = environment.node(to).name if to else None
-    environment = living.for_switchover(environment, node, output.note)
+    environment = living.without_dead_nodes(environment, note)
     with environment.changing(), output.spinner("switchover"):
-        result = cluster_switchover.switch_over(environment, node)
+        result = living.switch_over(environment, node, note)
     say(str(result))
 
 
@@ -330,9 +330,12 @@ NO_INPUT = ("sh", "-c", 'exec "$@" </dev/null', "sh")
 
 
 def _run_on_node(words: Sequence[str], has_input: bool, node: Node) -> Result:
+    sudo = words[0] == "sudo" and node.is_machine  # for root, sudo asks for no password
+    if has_input and sudo:
+        return node.feed(partial(shutil.copyfileobj, sys.stdin.buffer), *words, sudo=True)
     if has_input:
         return proc.run(*node.piped(*words), where=node.name, check=False, shares_input=True)
-    return node.run(*NO_INPUT, *words, check=False)
+    return node.run(*NO_INPUT, *words, sudo=sudo, check=False)
 
 
 @environment_task(

@@ -1,6 +1,6 @@
 """The part of an environment that answers, for commands that do not need every node."""
 
-from redis_ha.cluster import query
+from redis_ha.cluster import query, switchover
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -11,21 +11,22 @@ def without_dead_nodes(environment: Environment, log: Log) -> Environment:
     """Return the environment without the nodes that do not run, and log their names.
 
     Raises:
-        RedisHaError: no node with a Redis runs.
+        RedisHaError: no node with a Redis runs, or the servers belong to another state folder.
     """
     dead = environment.nodes.keys() - environment.provider.running()
     if dead >= {node.name for node in environment.redis_nodes}:
         environment.require_up()
-    return _without(environment, dead, log)
+    living = _without(environment, dead, log)
+    living.require_own()
+    return living
 
 
-def for_switchover(environment: Environment, to: str | None, log: Log) -> Environment:
-    """Return the environment without dead nodes, and without those with a silent server.
+def switch_over(living: Environment, to: str | None, log: Log) -> switchover.Switchover:
+    """Make another node master, also without the nodes that have a silent server.
 
     Raises:
         CheckFailed: the master or the node `to` does not answer.
     """
-    living = without_dead_nodes(environment, log)
     snapshot = query.read_snapshot(living)
     master = snapshot.named_master()
     dead = {*living.dead, *(server.name for server in snapshot.nodes if server.is_down)}
@@ -35,7 +36,9 @@ def for_switchover(environment: Environment, to: str | None, log: Log) -> Enviro
     if to and to in dead:
         raise CheckFailed("does not answer, and cannot be made master", server=to)
     silent = {one.node for one in snapshot.sentinels if one.error and not one.refusal}
-    return _without(living, (dead | silent) - {*living.dead, master, to}, log)
+    if others := (dead | silent) - {*living.dead, master, to}:
+        return switchover.switch_over(_without(living, others, log), to)
+    return switchover.switch_over(living, to, snapshot=snapshot)
 
 
 def _without(environment: Environment, names: set[str], log: Log) -> Environment:

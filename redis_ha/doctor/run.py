@@ -27,8 +27,8 @@ PROJECT_TOOLS = (
     Tool("redis-benchmark", (), "`benchmark` on the local provider", "apt-get install redis-tools"),
     Tool(
         "ssh",
-        (),
-        "`shell`, `logs --tmux` and the console on machines",
+        ("hosts",),
+        "existing machines, `shell`, `logs --tmux` and the console on machines",
         "apt-get install openssh-client",
     ),
     Tool("tmux", (), "`logs --tmux`", "apt-get install tmux"),

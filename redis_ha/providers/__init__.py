@@ -16,6 +16,7 @@ from redis_ha.text import endpoint, unknown_name
 
 if TYPE_CHECKING:
     from redis_ha.providers.passwords import Passwords
+    from redis_ha.providers.ssh_config import HostConfig
 
 Log = Callable[[str], None]
 """A function that shows one line of progress."""
@@ -51,6 +52,7 @@ class Ssh:
         jump: the host through which the connection goes, None for a direct one.
         passwords: those of the operator, for an existing machine. A node that a provider has
             created accepts only `key`, and has None.
+        config: the user's SSH configuration for an existing machine, None for other nodes.
     """
 
     address: str
@@ -60,6 +62,7 @@ class Ssh:
     port: int = 22
     jump: "Ssh | None" = None
     passwords: "Passwords | None" = None
+    config: "HostConfig | None" = None
 
     @property
     def place(self) -> str:
