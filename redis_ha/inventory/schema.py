@@ -149,10 +149,14 @@ def keys_as_markdown() -> str:
     """Return all keys as a Markdown table."""
     headings = ("key", "default", "allowed", "meaning")
     rows = [
-        f"| `{key.name}` | {key.default} | {key.allowed} | {key.meaning} |"
-        for key in inventory_keys()
+        _row(f"`{key.name}`", key.default, key.allowed, key.meaning) for key in inventory_keys()
     ]
-    return "\n".join([f"| {' | '.join(headings)} |", "|---" * len(headings) + "|", *rows, ""])
+    return "\n".join([_row(*headings), "|---" * len(headings) + "|", *rows, ""])
+
+
+def _row(*cells: str) -> str:
+    """Return a row of a table. A bar ends a cell, also between backticks."""
+    return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |"
 
 
 def _key_rows(
@@ -175,8 +179,7 @@ def _key_rows(
         return
     complete = root["then"]["properties"].get(name, table)
     complete = complete.get("items", complete)
-    first_choice = complete.get("anyOf", [{}])[0]
-    required = [*complete.get("required", ()), *first_choice.get("required", ())]
+    required = complete.get("required", ())
     for key, item in table["properties"].items():
         yield from _key_rows(root, f"{name}.{key}", item, is_required=key in required)
 

@@ -1,11 +1,7 @@
 """What README and docs/results.md show of the recorded run, made from its records."""
 
-import io
 from collections.abc import Iterable
 
-from rich.console import Console
-
-from redis_ha.cli import drill_tables
 from redis_ha.drill.record import Drill, Round
 from redis_ha.report import load
 from redis_ha.templates import PROJECT
@@ -21,14 +17,14 @@ def drills() -> list[Drill]:
     return load.read_drills(FOLDER)
 
 
-def output(drill: Drill) -> str:
-    """Return what the terminal shows of a drill's first round: its result and its phases."""
-    text = io.StringIO()
-    console = Console(file=text, width=100, highlight=False)
-    console.print(drill_tables.round_line(drill.rounds[0]), soft_wrap=True, markup=False)
-    console.print(drill_tables.phases(drill))
-    lines = "\n".join(line.rstrip() for line in text.getvalue().splitlines())
-    return f"```text\n{lines}\n```\n"
+def caption(drill: Drill) -> str:
+    """Return the text below the picture of a drill."""
+    (done,) = drill.rounds
+    writes = f"{_number(done.writes.lost)} of {_number(done.writes.acknowledged)} confirmed writes"
+    return (
+        f"The master was killed under load. Writes continued after {_seconds(done.rto_s)} s, and "
+        f"{writes} were lost.\n"
+    )
 
 
 def results(row: Iterable[Drill]) -> str:
@@ -41,15 +37,18 @@ def libraries(row: Iterable[Drill]) -> str:
     """Return how client libraries came through each fault, beside the clients that decide."""
     chosen = {drill.fault: drill.rounds[0] for drill in row if not drill.comparison}
     rows = [
-        (f"`{kind}`", *(_client(chosen[fault], kind) for fault in FAULTS)) for kind in LIBRARIES
+        (f"`{fault}`", f"`{kind}`", *_client(chosen[fault], kind))
+        for fault in FAULTS
+        for kind in LIBRARIES
     ]
-    return _table(("client", *(f"`{fault}`" for fault in FAULTS)), "llllll", rows)
+    head = ("fault", "client", "longest pause", "writes with errors", "lost writes")
+    return _table(head, "llrrr", rows)
 
 
-def _client(done: Round, kind: str) -> str:
+def _client(done: Round, kind: str) -> tuple[str, ...]:
     client = done.clients[kind]
     errors = _number(client.failed + client.indeterminate)
-    return f"{_seconds(client.longest_gap_s)} s; {errors}; {_number(client.lost)}"
+    return _seconds(client.longest_gap_s), errors, _number(client.lost)
 
 
 def _named(drill: Drill) -> str:
@@ -75,7 +74,7 @@ def _seconds(value: float | None) -> str:
 
 def _number(value: int) -> str:
     """Return a number with thousands separators."""
-    return f"{value:,}".replace(",", " ")
+    return f"{value:,}"
 
 
 def _table(head: Iterable[str], sides: str, rows: Iterable[Iterable[str]]) -> str:

@@ -1,5 +1,6 @@
 """The reference run in docs/evidence/ passes a new check, and fails without one of its writes."""
 
+import os
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -47,11 +48,16 @@ def test_reference_run_has_machine_faults_and_a_drill_that_loses_writes() -> Non
     assert all(result.comparison for result in lossy)
 
 
-def test_report_matches_the_records() -> None:
-    made = report.report_texts(load.record_files(FOLDER), FOLDER)
-    assert len(made) == 3
-    stale = [path.name for path, text in made.items() if path.read_text(encoding="utf-8") != text]
-    assert stale == [], "renew them: ./inv report --from docs/evidence"
+def test_report_and_picture_match_the_records(tmp_path: Path) -> None:
+    """`GOLDEN=write` renews them."""
+    files, picture = load.record_files(FOLDER), tmp_path / "timeline.svg"
+    report.write_picture(files, None, picture)
+    made = report.report_texts(files, FOLDER) | {FOLDER / picture.name: picture.read_text("utf-8")}
+    assert len(made) == 4
+    if os.environ.get("GOLDEN") == "write":
+        for path, text in made.items():
+            path.write_text(text, encoding="utf-8")
+    assert [path.name for path, text in made.items() if path.read_text("utf-8") != text] == []
 
 
 def alone(fault: str, folder: Path) -> Drill:

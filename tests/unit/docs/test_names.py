@@ -62,7 +62,7 @@ def sources() -> str:
         text=True,
         check=True,
     ).stdout
-    files = (PROJECT / name for name in listed.splitlines())
+    files = (PROJECT / name for name in (*listed.splitlines(), "files/connect/env.j2"))
     text = "\n".join(file.read_text(encoding="utf-8") for file in files if file.is_file())
     return text.replace("{ROOT_CMD}", "sudo ./inv").replace("{CMD}", "./inv")
 
@@ -193,7 +193,7 @@ def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
 
 def unlisted(index: Page, names: list[str]) -> list[str]:
     """Return the pages that the README does not link."""
-    return [name for name in names if "/" in name and f"]({name}" not in index.text]
+    return [name for name in names if "/" in name and f"]({name})" not in index.text]
 
 
 def test_every_page_is_listed() -> None:

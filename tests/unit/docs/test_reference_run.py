@@ -12,7 +12,7 @@ from tests.unit.docs.pages import page
 RUN = reference_run.drills()
 KILL = next(drill for drill in RUN if drill.fault == "kill" and not drill.comparison)
 SHOWN = {
-    ("README.md", "reference run"): reference_run.output(KILL),
+    ("README.md", "reference run"): reference_run.caption(KILL),
     ("docs/results.md", "reference run"): reference_run.results(RUN),
     ("docs/results.md", "client libraries"): reference_run.libraries(RUN),
 }

@@ -25,9 +25,14 @@ def test_row_of_a_key_has_default_and_allowed_values() -> None:
     assert rows["redis.databases"] == InventoryKey(
         "redis.databases", "`16`", "1–1024", "The number of databases."
     )
-    assert rows["nodes.host"].default == "required"
+    assert rows["nodes.name"].default == "required"
+    assert rows["nodes.host"].default == "none"  # an address can take its place
     assert rows["nodes.memory_mb"].default == "none"
     assert rows["extends"].allowed == "a name, or a path that ends in `.toml`"
+
+
+def test_bar_in_a_text_does_not_split_its_row() -> None:
+    assert r"`client\|list`" in keys_as_markdown()
 
 
 ALLOWED = {
