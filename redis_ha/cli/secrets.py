@@ -101,8 +101,9 @@ def import_(environment: Environment, file: str = "", key: str = "", key_command
 def recover(environment: Environment) -> None:
     """Replace a lost state folder, from the servers.
 
-    Clients keep their passwords and their CA. With ACL users the servers restart
-    one after the other: writers wait until the master is back. Applies the inventory.
+    Clients keep their passwords and their CA. With ACL users the servers
+    restart one after the other: writers wait until the master is back.
+    Applies the inventory.
     """
     from redis_ha.operations import secrets_recovery
 
