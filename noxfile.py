@@ -367,6 +367,7 @@ SUITES = {
         "Test that `up` reverts the changes of killed commands.", EVERYWHERE, nodes=WITHOUT_WEB
     ),
     "guard": Suite("Test that crashes and boots in an unlucky order lose no write.", LOCAL),
+    "handover": Suite("Test that the guard passes the master's role on without a loss.", LOCAL),
     "power_cut": Suite(
         "Test that machines that boot in an unlucky order lose no write.", DOCKER, _own("power-cut")
     ),

@@ -1,7 +1,8 @@
 """An environment: its inventory, provider, state folder, nodes and passwords."""
 
+import json
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,8 @@ from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
 from redis_ha.providers import Choice, Host, LocalHost, Provider
 from redis_ha.roles import users
-from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.adopted import Adopted, is_own
+from redis_ha.roles.sentinel import STARTS_WITH_HANDOVER
 
 Connect = Callable[..., Any]
 """Connects to a server, as `cluster.client.connect` does."""
@@ -302,5 +304,17 @@ def opened(inventory_name: str, provider: str) -> Iterator[Environment]:
     selected = providers.make_provider(choice.name, topology)
     folder = state.folder(topology.name, choice.name)
     state.claim(topology.name, topology.path)
+    topology = _with_handover(topology, folder)
     with closing(Environment(topology, choice, selected, folder)) as environment:
         yield environment
+
+
+def _with_handover(topology: inventory.Inventory, folder: Path) -> inventory.Inventory:
+    """Without `sentinel.handover`, take what was applied last, or the default for new nodes."""
+    if topology.sentinel.handover is not None:
+        return topology
+    is_new = is_own(topology) and not (folder / secrets_module.FILE).exists()
+    is_on = STARTS_WITH_HANDOVER and is_new
+    with suppress(OSError, ValueError, KeyError):
+        is_on = json.loads((folder / state.APPLIED).read_bytes())["sentinel"]["handover"]
+    return topology.with_tables(replace(topology.sentinel, handover=True)) if is_on else topology

@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from redis_ha import recover, roles, state
-from redis_ha.cluster import persist, processes
+from redis_ha.cluster import handover, persist, processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes import identity
@@ -153,6 +153,7 @@ def down(
             hosts_file.forget(environment)
         elif environment.provider.is_up():
             persist.persist_all(environment, log)
+            handover.keep_roles(environment, environment.redis_nodes)
         if isinstance(environment.provider, ExistingMachines):
             machines.take_down(environment, how, log)
         environment.provider.down(purge=purge, log=log)

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
-from redis_ha.cluster import config_file
+from redis_ha.cluster import config_file, handover
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
@@ -72,6 +72,7 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
 
 def stop_servers(run: ScriptRun, node: Node) -> None:
     """Stop the Sentinels first: they would promote another master."""
+    handover.keep_roles(run.environment, [node])
     names = sorted(node.servers.names, key=lambda name: node.processes.named(name).role == "redis")
     flags = (
         *provision_scripts.process_flags(node, tuple(names)),

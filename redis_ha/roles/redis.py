@@ -314,7 +314,7 @@ ROLE = Role(
         ),
         address_script(NAME),
         File("adopted/hold.sh", "/usr/local/lib/redis-ha/hold.sh", mode=0o755, needed=is_adopted),
-        File("redis/10-redis-ha.conf", DROP_IN, only_machines=True, needed=is_own),
+        File("redis/10-redis-ha.conf.j2", DROP_IN, only_machines=True, needed=is_own),
         File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),
     ),
     prepare=("provision/redis/1-provision.sh",),
