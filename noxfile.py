@@ -150,6 +150,18 @@ def servers(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def tutorial(session: nox.Session) -> None:
+    """Run the commands of the tutorial as written, in a copy of this checkout."""
+    _pytest(session, "tests/manual", "-k", "checkout and not readme")
+
+
+@nox.session(tags=[NIGHTLY])
+def manual(session: nox.Session) -> None:
+    """The same for the README, and both with the installed program. Nightly."""
+    _pytest(session, "tests/manual")
+
+
+@nox.session(tags=[REST])
 def connect(session: nox.Session) -> None:
     """Run the programs that `connect` prints through a failover; with TLS at night."""
     _pytest(session, "tests/suites/test_connect.py", "--provider=local")
@@ -441,6 +453,11 @@ SUITES = {
     ),
     "production": Suite(
         "Test daily work on existing machines with users, TLS, a firewall and a site. Nightly.",
+        NIGHTLY_DOCKER,
+        _own("hosts"),
+    ),
+    "production_page": Suite(
+        "Run the commands of the page on production servers as written. Nightly.",
         NIGHTLY_DOCKER,
         _own("hosts"),
     ),
