@@ -221,11 +221,15 @@ def test_diff_of_an_adopted_set_shows_what_the_guard_needs(empty):
 
 
 @pytest.mark.parametrize(
-    ("role", "rights"), [("redis", guard.RIGHTS), ("sentinel", guard.SENTINEL_RIGHTS.split())]
+    ("role", "rights"),
+    [
+        ("redis", guard.RIGHTS | guard.HANDOVER_RIGHTS),
+        ("sentinel", [*guard.SENTINEL_RIGHTS.split(), guard.VOTE_RIGHT]),
+    ],
 )
 def test_adopted_servers_need_the_rights_of_the_user_guard(role, rights):
     (line,) = re.findall(r"^user guard .*", read_source(f"access/{role}-users.j2"), re.MULTILINE)
-    assert {*re.findall(r" ([+&]\S+)", line)} == {*rights}
+    assert {*re.findall(r" ([+&][\w|:-]+)", line)} == {*rights}
 
 
 def test_servers_restart_as_plain_ones_after_leave(empty):
