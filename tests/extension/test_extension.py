@@ -29,7 +29,8 @@ echo new RedisHa\Sentinel\Address('::1', 6379);
 
 @pytest.mark.timeout(300)
 def test_the_library_follows_the_master() -> None:
-    phpunit = tool.locate("phpunit")
+    # The runners of GitHub have PHPUnit 8 in /usr/local/bin, which is too old for these tests.
+    phpunit = tool.locate("/usr/bin/phpunit") or tool.locate("phpunit")
     assert phpunit, "no phpunit: apt-get install phpunit"
     command = ("php", "-d", "apc.enable_cli=1", phpunit, "--configuration", HERE / "phpunit.xml")
     environment = os.environ | {"REDIS_HA_SERVER": str(local.locate_server())}
