@@ -25,6 +25,12 @@ class Unavailable(RedisHaError):
     """A server is not available on this machine. The message has the reason and the fix."""
 
 
+def cache_folder(name: str) -> Path:
+    """Return the folder for a fetched program."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    return cache / "redis-ha" / "servers" / name
+
+
 @dataclass(frozen=True)
 class Server:
     """A series of Redis or Valkey.
@@ -45,8 +51,7 @@ class Server:
 
     @property
     def folder(self) -> Path:
-        cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-        return cache / "redis-ha" / "servers" / self.name
+        return cache_folder(self.name)
 
     @property
     def variables(self) -> dict[str, str]:
@@ -105,13 +110,18 @@ def from_distribution(server: Server) -> None:
 
 def from_conda_forge(server: Server) -> None:
     """Create a conda environment with the server."""
+    create_conda(server.folder, f"{server.version.product.lower()}-server={server.version.number}")
+
+
+def create_conda(folder: Path, *packages: str) -> None:
+    """Create a conda environment with packages of conda-forge."""
     conda = next(filter(shutil.which, CONDAS), None)
     if not conda:
         raise RedisHaError("this machine has no conda")
     proc.run(
-        *(conda, "create", "--yes", "--quiet", "--prefix", str(server.folder)),
+        *(conda, "create", "--yes", "--quiet", "--prefix", str(folder)),
         *("--override-channels", "--channel", "conda-forge"),
-        f"{server.version.product.lower()}-server={server.version.number}",
+        *packages,
         timeout_s=FETCH_TIMEOUT_S,
     )
 

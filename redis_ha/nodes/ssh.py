@@ -6,7 +6,7 @@ import re
 import shlex
 import shutil
 import socket
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -58,9 +58,23 @@ def _decode(output: str) -> str:
 
 PROMPT = f"redis-ha {token_hex(8)}: "
 """The prompt of sudo, which no other output contains."""
-STARTED = f"{token_hex(8)}\n"
-ANNOUNCE = ("sh", "-c", 'printf %s "$0" >&2; exec "$@"', STARTED)
-"""Says that sudo has started a command: from now on the input reaches the command."""
+_TOKEN = token_hex(8)
+STARTED = re.compile(rf"{_TOKEN}{_TOKEN}\r?\n")
+"""The line before a command's output, on both streams. Login shells and sudo may print
+before it. A list of processes shows only half of it."""
+ANNOUNCE = 'echo "$0$0"; echo "$0$0" >&2; exec "$@"'
+UMASK = "umask 022"
+"""For root: servers have to read the files and folders that it makes."""
+NOT_FOR_ALL_SHELLS = re.compile(r"[\n!\\]")
+"""Characters that csh or fish change also between single quotes."""
+DECODE = 'eval "exec $(printf %b "$0")"'
+
+
+def _command_text(argv: Iterable[str]) -> str:
+    """Return a command as text that every login shell reads the same way."""
+    text = shlex.join(argv)
+    escaped = NOT_FOR_ALL_SHELLS.sub(lambda match: f"\\0{ord(match[0]):03o}", text)
+    return text if escaped == text else shlex.join(["sh", "-c", DECODE, escaped])
 
 
 class _SudoPassword(StreamWatcher):
@@ -75,7 +89,7 @@ class _SudoPassword(StreamWatcher):
         Raises:
             ResponseNotAccepted: sudo asks again.
         """
-        if (prompts := stream.count(PROMPT)) == self._prompts:
+        if STARTED.search(stream) or (prompts := stream.count(PROMPT)) == self._prompts:
             return ()
         self._prompts = prompts
         if prompts > 1:
@@ -84,13 +98,17 @@ class _SudoPassword(StreamWatcher):
 
 
 class _Lines(io.TextIOBase):
-    """A stream that passes on complete lines."""
+    """A stream that passes on the complete lines of a command."""
 
     def __init__(self, on_line: OnLine) -> None:
-        self._on_line, self._rest = on_line, ""
+        self._on_line, self._rest, self._has_started = on_line, "", False
 
     def write(self, text: str) -> int:
-        *lines, self._rest = (self._rest + text).split("\n")
+        *before, self._rest = STARTED.split(self._rest + text)
+        self._has_started = self._has_started or bool(before)
+        if not self._has_started:
+            return len(text)
+        *lines, self._rest = self._rest.split("\n")
         for line in lines:
             self._on_line(_decode(line).removesuffix("\r"))  # a terminal ends lines with \r\n
         return len(text)
@@ -120,6 +138,9 @@ class SshNode(Node):
         return Connection(self._ssh.address, config=Config(runtime_ssh_path=os.devnull))
 
     def execute(self, command: Command) -> Result:
+        return self._execute(command, _decode)
+
+    def _execute(self, command: Command, decode: Callable[[str], str]) -> Result:
         has_sudo = command.argv[: len(SUDO)] == SUDO
         argv = command.argv[len(SUDO) :] if has_sudo else command.argv
         is_root = command.sudo or has_sudo
@@ -135,12 +156,11 @@ class SshNode(Node):
             interrupt.ended_by(end),
         ):
             password = self._session.sudo_password if is_root else None
-            sudo = self._sudo(password) if is_root else ()
             connection = self._connection
             connection.transport = transport = self._session.transport()
             try:
                 result = connection.run(
-                    shlex.join([*sudo, *limited]),
+                    self._announced(limited, password, sudo=is_root),
                     hide=not command.on_line,
                     out_stream=_Lines(command.on_line) if command.on_line else None,
                     err_stream=io.StringIO(),
@@ -159,8 +179,24 @@ class SshNode(Node):
         # A command that a signal has ended has no exit status either.
         if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
             raise Unreachable("the connection ended during a command", node=self.name)
-        errors = _decode(result.stderr).rpartition(PROMPT)[2]
-        return Result(command.argv, result.exited, _decode(result.stdout), errors)
+        outputs = decode(result.stdout), _decode(result.stderr)
+        return self._result(command.argv, result.exited, *outputs)
+
+    def _announced(self, argv: tuple[str, ...], password: str | None, *, sudo: bool) -> str:
+        """Return the text of a command that prints `STARTED` first."""
+        before, script = (self._sudo(password), f"{UMASK}; {ANNOUNCE}") if sudo else ((), ANNOUNCE)
+        return _command_text([*before, "sh", "-c", script, _TOKEN, *argv])
+
+    def _result(self, argv: tuple[str, ...], status: int, stdout: str, stderr: str) -> Result:
+        """Return the result of a command, without what was printed before it.
+
+        Raises:
+            Unreachable: an existing machine has not started it.
+        """
+        if self._ssh.config and status >= 0 and not STARTED.search(stdout):
+            reason = last_line(stderr.replace(PROMPT, "") or stdout)
+            raise Unreachable(f"{self._ssh.user} cannot run commands: {reason}", node=self.name)
+        return Result(argv, status, *(STARTED.split(text)[-1] for text in (stdout, stderr)))
 
     def _sudo(self, password: str | None) -> tuple[str, ...]:
         """Return the words before a command for root.
@@ -181,16 +217,18 @@ class SshNode(Node):
     def start(self, *argv: str, sudo: bool = False) -> Stream:
         """Start a command that reads its standard input. The caller closes the stream.
 
+        Its output follows `STARTED`.
+
         Raises:
             Unreachable: the node does not accept commands, or sudo refuses.
         """
         with connection_errors(self.name, self._ssh), ExitStack() as on_error:
             password = self._session.sudo_password if sudo else None
-            words = (*(self._sudo(password) if sudo else ()), *(ANNOUNCE if password else ()))
+            text = self._announced(argv, password, sudo=sudo)
             transport = self._session.transport()
             stream = on_error.enter_context(transport.open_session(timeout=UPLOAD_TIMEOUT_S))
             stream.settimeout(UPLOAD_TIMEOUT_S)
-            stream.exec_command(shlex.join([*words, *argv]))
+            stream.exec_command(text)
             if password:
                 self._answer_sudo(stream, password)
             on_error.pop_all()
@@ -203,7 +241,7 @@ class SshNode(Node):
     def _answer_sudo(self, stream: Stream, password: str) -> None:
         """Send the password if sudo asks for it, and wait until the command runs."""
         output = ""
-        while not output.endswith(STARTED):
+        while not STARTED.search(output):
             if not (byte := stream.recv_stderr(1)):
                 raise Unreachable(last_line(_decode(output).replace(PROMPT, "")), node=self.name)
             output += byte.decode(BYTES)
@@ -224,8 +262,10 @@ class SshNode(Node):
 
     def read(self, *paths: str) -> dict[str, str | None]:
         # One command for all files: on an emulated machine each `sudo` takes a second.
-        result = self.run("tar", "-chPf", "-", "--no-recursion", *paths, sudo=True, check=False)
-        texts = {name: text.decode() for name, text in untar(result.stdout.encode()).items()}
+        tar_command = Command(("tar", "-chPf", "-", "--no-recursion", *paths), sudo=True)
+        result = self._execute(tar_command, str)
+        files = untar(result.stdout.encode(BYTES))
+        texts = {name: content.decode(errors="replace") for name, content in files.items()}
         for path in paths:
             if path not in texts and f"{path}: Cannot stat: No such file" not in result.stderr:
                 reason = result.stderr or f"no file: {path}"
@@ -278,7 +318,7 @@ class SshNode(Node):
                 status = stream.recv_exit_status()
         if status < 0:  # the connection ended before the command
             raise Unreachable("the connection was lost during an upload", node=self.name)
-        return Result(argv, status, *(output.decode(errors="replace") for output in outputs))
+        return self._result(argv, status, *(output.decode(errors="replace") for output in outputs))
 
     def mark(self, name: str, text: str, *, survives_restart: bool) -> None:
         self.run(
@@ -296,10 +336,10 @@ class SshNode(Node):
         return nodes.read_markers(self.run(*nodes.LIST_MARKERS, check=False).stdout)
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
-        return (*self._ssh_command("-t"), *([shlex.join(argv)] if argv else []))
+        return (*self._ssh_command("-t"), *([_command_text(argv)] if argv else []))
 
     def piped(self, *argv: str) -> tuple[str, ...]:
-        return (*self._ssh_command("-T", "-o", "BatchMode=yes"), shlex.join(argv))
+        return (*self._ssh_command("-T", "-o", "BatchMode=yes"), _command_text(argv))
 
     def _ssh_command(self, *options: str) -> tuple[str, ...]:
         """Return the `ssh` command for this node with more options."""

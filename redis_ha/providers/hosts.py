@@ -1,18 +1,19 @@
 """Existing machines, such as production servers. They are used over SSH, and never created."""
 
-import getpass
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 
 from redis_ha import inventory, state
-from redis_ha.errors import CheckFailed, ProviderError
+from redis_ha.errors import CheckFailed, ProviderError, Unreachable
 from redis_ha.inventory.hosts import Hosts, Login
 from redis_ha.places import CMD
-from redis_ha.providers import Host, Log, Ssh, no_log, routes, ssh_login
+from redis_ha.providers import Host, Log, Ssh, no_log, routes, ssh_config, ssh_login
 from redis_ha.providers.passwords import passwords
-from redis_ha.providers.ssh_config import UserConfig
+from redis_ha.providers.ssh_config import HostConfig
+from redis_ha.providers.ssh_host_keys import HostKeyRefused
 
 
 class HostsProvider:
@@ -45,14 +46,22 @@ class HostsProvider:
         """Log in to all machines, which may ask for passwords; set `problems`.
 
         Raises:
-            Unreachable: the host key of one is not accepted.
+            Unreachable: the host keys of some are not accepted.
         """
         logins = self._logins
         with ThreadPoolExecutor(len(logins)) as pool:
-            problems = dict(
-                zip(logins, pool.map(ssh_login.problem_of, logins, logins.values()), strict=True)
+            results = zip(
+                logins, pool.map(ssh_login.problem_of, logins, logins.values()), strict=True
             )
-        self.problems = {name: str(problem) for name, problem in problems.items() if problem}
+            problems = {name: problem for name, problem in results if problem}
+        refused = {  # that of a jump host comes once
+            str(problem.__cause__): problem.diagnosis
+            for problem in reversed(problems.values())
+            if isinstance(problem.__cause__, HostKeyRefused)
+        }
+        if refused:
+            raise Unreachable(*reversed(refused.values()))
+        self.problems = {name: str(problem) for name, problem in problems.items()}
 
     def running(self) -> frozenset[str]:
         """Return the machines that accept the login."""
@@ -87,20 +96,9 @@ class HostsProvider:
                 f"existing machines need an `address` in {self._topology.path}: "
                 f"{', '.join(missing)}; `{CMD} init --production` writes an example"
             )
-        config, settings = UserConfig.read(), self._settings
         logins = {}
         for spec in self._topology.nodes:
-            given = Login.read(spec.login or str(spec.address))
-            entry = config.lookup(given.host)
-            logins[spec.name] = Ssh(
-                entry.address,
-                given.user or settings.user or entry.user or getpass.getuser(),
-                self._key or entry.key,
-                self._folder / "known_hosts",
-                given.port or settings.port or entry.port,
-                self._jump_host(config, settings.jump or entry.jump),
-                passwords(settings),
-            )
+            logins[spec.name] = self._machine(Login.read(spec.login or str(spec.address)))
             # So only SSH has to be open for this machine.
             address = str(spec.address)
             login = (spec.name, logins[spec.name], address)
@@ -111,9 +109,16 @@ class HostsProvider:
     def _key(self) -> Path | None:
         return Path(self._settings.key).expanduser() if self._settings.key else None
 
-    def _jump_host(
-        self, config: UserConfig, text: str, passed: frozenset[str] = frozenset()
-    ) -> Ssh | None:
+    def _machine(self, given: Login) -> Ssh:
+        """Return the login to a node. The inventory comes before the SSH configuration."""
+        settings = self._settings
+        login = Login(given.host, given.user or settings.user, given.port or settings.port)
+        config = ssh_config.lookup(login)
+        if self._key:
+            config = replace(config, keys=(self._key,), only_keys=True)
+        return self._ssh(config, self._key, self._jump_host(settings.jump or config.jump))
+
+    def _jump_host(self, text: str, passed: frozenset[str] = frozenset()) -> Ssh | None:
         """Return the last of the jump hosts in a text, None without any.
 
         Args:
@@ -123,15 +128,17 @@ class HostsProvider:
         for hop in filter(None, text.split(",")):
             if hop in passed:
                 return None
-            given = Login.read(hop)
-            entry = config.lookup(given.host)
-            jump = Ssh(
-                entry.address,
-                given.user or entry.user or self._settings.user or getpass.getuser(),
-                entry.key or self._key,
-                self._folder / "known_hosts",
-                given.port or entry.port,
-                jump or self._jump_host(config, entry.jump, passed | {hop}),
-                passwords(self._settings),
-            )
+            login = Login.read(hop.removeprefix("ssh://"))
+            if self._settings.user and not login.user:
+                user = ssh_config.configured_user(login.host, self._settings.user)
+                login = replace(login, user=user)
+            config = ssh_config.lookup(login)
+            if self._key:
+                config = replace(config, keys=(self._key, *config.keys))
+            jump = self._ssh(config, None, jump or self._jump_host(config.jump, passed | {hop}))
         return jump
+
+    def _ssh(self, config: HostConfig, key: Path | None, jump: Ssh | None) -> Ssh:
+        config = replace(config, proxy_command="") if jump else config
+        known, secrets = self._folder / "known_hosts", passwords(self._settings)
+        return Ssh(config.address, config.user, key, known, config.port, jump, secrets, config)

@@ -36,10 +36,11 @@ class Passwords:
         Raises:
             RedisHaError: its source has none.
         """
+        name = purpose if key == "passphrase" else key  # each key file may have another one
         with self._lock:  # several nodes need it at the same time
-            if key not in self._known:
-                self._known[key] = self._read(key, purpose)
-            return self._known[key]
+            if name not in self._known:
+                self._known[name] = self._read(key, purpose)
+            return self._known[name]
 
     def _read(self, key: str, purpose: str) -> str:
         kind, value = read_source(getattr(self._settings, key)) or (PROMPT, "")

@@ -1,69 +1,160 @@
-"""The SSH configuration of the user."""
+"""The SSH configuration of the user, as OpenSSH itself reads it (`ssh -G`)."""
 
+import os
+import pwd
+import re
+import shutil
+import socket
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from paramiko import ConfigParseError, SSHConfig
-
+from redis_ha import proc
 from redis_ha.errors import ProviderError
+from redis_ha.inventory.hosts import Login
 
-USER_FOLDER = Path("~/.ssh")
 SSH_PORT = 22
+LOOKUP_S = 30
+"""`Match exec` runs commands, and `CanonicalizeHostname` asks the DNS."""
+USER_KNOWN_HOSTS = "~/.ssh/known_hosts"
+UNSUPPORTED = (
+    "BindAddress",
+    "BindInterface",
+    "ControlPath",
+    "HostbasedAuthentication",
+    "KnownHostsCommand",
+    "PKCS11Provider",
+)
+"""Options that can be the reason why `ssh` logs in and this tool does not."""
+OFF = ("none", "no")
 
 
 @dataclass(frozen=True)
-class ConfigEntry:
-    """What the user's SSH configuration says about a host.
+class HostConfig:
+    """What `ssh` would use for a host.
 
     Args:
-        user: empty if it does not say.
-        key: None if it does not say.
+        name: as it was asked for; it may be an alias.
+        keys, certificates, known_hosts: the files that exist.
+        forgets_host_keys: `ssh` does not save a new host key.
+        only_keys: the agent's other keys are not offered.
+        agent: the socket of the agent, empty for none.
+        host_key_alias: its name in the files with host keys, empty for its address.
         jump: the hosts on the way, separated by commas.
+        proxy_command: the shell command that connects to it, empty for none.
+        unsupported: the options of `UNSUPPORTED` that are set.
     """
 
+    name: str
     address: str
-    user: str = ""
-    port: int = SSH_PORT
-    key: Path | None = None
-    jump: str = ""
+    user: str
+    port: int
+    keys: tuple[Path, ...]
+    certificates: tuple[Path, ...]
+    known_hosts: tuple[Path, ...]
+    forgets_host_keys: bool
+    only_keys: bool
+    agent: str
+    host_key_alias: str
+    jump: str
+    proxy_command: str
+    unsupported: tuple[str, ...]
 
 
-class UserConfig:
-    """The SSH configuration of the user: aliases, users, keys and jump hosts."""
+def lookup(login: Login) -> HostConfig:
+    """Return the configuration of a host; the user and the port of the login come first.
 
-    def __init__(self, config: SSHConfig) -> None:
-        self._config = config
+    Raises:
+        ProviderError: OpenSSH is missing, or refuses its configuration.
+    """
+    user = ("-l", login.user) if login.user else ()
+    port = ("-p", str(login.port)) if login.port else ()
+    file = ("-F", str(_user_file())) if Path.home() != _account_home() else ()
+    options = _options(login.host, *(file if _user_file().exists() else ()), *user, *port)
 
-    @classmethod
-    def read(cls) -> "UserConfig":
-        """Read `~/.ssh/config` if it exists.
+    def value(name: str) -> str:
+        return next((text for text in options[name.lower()] if text not in OFF), "")
 
-        Raises:
-            ProviderError: it has an error.
-        """
-        path = (USER_FOLDER / "config").expanduser()
-        try:
-            return cls(SSHConfig.from_path(str(path)) if path.exists() else SSHConfig())
-        except (ConfigParseError, UnicodeDecodeError, OSError) as error:
-            raise ProviderError(f"{path}: {error}") from None
+    tokens = _tokens(login.host, options)
+    # ssh prints these in one line without quotes, and all are absolute.
+    known = re.split(" (?=[/~])", f"{value('UserKnownHostsFile')} {value('GlobalKnownHostsFile')}")
+    return HostConfig(
+        login.host,
+        tokens["h"],
+        tokens["r"],
+        int(tokens["p"]),
+        _files(options["identityfile"], tokens),
+        _files(options["certificatefile"], tokens),
+        _files([USER_KNOWN_HOSTS, *known], tokens),
+        value("UserKnownHostsFile") in ("", os.devnull),
+        bool(value("IdentitiesOnly")),
+        _agent(next(iter(options["identityagent"]), "SSH_AUTH_SOCK"), tokens),
+        value("HostKeyAlias"),
+        value("ProxyJump"),
+        _expand(value("ProxyCommand"), tokens),
+        tuple(filter(value, UNSUPPORTED)),
+    )
 
-    def lookup(self, name: str) -> ConfigEntry:
-        """Return the entry of a host name or an alias.
 
-        Raises:
-            ProviderError: it has a ProxyCommand.
-        """
-        entry = self._config.lookup(name)
-        if entry.get("proxycommand", "none") != "none":
-            raise ProviderError(
-                f"~/.ssh/config: `ProxyCommand` of {name} is not supported; use `ProxyJump`"
-            )
-        jump = entry.get("proxyjump", "none")
-        files = entry.get("identityfile")
-        return ConfigEntry(
-            entry["hostname"],
-            entry.get("user", ""),
-            int(entry.get("port", SSH_PORT)),
-            Path(files[0]) if files else None,
-            "" if jump == "none" else jump,
-        )
+def configured_user(host: str, default: str) -> str:
+    """Return the user that the user's own configuration names for a host, else the default."""
+    text = f'Include "{_user_file()}"\nMatch all\nUser {default}\n'
+    return _options(host, "-F", "/dev/stdin", config=text)["user"][0]
+
+
+def _user_file() -> Path:
+    return Path.home() / ".ssh/config"
+
+
+def _account_home() -> Path:
+    """Return the home folder that OpenSSH uses. This tool also follows HOME."""
+    try:
+        return Path(pwd.getpwuid(os.getuid()).pw_dir)
+    except KeyError:
+        raise ProviderError(f"ssh needs an entry in /etc/passwd for user {os.getuid()}") from None
+
+
+def _options(host: str, *flags: str, config: str = "") -> Mapping[str, list[str]]:
+    if not shutil.which("ssh"):
+        raise ProviderError("existing machines need OpenSSH: apt-get install openssh-client")
+    command = ("ssh", "-G", "-T", *flags, "--", host)
+    result = proc.run(*command, check=False, timeout_s=LOOKUP_S, input_text=config)
+    if not result.ok:
+        reason = result.stderr.strip().partition("\n")[0].strip()
+        raise ProviderError(f"`ssh -G {host}` fails: {reason}")
+    options = defaultdict(list)
+    for line in result.stdout.splitlines():
+        name, _, text = line.partition(" ")
+        options[name.lower()].append(text)
+    return options
+
+
+def _tokens(name: str, options: Mapping[str, list[str]]) -> dict[str, str]:
+    """Return the values of `%h` and its like, which ssh leaves in paths and commands."""
+    account, machine = pwd.getpwuid(os.getuid()), socket.gethostname()
+    remote = {"h": options["hostname"][0], "p": options["port"][0], "r": options["user"][0]}
+    names = {"n": name, "k": next(iter(options["hostkeyalias"]), name), "%": "%"}
+    local = {"d": "~", "i": str(account.pw_uid), "u": account.pw_name}
+    return {**remote, **names, **local, "l": machine, "L": machine.partition(".")[0]}
+
+
+def _expand(text: str, tokens: Mapping[str, str]) -> str:
+    return re.sub("%(.)", lambda match: tokens.get(match[1], match[0]), text)
+
+
+def _files(names: Iterable[str], tokens: Mapping[str, str]) -> tuple[Path, ...]:
+    """Return the files with these names that exist."""
+    paths = (Path(os.path.expandvars(_expand(name, tokens)).strip()) for name in names)
+    found = (
+        home.joinpath(*path.parts[1:]) if path.parts[:1] == ("~",) else path
+        for path in paths
+        for home in (Path.home(), _account_home())
+    )
+    return tuple(path for path in dict.fromkeys(found) if os.path.isfile(path))  # noqa: PTH113
+
+
+def _agent(name: str, tokens: Mapping[str, str]) -> str:
+    if name == "SSH_AUTH_SOCK":
+        return os.environ.get(name, "")
+    return "" if name in OFF else os.path.expandvars(Path(_expand(name, tokens)).expanduser())

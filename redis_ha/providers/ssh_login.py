@@ -4,30 +4,24 @@ import errno
 import os
 import shlex
 import socket
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, cached_property
 from logging import NullHandler, getLogger
-from pathlib import Path
 from threading import BoundedSemaphore, Thread
-from typing import NoReturn
 
-from paramiko import (
-    BadHostKeyException,
-    ChannelException,
-    MissingHostKeyPolicy,
-    PKey,
-    SSHClient,
-    SSHException,
-    Transport,
-)
+from paramiko import AuthenticationException, ChannelException, SSHException, Transport
 from paramiko.channel import Channel
 
 from redis_ha.concurrency import SingleFlight
 from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.providers import Ssh
-from redis_ha.providers.ssh_authentication import Authentication
-from redis_ha.providers.ssh_config import SSH_PORT, USER_FOLDER
+from redis_ha.providers.ssh_authentication import authenticate
+from redis_ha.providers.ssh_config import HostConfig
+from redis_ha.providers.ssh_host_keys import HostKeyRefused, KnownKeys
+from redis_ha.text import last_line
 
 CONNECT_TIMEOUT_S = 5
 GREETING_TIMEOUT_S = 8
@@ -39,12 +33,12 @@ getLogger("paramiko").addHandler(NullHandler())
 CHANNELS = 8
 """Commands at the same time on an existing machine. By default sshd allows 10 (MaxSessions)."""
 CHANNEL_WAIT_S = 60
-KNOWN_HOSTS = (USER_FOLDER / "known_hosts", Path("/etc/ssh/ssh_known_hosts"))
-"""The host keys that the user and the administrator of this machine have accepted."""
+NEEDS_TERMINAL = "must have a tty"
+NOT_FOUND = 127
 
 
-class HostKeyRefused(SSHException):
-    """The host key is unknown, or another one is known."""
+class SudoUnusable(SSHException):
+    """The login works, and sudo runs no command."""
 
 
 Stream = Channel
@@ -56,7 +50,7 @@ class Session:
 
     def __init__(self, ssh: Ssh) -> None:
         self._ssh = ssh
-        self._client: SSHClient | None = None
+        self._transport: Transport | None = None
         self._open = SingleFlight(self._connect)  # once for all threads
         self._channels = BoundedSemaphore(CHANNELS)
         self.kept: Transport | None = None
@@ -70,8 +64,7 @@ class Session:
             OSError: the machine does not answer.
         """
         self._open()
-        transport = self._client and self._client.get_transport()
-        if not transport:
+        if not (transport := self._transport):
             raise SSHException("the connection was closed")
         return transport
 
@@ -92,13 +85,20 @@ class Session:
 
         Raises:
             RedisHaError: the operator's passwords have none for sudo.
+            SudoUnusable: it is missing, or needs a terminal.
         """
         if not self._ssh.passwords or self._ssh.user == ROOT:
             return None
         with self.transport().open_session() as channel:
-            channel.exec_command("sudo -n true")
-            if channel.recv_exit_status() == 0:
+            channel.exec_command("env LC_ALL=C sudo -n true")
+            if (status := channel.recv_exit_status()) == 0:
                 return None
+            errors = channel.makefile_stderr("rb").read().decode(errors="replace")
+        if NEEDS_TERMINAL in errors:
+            fix = f"add `Defaults:{self._ssh.user} !requiretty` with `visudo`"
+            raise SudoUnusable(f"sudo needs a terminal (`requiretty`): {fix}")
+        if status == NOT_FOUND:
+            raise SudoUnusable("sudo is not installed: install it, or log in as root")
         return self._ssh.passwords.get("sudo_password", f"sudo on {self._ssh.place}")
 
     @contextmanager
@@ -113,41 +113,26 @@ class Session:
 
     def close(self) -> None:
         """Close the connection. The next command opens a new one."""
-        if client := self._client:
-            self._client = None
-            if client.get_transport() is not self.kept:
-                client.close()
+        transport, self._transport = self._transport, None
+        if transport and transport is not self.kept:
+            transport.close()
 
     def _connect(self) -> None:
-        client = self._client
-        if client and (transport := client.get_transport()) and transport.is_active():
+        if self._transport and self._transport.is_active():
             return
-        client, ssh = SSHClient(), self._ssh
-        client.set_missing_host_key_policy(_RefuseKey(ssh))
-        if ssh.passwords:
-            for path in KNOWN_HOSTS:
-                with suppress(FileNotFoundError, PermissionError):
-                    client.load_system_host_keys(str(path.expanduser()))
-        if not ssh.passwords or ssh.known_hosts.exists():
-            client.load_host_keys(str(ssh.known_hosts))
-        try:
-            client.connect(
-                ssh.address,
-                ssh.port,
-                sock=self._reach(),
-                timeout=LOGIN_TIMEOUT_S,
-                banner_timeout=GREETING_TIMEOUT_S,
-                auth_strategy=Authentication(ssh),  # type: ignore[arg-type]
-            )
-        except BadHostKeyException as error:
-            client.close()
-            fix = f"`ssh-keygen -R {host_key_name(ssh)}` removes the old one if this is right"
-            known = f"; {fix}" if ssh.passwords else ""
-            raise HostKeyRefused(f"{error}{known}") from None
-        except BaseException:
-            client.close()
-            raise
-        self._client = client
+        ssh, known = self._ssh, KnownKeys(self._ssh)
+        command = ssh.config.proxy_command if ssh.config else ""
+        with ExitStack() as stack, ExitStack() as on_error:
+            connection = stack.enter_context(_through(command)) if command else self._reach()
+            transport = on_error.enter_context(Transport(connection))
+            transport.banner_timeout = GREETING_TIMEOUT_S
+            options = transport.get_security_options()
+            options.key_types = known.algorithms(options.key_types)
+            transport.start_client(timeout=LOGIN_TIMEOUT_S)
+            known.check(transport.get_remote_server_key())
+            authenticate(transport, ssh)
+            on_error.pop_all()
+        self._transport = transport
 
     def _reach(self) -> socket.socket | Channel:
         """Return a connection to the SSH server, through the jump host if there is one."""
@@ -166,6 +151,31 @@ class Session:
             raise SSHException(f"{jump.place} does not reach it: {error.text}") from None
         except (SSHException, EOFError, OSError) as error:
             raise SSHException(f"jump host {jump.place}: {_cause(error)}") from None
+
+
+@contextmanager
+def _through(command: str) -> Iterator[socket.socket]:
+    """Yield a connection to a `ProxyCommand`, which ends with it.
+
+    Raises:
+        SSHException: the login fails, and the command has printed an error.
+    """
+    near, far = socket.socketpair()
+    with far, tempfile.TemporaryFile() as errors:
+        shell = os.environ.get("SHELL") or "sh"
+        words = (shell, "-c", f"exec {command}")
+        process = subprocess.Popen(words, stdin=far.fileno(), stdout=far.fileno(), stderr=errors)
+        far.close()
+        Thread(target=process.wait, daemon=True).start()
+        try:
+            yield near
+        except (SSHException, EOFError, OSError) as error:
+            process.terminate()
+            errors.seek(0)
+            output = errors.read().decode(errors="replace")
+            if output and not isinstance(error, HostKeyRefused | AuthenticationException):
+                raise SSHException(f"ProxyCommand: {last_line(output)}") from None
+            raise
 
 
 PROHIBITED = 1
@@ -229,88 +239,64 @@ def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
     """
     try:
         yield
+    except SudoUnusable as error:
+        raise Unreachable(error, node=name) from error
     except (SSHException, EOFError, OSError) as error:
-        raise Unreachable(f"no SSH to {ssh.place}: {_cause(error)}", node=name) from error
+        ignored = " and ".join(f"`{one}`" for one in ssh.config.unsupported) if ssh.config else ""
+        fix = f"redis-ha ignores {ignored} in the SSH configuration" if ignored else ""
+        raise Unreachable(f"no SSH to {ssh.place}: {_cause(error)}", node=name, fix=fix) from error
 
 
 def _cause(error: Exception) -> str:
     return getattr(error, "strerror", None) or str(error) or type(error).__name__
 
 
-def host_key_name(ssh: Ssh) -> str:
-    """Return the name of a machine in the file known_hosts."""
-    return ssh.address if ssh.port == SSH_PORT else f"[{ssh.address}]:{ssh.port}"
-
-
-class _RefuseKey(MissingHostKeyPolicy):
-    """Refuses an unknown host key, and shows its fingerprint."""
-
-    def __init__(self, ssh: Ssh) -> None:
-        self._ssh = ssh
-
-    def missing_host_key(self, client: SSHClient, hostname: str, key: PKey) -> NoReturn:
-        """Refuse the key.
-
-        Raises:
-            HostKeyRefused: always.
-        """
-        del client
-        message = f"host key {key.fingerprint} of {hostname} not found in known_hosts"
-        if self._ssh.passwords:
-            kind = key.get_name().removeprefix("ssh-").partition("-")[0]
-            message += (
-                f"; if `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` shows the same on the "
-                f"machine, `{' '.join(manual_login(self._ssh))}` saves it"
-            )
-        raise HostKeyRefused(message)
-
-
-def manual_login(ssh: Ssh) -> Sequence[str]:
-    """Return the command by which the user logs in."""
-    hops: list[str] = []
-    jump = ssh.jump
-    while jump:
-        hops.insert(0, jump.place)
-        jump = jump.jump
-    port = () if ssh.port == SSH_PORT else ("-p", str(ssh.port))
-    way = ("-J", ",".join(hops)) if hops else ()
-    return ("ssh", *port, *way, f"{ssh.user}@{ssh.address}")
-
-
 def openssh_arguments(ssh: Ssh) -> tuple[str, ...]:
-    """Return the arguments for OpenSSH's `ssh` with the same login and the same host keys."""
-    known = str(ssh.known_hosts)
-    if ssh.passwords:
-        known = " ".join(f'"{path}"' for path in (known, *KNOWN_HOSTS[:1]))
-    way: tuple[str, ...] = ()
+    """Return the arguments for OpenSSH's `ssh` with the same login and the same host keys.
+
+    It reads no configuration: options such as `RemoteCommand` or `LocalForward` would interfere.
+    """
+    options = _config_options(ssh, ssh.config) if ssh.config else _own_options(ssh)
     if ssh.jump:
-        login = (word.replace("%", "%%") for word in openssh_arguments(ssh.jump))
-        to_jump = shlex.join(["ssh", "-W", "[%h]:%p", *login])
-        way = ("-o", f"ProxyCommand={to_jump}")
+        to_jump = shlex.join(["ssh", "-W", "[%h]:%p", *map(_literal, openssh_arguments(ssh.jump))])
+        options.append(f"ProxyCommand={to_jump}")
     return (
-        *(("-i", str(ssh.key)) if ssh.key else ()),
+        *(("-i", str(ssh.key)) if ssh.key and not ssh.config else ()),
         *("-p", str(ssh.port)),
-        *("-o", f"UserKnownHostsFile={known}"),
-        *("-o", "StrictHostKeyChecking=yes"),
-        *(() if ssh.passwords else ("-o", "IdentitiesOnly=yes")),
+        *(word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)),
         *("-F", os.devnull),
-        *way,
         f"{ssh.user}@{ssh.address}",
     )
 
 
-def problem_of(name: str, ssh: Ssh) -> RedisHaError | None:
-    """Log in to a machine; return why that is impossible.
+def _own_options(ssh: Ssh) -> list[str]:
+    return [f"UserKnownHostsFile={ssh.known_hosts}", "IdentitiesOnly=yes"]
 
-    Raises:
-        Unreachable: its host key is not accepted.
-    """
+
+def _config_options(ssh: Ssh, config: HostConfig) -> list[str]:
+    known = " ".join(f'"{path}"' for path in (ssh.known_hosts, *config.known_hosts))
+    options = [
+        f"UserKnownHostsFile={known}",
+        *(f'IdentityFile="{path}"' for path in config.keys),
+        *(f'CertificateFile="{path}"' for path in config.certificates),
+        f'IdentityAgent="{config.agent or "none"}"',
+        *(["IdentitiesOnly=yes"] if config.only_keys else []),
+        *([f"HostKeyAlias={config.host_key_alias}"] if config.host_key_alias else []),
+        *([f"ProxyCommand={config.proxy_command}"] if config.proxy_command else []),
+    ]
+    return [*map(_literal, options)]
+
+
+def _literal(text: str) -> str:
+    return text.replace("%", "%%")
+
+
+def problem_of(name: str, ssh: Ssh) -> RedisHaError | None:
+    """Log in to a machine; return why that is impossible."""
     try:
         with connection_errors(name, ssh):
             session(ssh).transport()
             session(ssh).sudo_password  # noqa: B018 - a prompt comes before the work begins
     except Unreachable as error:
-        if isinstance(error.__cause__, HostKeyRefused):
-            raise
         return error
     return None

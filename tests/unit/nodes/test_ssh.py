@@ -190,6 +190,13 @@ def test_files_are_read_with_sudo(node: SshNode, tmp_path: Path) -> None:
     assert node.read(none) == {none: None}
 
 
+def test_binary_bytes_do_not_damage_the_next_file(node: SshNode, tmp_path: Path) -> None:
+    one, two = tmp_path / "one", tmp_path / "two"
+    one.write_bytes(b"\xff" * 600)
+    two.write_text("text")
+    assert node.read(str(one), str(two)) == {str(one): "\ufffd" * 600, str(two): "text"}
+
+
 def test_folder_is_no_missing_file(node: SshNode, tmp_path: Path) -> None:
     with pytest.raises(CommandFailed, match=f"no file: {tmp_path}"):
         node.read(str(tmp_path))

@@ -81,6 +81,15 @@ def test_unknown_host_key_stops_with_its_fingerprint(machine: Machine) -> None:
     assert f"`ssh -p {machine.port} ops@127.0.0.1` saves it" in message
 
 
+def test_all_unknown_host_keys_are_named(machine: Machine) -> None:
+    topology = machine.provider()._topology
+    (first,) = topology.nodes
+    second = replace(first, name="redis2", login=f"ops@localhost:{machine.port}")
+    with pytest.raises(Unreachable) as caught:
+        HostsProvider(replace(topology, nodes=(first, second))).running()
+    assert [diagnosis.node for diagnosis in caught.value.diagnoses] == ["redis1", "redis2"]
+
+
 def test_changed_host_key_stops(machine: Machine) -> None:
     _, other = ssh_keys.ensure_key(machine.home / "other")
     replace(machine, host_key=other).accept()
@@ -161,6 +170,7 @@ def test_alias_and_jump_hosts_come_from_the_ssh_configuration(
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
+    (tmp_path / ".ssh/one").touch()
     (tmp_path / ".ssh/config").write_text(
         "Host one\n HostName 192.0.2.99\n Port 2200\n IdentityFile ~/.ssh/one\n"
         "Host inner\n User inside\n ProxyJump outer\n"
@@ -171,7 +181,8 @@ def test_alias_and_jump_hosts_come_from_the_ssh_configuration(
     (host,) = HostsProvider(replace(topology, nodes=(spec,))).hosts()
     access = host.access
     assert isinstance(access, Ssh)
-    assert (access.place, access.key) == ("anybody@192.0.2.99:2200", tmp_path / ".ssh/one")
+    assert access.place == "anybody@192.0.2.99:2200"
+    assert access.config.keys == (tmp_path / ".ssh/one",)
     assert access.jump
     assert access.jump.place == "inside@inner:22"
     assert access.jump.jump

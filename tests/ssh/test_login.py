@@ -1,0 +1,194 @@
+"""Where `ssh HOST` logs in, the provider `hosts` does; both refuse the same host keys."""
+
+import shlex
+import subprocess
+
+import pytest
+
+from redis_ha.errors import CheckFailed, ProviderError, Unreachable
+
+RIGHT = "IdentityFile {home}/right"
+HOP = f"User ops\n{RIGHT}\nHost server\n"
+CONFIGURATIONS = {
+    "a comment after a value": f"Port {{port}} # comment\n{RIGHT}",
+    "Include": "Include {home}/included",
+    "a false Match": f"{RIGHT}\nMatch localnetwork 203.0.113.0/24\n  Port 1",
+    "a true Match": f"Match exec true\n  {RIGHT}",
+    "two keys": f"IdentityFile {{home}}/wrong\n{RIGHT}",
+    "unusable keys": f"IdentityFile /missing\nIdentityFile {{home}}/included\n{RIGHT}",
+    "tokens": "IdentityFile {home}/%n-%r",
+    "ProxyCommand none": f"ProxyCommand none\n{RIGHT}",
+    "ProxyJump": f"{HOP}ProxyJump hop",
+    "ProxyCommand": f"{HOP}ProxyCommand ssh -F {{home}}/.ssh/config -W %h:%p hop",
+    "options for a person": f"{RIGHT}\nRequestTTY yes\nControlMaster auto\nForwardAgent yes",
+}
+
+
+def assert_works(machine):
+    """Check OpenSSH itself, Fabric, and the `ssh` command that the tool builds."""
+    assert machine.openssh_works()
+    node = machine.node()
+    assert node.run("echo", "in").stdout == "in\n"
+    assert subprocess.check_output(node.piped("echo", "in")) == b"in\n"
+
+
+@pytest.mark.parametrize("lines", CONFIGURATIONS.values(), ids=CONFIGURATIONS)
+def test_configuration(machine, lines):
+    machine.write("included", RIGHT)
+    machine.run("cp right server-ops")
+    machine.configure(lines)
+    machine.start()
+    assert_works(machine)
+
+
+@pytest.mark.parametrize(
+    ("variable", "lines"),
+    [
+        ("OTHER", "IdentityAgent {home}/agent"),
+        ("OTHER", "IdentityAgent $OTHER"),
+        ("SSH_AUTH_SOCK", "IdentitiesOnly yes\nIdentityFile {home}/right.pub"),
+    ],
+)
+def test_key_of_an_agent(machine, monkeypatch, variable, lines):
+    monkeypatch.setenv(variable, machine.agent("wrong", "right"))
+    machine.run("rm right")
+    machine.configure(lines)
+    machine.start()
+    assert_works(machine)
+
+
+@pytest.mark.parametrize("form", ["rsa -b 2048 -m PEM", "rsa -b 2048 -m PKCS8", "ecdsa"])
+def test_form_of_a_key(machine, form):
+    machine.run("rm right right.pub")
+    machine.run(f"ssh-keygen -q -t {form} -f right -N", "")
+    machine.start()
+    assert_works(machine)
+
+
+@pytest.mark.parametrize("place", ["beside", "CertificateFile", "agent"])
+def test_certificate_of_the_user(machine, monkeypatch, place):
+    machine.run("ssh-keygen -s ca -I ops -n ops wrong.pub")
+    lines = "IdentityFile {home}/wrong"
+    if place == "CertificateFile":
+        machine.run("mv wrong-cert.pub signed")
+        lines += "\nCertificateFile {home}/signed"
+    if place == "agent":
+        monkeypatch.setenv("SSH_AUTH_SOCK", machine.agent("wrong"))
+        lines = "IdentityFile none"
+    machine.configure(lines)
+    machine.start()
+    assert_works(machine)
+
+
+KNOWN = {
+    "lines with markers": "@cert-authority *.example {ca}\n@revoked * {wrong}\n{name} {host}",
+    "a pattern": "[127.0.204.*]:{port} {host} a comment",
+    "an old and a new key": "{name} {wrong}\n{name} {host}",
+    "a damaged line": "half a\n{name} {host}",
+    "no port": "{address} {host}",
+}
+
+
+@pytest.mark.parametrize("lines", KNOWN.values(), ids=KNOWN)
+def test_known_hosts(machine, lines):
+    machine.know(lines)
+    machine.start()
+    assert_works(machine)
+
+
+def test_hashed_alias_in_another_file(machine):
+    machine.know("")
+    machine.write("other", "db {host}")
+    machine.run("ssh-keygen -H -f other")
+    machine.configure(f"{RIGHT}\nHostKeyAlias db\nUserKnownHostsFile /missing {{home}}/other")
+    machine.start()
+    assert_works(machine)
+
+
+def test_server_shows_the_kind_of_key_that_is_known(machine):
+    machine.run("ssh-keygen -q -t ecdsa -f second -N", "")
+    machine.know(f"{{name}} {(machine.home / 'second.pub').read_text()}")
+    machine.start("HostKey {home}/second")
+    assert_works(machine)
+
+
+AUTHORITY = "@cert-authority * {ca}"
+SIGN = "-s ca -h -n {address}"
+
+
+def start_with_certificate(machine, known, options):
+    machine.run(f"ssh-keygen -I server {options} host.pub")
+    machine.know(known)
+    machine.start("HostCertificate {home}/host-cert.pub")
+
+
+def test_certificate_of_the_host(machine):
+    start_with_certificate(machine, AUTHORITY, SIGN)
+    assert_works(machine)
+
+
+REFUSED = {
+    "another authority": (AUTHORITY, "-s wrong -h -n {address}", "not found"),
+    "another host": (AUTHORITY, "-s ca -h -n other", "not found"),
+    "expired": (AUTHORITY, f"{SIGN} -V -2d:-1d", "not found"),
+    "an authority for others": ("@cert-authority *.example {ca}", SIGN, "not found"),
+    "a revoked authority": (f"{AUTHORITY}\n@revoked * {{ca}}", SIGN, "is revoked in"),
+    "a revoked key": ("{name} {host}\n@revoked * {host}", SIGN, "is revoked in"),
+    "another key": ("{name} {wrong}", SIGN, "does not match"),
+    "an excluded host": ("*,!{name},!{address} {host}", SIGN, "not found"),
+}
+
+
+@pytest.mark.parametrize(("known", "options", "reason"), REFUSED.values(), ids=REFUSED)
+def test_refused_host_key(machine, known, options, reason):
+    start_with_certificate(machine, known, options)
+    assert not machine.openssh_works()
+    with pytest.raises(Unreachable, match=reason):
+        machine.provider().running()
+
+
+def test_advised_command_removes_the_old_host_key(machine):
+    machine.know("{name} {wrong}")
+    machine.start()
+    with pytest.raises(Unreachable) as caught:
+        machine.provider().running()
+    subprocess.run(shlex.split(str(caught.value).split("`")[1]), check=True)
+    with pytest.raises(Unreachable, match=rf"`ssh -p {machine.port} ops@server` saves it"):
+        machine.provider().running()
+
+
+@pytest.mark.parametrize(
+    ("lines", "ending"),
+    [
+        ("ProxyCommand sh -c 'echo no route >&2'", ": ProxyCommand: no route"),
+        ("IdentityFile {home}/right.pub", "works once `ssh-add -l` lists it"),
+        (
+            "IdentityFile {home}/wrong\nPKCS11Provider /token.so",
+            "; redis-ha ignores `PKCS11Provider` in the SSH configuration",
+        ),
+    ],
+)
+def test_failed_login_has_one_line(machine, lines, ending):
+    machine.configure(lines)
+    machine.start()
+    with pytest.raises(CheckFailed, match=r"^redis1: no SSH to ops@") as caught:
+        machine.provider().is_up()
+    assert str(caught.value).endswith(ending)
+
+
+def test_error_in_the_configuration_has_its_line(machine):
+    machine.configure("Prot 22")
+    with pytest.raises(ProviderError, match=r"config: line 1: Bad configuration option: prot$"):
+        machine.provider()
+
+
+def test_missing_openssh_is_named(machine, monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    with pytest.raises(ProviderError, match="apt-get install openssh-client"):
+        machine.provider()
+
+
+@pytest.mark.parametrize(("line", "user"), [("", "ops"), ("User guest", "guest")])
+def test_jump_host_has_its_own_user_or_that_of_the_inventory(machine, line, user):
+    machine.configure(f"Host hop\n{line}")
+    assert machine.provider(user="ops", jump="hop").hosts()[0].access.jump.user == user
