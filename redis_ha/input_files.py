@@ -1,0 +1,180 @@
+"""Read the files that users name: as editors save them, and up to a limit for each kind."""
+
+import codecs
+import gzip
+import lzma
+import os
+import re
+import ssl
+import stat
+import zlib
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+from typing import IO, Any
+
+from redis_ha.errors import RedisHaError
+
+KIB, MIB = 1 << 10, 1 << 20
+
+
+@dataclass(frozen=True)
+class Kind:
+    """A kind of file.
+
+    Args:
+        name: for messages, with its article.
+        limit: the most bytes that it may have, after decompression.
+        is_private: only its owner may read it.
+    """
+
+    name: str
+    limit: int
+    is_private: bool = False
+
+    @property
+    def size(self) -> str:
+        """Return the limit in words."""
+        return f"{self.limit // MIB} MiB" if self.limit >= MIB else f"{self.limit // KIB} KiB"
+
+
+INVENTORY = Kind("an inventory", 256 * KIB)
+PASSWORDS = Kind("a password file", 64 * KIB, is_private=True)
+KEY = Kind("a key", MIB)
+CERTIFICATES = Kind("a file with certificates", 4 * MIB)
+SCRIPT = Kind("a script", 4 * MIB)
+PLAN = Kind("a plan", 16 * MIB)
+EXPORT = Kind("an export of secrets", 16 * MIB)
+SETTINGS = Kind("a file of settings", 16 * MIB)
+RECORD = Kind("a record", 16 * MIB)
+HISTORY = Kind("the history or evidence of a round", 128 * MIB)
+
+
+class Unreadable(RedisHaError):
+    """A file cannot be read as its kind."""
+
+    def __init__(self, path: Path, reason: str) -> None:
+        self.reason = reason
+        super().__init__(f"{path}: {reason}")
+
+
+class TooLarge(Unreadable):
+    """A file is beyond the limit of its kind."""
+
+
+UNPACK: Mapping[str, Callable[[IO[bytes]], Any]] = {".gz": gzip.open, ".xz": lzma.open}
+"""The readers of compressed files by their suffix."""
+DAMAGE = (gzip.BadGzipFile, EOFError, lzma.LZMAError, zlib.error)
+
+
+def read_bytes(path: Path, kind: Kind, *, unpack: bool = False) -> bytes:
+    """Return the content of a file, which may be a pipe.
+
+    Args:
+        unpack: decompress it if its suffix says so.
+
+    Raises:
+        Unreadable: it is missing, damaged, too large, or not private although it has to be.
+    """
+    too_large = TooLarge(path, f"too large: {kind.name} has at most {kind.size}")
+    try:
+        with path.open("rb") as file:
+            facts = os.fstat(file.fileno())
+            if facts.st_size > kind.limit:
+                raise too_large
+            if kind.is_private and stat.S_IMODE(facts.st_mode) & 0o077:
+                raise Unreadable(path, f"others can read it; `chmod 600 {path}`")
+            opener = UNPACK.get(path.suffix) if unpack else None
+            content: bytes = (opener(file) if opener else file).read(kind.limit + 1)
+    except DAMAGE as error:
+        raise Unreadable(path, f"damaged: {error}") from None
+    except OSError as error:
+        raise Unreadable(path, str(error.strerror)) from None
+    if len(content) > kind.limit:
+        raise too_large
+    return content
+
+
+def read_text(path: Path, kind: Kind) -> str:
+    """Return the text of a file, with all line ends as line feeds.
+
+    Raises:
+        Unreadable: as for `read_bytes`, or it is neither in UTF-8 nor in UTF-16.
+    """
+    content = read_bytes(path, kind)
+    try:
+        return _decode(content)
+    except UnicodeDecodeError as error:
+        line = content[: error.start].count(b"\n") + 1
+        reason = f"line {line} is not in UTF-8; save the file in this encoding"
+        raise Unreadable(path, reason) from None
+
+
+def _decode(content: bytes, errors: str = "strict") -> str:
+    encoding = "utf-8-sig"
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        encoding = "utf-16"
+    elif re.match(rb"([^\0]\0){2}", content):
+        encoding = "utf-16-le"
+    elif re.match(rb"(\0[^\0]){2}", content):
+        encoding = "utf-16-be"
+    return content.decode(encoding, errors).replace("\r\n", "\n").replace("\r", "\n")
+
+
+def spellings(line: str) -> tuple[str, ...]:
+    """Return a password without the spaces around it, and then with them: they may belong to it."""
+    return tuple(dict.fromkeys((line.strip(), line)))
+
+
+PEM = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*+-----END \1-----")
+DER = 0x30
+"""The first byte of a certificate or a key in binary form."""
+
+
+def read_pem(path: Path) -> str:
+    """Return the certificates and keys of a file as PEM, without the text around them.
+
+    Raises:
+        Unreadable: as for `read_bytes`, or it has none.
+    """
+    content = read_bytes(path, CERTIFICATES)
+    blocks = (match[0].split("\n") for match in PEM.finditer(_decode(content, "replace")))
+    text = "".join(f"{line.strip()}\n" for lines in blocks for line in lines)
+    if text.isascii() and (text := text or _from_der(content)):
+        return text
+    fix = "; `openssl pkcs12 -nodes` or `openssl pkcs7 -print_certs` converts a bundle"
+    is_bundle = content[:1] == bytes([DER])
+    raise Unreadable(path, f"no certificate or key in PEM or DER form{fix if is_bundle else ''}")
+
+
+def _from_der(content: bytes) -> str:
+    """Return a certificate or an unencrypted key as PEM, empty for other content."""
+    from cryptography import exceptions, x509  # slow to import
+    from cryptography.hazmat.primitives import serialization as forms
+
+    try:
+        return x509.load_der_x509_certificate(content).public_bytes(forms.Encoding.PEM).decode()
+    except ValueError:
+        pass
+    try:
+        key = forms.load_der_private_key(content, None)
+    except (ValueError, TypeError, exceptions.UnsupportedAlgorithm):
+        return ""
+    plain = forms.PrivateFormat.PKCS8, forms.NoEncryption()
+    return key.private_bytes(forms.Encoding.PEM, *plain).decode()
+
+
+def load_chain(context: ssl.SSLContext, pem: str, password: str | None = None) -> None:
+    """Let a context show a certificate with its key. OpenSSL takes them only from a file.
+
+    Args:
+        password: that of the key; None asks in the terminal if it has one.
+
+    Raises:
+        ssl.SSLError: they do not fit.
+    """
+    with NamedTemporaryFile("w", encoding="ascii") as file:
+        file.write(pem)
+        file.flush()
+        context.load_cert_chain(file.name, password=password)
