@@ -183,6 +183,12 @@ def long_soak(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def ssh(session: nox.Session) -> None:
+    """Log in to OpenSSH's own server, with the configurations and shells of other people."""
+    _pytest(session, "tests/ssh")
+
+
+@nox.session(tags=[REST])
 def php(session: nox.Session) -> None:
     """Test the PHP code with a real php-fpm and Redis."""
     _pytest(session, "tests/php")
