@@ -29,6 +29,7 @@ from redis_ha.provision import (
     inventory_changes,
     live_settings,
     machines,
+    observed,
     plan,
     repair,
     stages,
@@ -256,7 +257,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     environment = run.environment
     if not run.is_check:
         tls.save_changed(environment, snapshot)
-        snapshot = tls.start_sentinels(run, snapshot)
+        snapshot = tls.start_servers(run, snapshot)
     tls.begin_stopped(run, snapshot)
     certificates.install(run)
     if run.is_check or not tls.is_interrupted(run, snapshot):
@@ -273,7 +274,8 @@ def _change_tls(run: ScriptRun) -> None:
     def apply(selected: Sequence[Role]) -> None:
         snapshot = query.read_snapshot(run.environment)
         part = replace(run, roles=selected)
-        files = for_each(part.nodes, lambda node: _read_files(part, node, str(snapshot.master)))
+        master = observed.current_master(run.environment, snapshot)
+        files = for_each(part.nodes, lambda node: _read_files(part, node, master))
         changed = {
             file.target.role.name for texts in files.values() for file in texts if file.differs
         }

@@ -158,6 +158,12 @@ def _node_drift(environment: Environment, snapshot: Snapshot, node: Node) -> Ite
             yield RuntimeDrift(node.name, process, difference)
 
 
+def stopped_servers(snapshot: Snapshot) -> set[tuple[str, int]]:
+    """Return the node and the port of each Redis that is down, and of each silent Sentinel."""
+    stopped = {(state.name, state.port) for state in snapshot.nodes if state.is_down}
+    return stopped | {(state.node, state.port) for state in snapshot.sentinels if state.error}
+
+
 def current_master(environment: Environment, snapshot: Snapshot) -> str:
     """Return the name of the master for the nodes' configuration.
 

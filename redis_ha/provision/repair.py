@@ -9,7 +9,7 @@ from redis_ha.cluster import config_damage, persist
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.provision import trial
+from redis_ha.provision import observed, trial
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 
@@ -21,8 +21,7 @@ def disable_refused_lines(
     run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
 ) -> dict[str, list[NodeFile]]:
     """Let stopped servers test the unmanaged lines of their files; return all files afterwards."""
-    stopped = {(state.name, state.port) for state in snapshot.nodes if state.is_down}
-    stopped |= {(state.node, state.port) for state in snapshot.sentinels if state.error}
+    stopped = observed.stopped_servers(snapshot)
 
     def repaired(node: Node) -> Iterator[NodeFile]:
         for file in files[node.name]:

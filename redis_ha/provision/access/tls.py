@@ -12,13 +12,12 @@ An interrupted change continues with the next run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster import persist, query
+from redis_ha.cluster import persist, query, wait
 from redis_ha.cluster.client import client_address, is_client, redis_client, send
 from redis_ha.cluster.config_file import TLS_DEFAULTS
 from redis_ha.cluster.health import silent_servers
@@ -31,6 +30,7 @@ from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase, save_phase
 from redis_ha.provision import files as provision_files
+from redis_ha.provision import observed
 from redis_ha.provision.access import certificates
 from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
@@ -85,31 +85,38 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
 
 def is_interrupted(run: ScriptRun, snapshot: Snapshot) -> bool:
     """Say whether a change has to continue, and can: a server that is down has to start first."""
-    return run.environment.tls.is_changing and run.has_servers and not silent_servers(snapshot)
+    return run.environment.tls.is_changing and run.has_servers and _all_answer(snapshot)
+
+
+def _all_answer(snapshot: Snapshot) -> bool:
+    """Say whether all servers answer. In the middle of a change the master may refuse writes."""
+    are_loaded = all(state.info.get("loading") == 0 for state in snapshot.nodes)
+    return are_loaded and not any(state.error for state in snapshot.sentinels)
 
 
 def save_changed(environment: Environment, snapshot: Snapshot) -> None:
     """Save the ports of running servers if a change was interrupted right before that."""
     if environment.tls.is_changing:
         for state in snapshot.nodes:
-            if not state.has_error:
+            if state.info:
                 node = environment.nodes[state.name]
                 with redis_client(environment, node) as client:
                     persist.rewrite_config(client, {}, node)
 
 
-def start_sentinels(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Start the Sentinels that an interrupted change has stopped; return the state afterwards."""
-    environment = run.environment
-    if not (environment.tls.is_changing and run.has_servers and snapshot.master):
+def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
+    """Start the servers that an interrupted change needs; return the state afterwards."""
+    environment, stopped = run.environment, observed.stopped_servers(snapshot)
+    if not (environment.tls.is_changing and run.has_servers and stopped and _answering(snapshot)):
         return snapshot
-    silent = {(state.node, state.port) for state in snapshot.sentinels if state.error}
-    for node in environment.sentinel_nodes:
-        for process in node.processes.of(SENTINEL_ROLE.name):
-            if (node.name, process.port) in silent:
-                with suppress(NotStarted):  # it may need the files that this run installs
+    try:
+        for node in environment.server_nodes:
+            for process in node.servers:
+                if (node.name, process.port) in stopped:
                     run.step(node, process.name, partial(node.units.start, process.name))
-    return query.read_snapshot(environment) if silent else snapshot
+    except NotStarted:  # it may need the files that this run installs
+        return query.read_snapshot(environment)
+    return wait.wait_for(environment, _all_answer)
 
 
 def _answering(snapshot: Snapshot) -> list[str]:
@@ -130,7 +137,9 @@ def change(run: ScriptRun, apply: Apply) -> None:
     if run.is_check:
         _show(run, phase)
         return
-    _require_all(environment, query.read_snapshot(environment))
+    snapshot = query.read_snapshot(environment)
+    if not is_interrupted(run, snapshot):
+        _require_all(environment, snapshot)
     save_phase(environment.folder, phase)
     certificates.install(run)
     apply([role for role in run.roles if role.name in BOTH_KINDS])
@@ -198,17 +207,19 @@ def _require_all(environment: Environment, snapshot: Snapshot) -> None:
 
 def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
     environment = run.environment
-    master = str(query.read_snapshot(environment).master)
+    snapshot = query.read_snapshot(environment)
+    master = observed.current_master(environment, snapshot)
     for node in sorted(environment.redis_nodes, key=lambda node: node.name == master):
         run.step(node, STEP, partial(_change_redis, environment, node, phase))
     for node in environment.sentinel_nodes:
         begun_s = now_s()
         _change_sentinels(run, node, master, phase.end)
-        # The first one does not reach the others until they have changed.
-        certificates.wait_for_sentinels(environment, node, needs_quorum=False)
+        if snapshot.master == master:  # or else only all Sentinels together find one
+            # The first one does not reach the others until they have changed.
+            certificates.wait_for_sentinels(environment, node, needs_quorum=False)
         pause_until(begun_s + APART_S)
-    master = str(query.read_snapshot(environment).master)
-    renew_links(environment, environment.nodes[master], Account("", ""), is_old=True)
+    for state in query.read_snapshot(environment).masters:
+        renew_links(environment, environment.nodes[state.name], Account("", ""), is_old=True)
 
 
 def _change_redis(environment: Environment, node: Node, phase: TlsPhase) -> None:

@@ -156,8 +156,8 @@ def change(
     _enter(run, phase)
     if phase is not Phase.USERS and not run.is_check:
         _change_logins(run, snapshot, planned)
-    if phase is Phase.REMOVING and not run.is_check:
-        _change_guards(run, master)
+        names = [one.name for one in snapshot.nodes if one.is_down or phase is Phase.REMOVING]
+        _change_guards(run, map(environment.node, names), master)
     return _read_again(run, snapshot, files, master)
 
 
@@ -349,14 +349,17 @@ def _change_logins(run: ScriptRun, snapshot: Snapshot, planned: Environment) -> 
             _set_sentinel_login(planned, environment.nodes[sentinel.node], sentinel.port)
 
 
-def _change_guards(run: ScriptRun, master: str) -> None:
-    """Give all guards their new login: a server that restarts next no longer has their user."""
+def _change_guards(run: ScriptRun, nodes: Iterable[Node], master: str) -> None:
+    """Give guards their new logins before their Redis starts with its new file.
+
+    It may no longer have their user, and it gets the user for replication from its guard.
+    """
 
     def task(node: Node) -> Task:
         files = provision_files.read_files(run.environment, node, master, [guard.ROLE])
         return Task(node.name, (guard.ROLE,), (guard.NAME,), tuple(files))
 
-    run.configure(Stage(tuple(for_each(run.environment.redis_nodes, task).values())))
+    run.configure(Stage(tuple(for_each(nodes, task).values())))
 
 
 def _set_master_login(environment: Environment, node: Node, replica: Account) -> None:
@@ -408,6 +411,7 @@ def _set_sentinel_login(planned: Environment, node: Node, port: int) -> None:
     accounts, master = planned.accounts, planned.topology.sentinel.master_name
     own, peer = accounts.of(REDIS, users.SENTINEL), accounts.of(SENTINEL, users.PEER)
     login = (("sentinel-user", peer.user), ("sentinel-pass", peer.password))
+    down = {*_unreachable(planned, node, port)}
     with sentinel_connection(planned, node, port) as client:
         # In one command: each half alone would be refused.
         send(client, "SENTINEL", "SET", master, "auth-user", own.user, "auth-pass", own.password)
@@ -419,7 +423,7 @@ def _set_sentinel_login(planned: Environment, node: Node, port: int) -> None:
         send(client, *SAVE[SENTINEL])
     wait_until(
         lambda: _unreachable(planned, node, port),
-        accept=lambda names: not names,
+        accept=down.issuperset,
         show=", ".join,
         what=f"Sentinel {node.name}:{port} is connected again",
         timeout_s=LINK_S,

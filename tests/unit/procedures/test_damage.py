@@ -1,10 +1,11 @@
-"""`up` repairs missing and damaged configuration files, and `diff` names them."""
+"""`up` repairs missing and damaged files, and ends a change in which servers have stopped."""
 
 import pytest
 
 from redis_ha.operations import drift, lifecycle
 from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.test_every_procedure import PROCEDURES
 
 NODES = ("redis1", "redis2", "redis3")
 DAMAGE = {
@@ -31,13 +32,15 @@ def damage(fake, names, process, change):
             machine.files[path] = text
 
 
-@pytest.mark.parametrize(
-    ("process", "change"),
-    [
-        *(pytest.param("redis", change, id=f"redis, {name}") for name, change in DAMAGE.items()),
-        *(pytest.param("sentinel", one, id=name) for name, one in (DAMAGE | OF_SENTINEL).items()),
-    ],
-)
+def cases():
+    for process, changes in (("redis", DAMAGE), ("sentinel", DAMAGE | OF_SENTINEL)):
+        for name, change in changes.items():
+            is_quick = (process, name) in (("sentinel", "deleted"), ("sentinel", "a replica twice"))
+            marks = () if is_quick else pytest.mark.long
+            yield pytest.param(process, change, id=f"{process}, {name}", marks=marks)
+
+
+@pytest.mark.parametrize(("process", "change"), list(cases()))
 def test_up_starts_two_servers_with_damaged_files(empty, process, change):
     fake = sets.with_one_password(empty)
     for name in NODES[1:]:
@@ -78,3 +81,32 @@ def test_sound_line_of_an_operator_stays(fake):
     up(fake)
     assert fake.redis("redis2").settings["maxclients"] == "77"
     assert "\n# Damaged: maxclient 7\n" in fake.machine("redis2").text("/etc/redis/redis.conf")
+
+
+def interrupt():
+    raise KeyboardInterrupt
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "event"),
+    [
+        ("users on", "redis2 stop guard"),
+        ("users off", "redis3 redis CONFIG SET masteruser masterauth"),
+        ("TLS on", "redis2 redis CONFIG SET port tls-port tls-replication"),
+        ("TLS on", "redis1 install sentinel.conf"),
+        ("TLS off", "redis3 redis CONFIG SET tls-port port tls-replication"),
+        ("TLS off", "redis1 start sentinel"),
+    ],
+)
+def test_up_ends_an_interrupted_change_after_the_master_and_two_sentinels_stop(empty, name, event):
+    PROCEDURES[name].prepare(empty)
+    empty.after(event, interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        empty.provision()
+    for node, process in (("redis1", "redis"), ("redis1", "sentinel"), ("redis2", "sentinel")):
+        empty.machine(node).stop(process)
+    empty.sleep(10)
+    up(empty)
+    assert (empty.problems(), empty.keys()) == ([], [KEYS] * 3)
+    assert drift.examine(empty.environment).drifted == []

@@ -178,6 +178,7 @@ def test_recovery_of_stopped_servers(fake):
     assert (fake.keys(), fake.master.users["app"].accepts(lost)) == ([sets.KEYS] * 3, True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("event", [5, 14])
 def test_second_run_ends_an_interrupted_recovery(fake, event):
     client = fake.add_application("app", fake.environment.secrets["user_app"])
