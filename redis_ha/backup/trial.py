@@ -4,6 +4,7 @@ import shlex
 import shutil
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -11,7 +12,7 @@ from pathlib import Path
 from pydantic import TypeAdapter
 
 from redis_ha import proc
-from redis_ha.errors import ProviderError
+from redis_ha.errors import ProviderError, RedisHaError
 from redis_ha.nodes import TRANSFER_S, Node
 from redis_ha.proc import Result
 from redis_ha.providers.local import find_tool, locate_server
@@ -64,7 +65,7 @@ def load_on(node: Node, files: Sequence[str], databases: int, manifest: str = ""
     adopted = node.servers.adopted
     account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
     options = (
-        f"--server={node.processes.program('redis-server')}",
+        f"--server={_server_of(node)}",
         f"--config={node.path(node.processes.named(REDIS).config)}",
         f"--databases={databases}",
         f"--manifest={manifest}",
@@ -74,6 +75,16 @@ def load_on(node: Node, files: Sequence[str], databases: int, manifest: str = ""
     with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
         command = (python, "-I", f"{folder}/{PROGRAM.name}", *options, *files)
         return _read(node.run(*command, sudo=True, check=False, timeout_s=TRANSFER_S))
+
+
+def _server_of(node: Node) -> str:
+    """Return the program of a node's Redis. A local node may have started with another PATH."""
+    if node.is_machine:
+        return node.processes.program("redis-server")
+    with suppress(RedisHaError):
+        if pid := node.units.pid(REDIS):
+            return f"/proc/{pid}/exe"
+    return str(locate_server())
 
 
 def _read(result: Result) -> Trial:

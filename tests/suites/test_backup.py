@@ -65,7 +65,9 @@ def test_restore_replaces_the_data_of_all_nodes(
     assert file.keys >= KEYS
 
     write(environment, {**dict.fromkeys(keys, AFTER), f"{PREFIX}new": AFTER})
-    restore.restore(environment, file, lambda _: None, print)
+    lines: list[str] = []
+    restore.restore(environment, file, lambda _: None, lines.append)
+    assert f"a temporary server has loaded {file.keys:,} keys" in lines[0]
     names = [node.name for node in environment.redis_nodes]
     assert values(environment, keys) == {name: {BEFORE} for name in names}
     assert values(environment, [f"{PREFIX}new"]) == {name: {None} for name in names}

@@ -29,14 +29,11 @@ def commands(*lines):
 
 
 @pytest.fixture
-def upload(tmp_path, monkeypatch):
+def upload(tmp_path):
     """Return a function that gives data to a local node, and returns what it logs."""
     environment = builders.folders(tmp_path)
     builders.make_folders(environment)
-    node, programs = environment.nodes["redis1"], tmp_path / "programs"
-    programs.mkdir()
-    (programs / "redis-server").symlink_to(local.locate_server())
-    monkeypatch.setenv("PATH", f"{programs}{os.pathsep}{os.environ['PATH']}")
+    node = environment.nodes["redis1"]
 
     def run(content, config=""):
         Path(node.path("/etc/redis/redis.conf")).write_text(config)
