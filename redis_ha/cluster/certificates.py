@@ -1,6 +1,7 @@
 """The certificates that Redis and the Sentinels show, read from new connections."""
 
 import ssl
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
@@ -58,8 +59,10 @@ class ServedCertificate:
         return record
 
 
-def served_certificates(environment: Environment) -> list[ServedCertificate]:
-    """Return the certificate of every server, as a new client sees it."""
+def served_certificates(
+    environment: Environment, servers: Iterable[Server] | None = None
+) -> list[ServedCertificate]:
+    """Return the certificates of these servers, or of all, as a new client sees them."""
     tolerant = environment.accepting_expired()
 
     def read(server: Server) -> ServedCertificate:
@@ -70,7 +73,7 @@ def served_certificates(environment: Environment) -> list[ServedCertificate]:
                 raise RedisHaError("does not use TLS", server=server.name)
             return _parsed(server, socket.getpeercert() or {})
 
-    results = run_each(all_servers(environment), read)
+    results = run_each(all_servers(environment) if servers is None else servers, read)
     return [
         ServedCertificate(name, diagnosis=result.diagnosis)
         if isinstance(result, RedisHaError)

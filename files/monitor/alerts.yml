@@ -1,0 +1,146 @@
+# Alert rules for `redis-ha monitor`. With a scrape every 15 s an alert fires within 60 s.
+groups:
+  - name: redis-ha
+    interval: 5s
+    rules:
+      # A rolling restart causes problems that end by themselves. RedisHaRestarting finds endless ones.
+      - record: redis_ha:planned
+        expr: >-
+          count by (instance, set) (
+            redis_ha_uptime_seconds < 15 or redis_ha_problem{kind="loading"}
+          )
+
+      - alert: RedisHaNoWrites
+        expr: redis_ha_accepts_writes == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }} takes no writes"
+          description: There is no master, or it refuses writes. `redis-ha status` has the cause and the fix.
+
+      - alert: RedisHaNoFailover
+        expr: redis_ha_failover_ready == 0 unless on (instance, set) redis_ha:planned
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }} would not survive the loss of its master"
+          description: No replica would be promoted and take writes. `redis-ha status` has the cause and the fix.
+
+      - alert: RedisHaDataReplaced
+        expr: redis_ha_problem{kind="replaced_data"}
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }}: a copy has replaced data of {{ $labels.node }} that may have confirmed writes"
+          description: "`redis-ha status` names the files that the guard has kept. Check them, then `redis-ha heal --acknowledge`."
+
+      - alert: RedisHaPreciousKeysLost
+        # Redis counts flushes of all databases together. So the keys tell which one it was.
+        expr: >-
+          redis_ha_precious_keys < max_over_time(redis_ha_precious_keys[5m]) / 2
+          and (
+            max_over_time(redis_ha_precious_keys[5m]) >= 1000
+            or redis_ha_precious_keys and on (instance, set) increase(redis_ha_flushes_total[5m]) > 0
+          )
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }}: database {{ $labels.db }} has lost more than half of its keys"
+          description: It was flushed, or many keys were deleted. `redis-ha restore` brings them back.
+
+      - alert: RedisHaMonitorBlind
+        expr: >-
+          redis_ha_up == 0
+          or time() - redis_ha_read_timestamp_seconds > 300
+          or (up == 0 and on (job, instance) last_over_time(redis_ha_up[1d]))
+          or on () absent(redis_ha_up)
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The monitor {{ $labels.instance }} has no present state of its set"
+          description: It does not run, finds no Sentinel, or has an old password. `redis-ha monitor --once` says which.
+
+      - alert: RedisHaFailover
+        expr: increase(redis_ha_master_changes_total{kind="failover"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }} has a new master after a failover"
+          description: The old master had failed. `redis-ha events` shows when, and `redis-ha logs.redis` why.
+
+      - alert: RedisHaGuardDown
+        expr: redis_ha_guard_up == 0 unless on (instance, set) redis_ha:planned
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: no guard watches {{ $labels.node }}"
+          description: Its Redis cannot return to the set after a restart. `redis-ha logs.guard` has the reason, and `redis-ha up` starts the guard.
+
+      - alert: RedisHaProblem
+        expr: >-
+          redis_ha_problem{kind!~"unguarded|replaced_data"}
+          unless on (instance, set) redis_ha:planned
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }} is not healthy: {{ $labels.kind }} {{ $labels.node }}"
+          description: A server is down or does not do its part. `redis-ha status` has the cause and the fix.
+
+      - alert: RedisHaRestarting
+        expr: >-
+          resets(redis_ha_uptime_seconds[15m]) >= 4
+          or max_over_time(redis_ha_uptime_seconds[5m]) < 15
+          and last_over_time(redis_ha_uptime_seconds[5m] offset 5m)
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: {{ $labels.server }} starts again and again"
+          description: It crashes, or the kernel kills it. `redis-ha logs.redis` or `redis-ha logs.sentinel` has the reason.
+
+      - alert: RedisHaDiskLow
+        expr: redis_ha_warning{kind="low_disk"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is nearly full"
+          description: With a full disk Redis refuses writes. Free some space; `redis-ha status` lists replaced data that the node keeps.
+
+      - alert: RedisHaCertificateEnds
+        expr: redis_ha_warning{kind="certificate_ends"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: the certificate of {{ $labels.node }} ends within 30 days"
+          description: After its end clients and replicas cannot connect. `redis-ha certificates.renew` replaces it under load.
+
+      - alert: RedisHaBackupLate
+        expr: redis_ha_warning{kind="backup_late"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }} has no recent good backup"
+          description: The timer does not run, or the backups fail. `redis-ha backup` takes one now.
+
+      - alert: RedisHaBackupFailed
+        expr: redis_ha_warning{kind="backup_failed"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup of {{ $labels.set }} has failed"
+          description: It was not taken, or does not load. `redis-ha monitor --once` prints the error, and `redis-ha backup` tries again.
+
+      - alert: RedisHaBackupNotCopied
+        expr: redis_ha_warning{kind="backup_not_copied"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup of {{ $labels.set }} is on one machine only"
+          description: The command of `backup.after` has failed. `redis-ha monitor --once` prints its error, and `redis-ha backup` tries again.

@@ -1,0 +1,191 @@
+"""The tasks `monitor`, `monitor.rules` and `monitor.services`."""
+
+from __future__ import annotations
+
+import getpass
+import re
+import signal
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from invoke.exceptions import Exit
+
+from redis_ha import places
+from redis_ha.cli.options import CREDENTIALS, SERVERS, Option, whole
+from redis_ha.cli.output import note, say
+from redis_ha.cli.task import (
+    EnvironmentOptions,
+    TaskGroup,
+    environment_task,
+    lazy_environment_task,
+    task,
+)
+from redis_ha.errors import RedisHaError
+from redis_ha.text import endpoint, shorten
+
+if TYPE_CHECKING:
+    from redis_ha.monitor.source import Find
+    from redis_ha.nodes.environment import Environment
+
+LOOPBACK = "127.0.0.1:9379"
+LISTEN = Option("where the metrics are served", value="ADDRESS:PORT")
+SOURCES = {
+    "precious": Option(
+        "the databases whose flush raises an alert, separated by commas",
+        default="`monitor.precious`",
+        value="NUMBERS",
+    ),
+    "backups": Option(
+        "a folder that gets a backup at least once a day", default="`backup.folder`", value="FOLDER"
+    ),
+    **CREDENTIALS,
+    **SERVERS,
+}
+
+
+@lazy_environment_task(
+    TaskGroup.INSPECT,
+    help={
+        "listen": LISTEN,
+        "once": "check once, with the output and exit status of a plugin for Nagios or Icinga",
+        "textfile": Option(
+            "write the metrics once, for node_exporter; - prints them",
+            default="none",
+            value="FILE",
+        ),
+    },
+    more=SOURCES,
+)
+def serve(
+    options: EnvironmentOptions,
+    listen: str = LOOPBACK,
+    once: bool = False,
+    textfile: str = "",
+    **sources: Any,
+) -> None:
+    """Serve metrics for Prometheus, without SSH.
+
+    They say whether a failover would work, and have every problem of `status`.
+    Exit status with --once: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
+    """
+    from redis_ha.monitor.exporter import Exporter, serving
+
+    if once and not textfile:
+        raise Exit(code=_check(options, sources))
+    address, port = _address(listen)
+    with _found(options, sources) as (name, find):
+        exporter = Exporter(name, find, note, counts_changes=not textfile)
+        if textfile == "-":
+            sys.stdout.write(exporter.text())
+        elif textfile:
+            exporter.write(Path(textfile).expanduser())
+        else:
+            with suppress(KeyboardInterrupt), serving(exporter, address, port):
+                note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
+                signal.pause()
+
+
+def _check(options: EnvironmentOptions, sources: Mapping[str, Any]) -> int:
+    """Print the result of one check, and return its exit status."""
+    from redis_ha.monitor import reading
+    from redis_ha.monitor.check import Check
+
+    try:
+        with _found(options, sources) as (_, find):
+            check = Check.of(reading.read(find()))
+    except (RedisHaError, OSError) as error:
+        check = Check.failed(error if isinstance(error, RedisHaError) else RedisHaError(error))
+    say(str(check))
+    return int(check.state)
+
+
+@contextmanager
+def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[tuple[str, Find]]:
+    """Yield the name of the set, and the function that finds it for each reading."""
+    from redis_ha.cli import existing
+    from redis_ha.cluster.existing import Endpoint
+    from redis_ha.monitor import credentials, source
+    from redis_ha.roles.users import MONITOR
+
+    servers = {name: sources.get(name, "") for name in SERVERS}
+    precious = _databases(sources["precious"])
+
+    def adjusted(find: Find) -> Find:
+        return lambda: source.adjusted(find(), precious, sources["backups"])
+
+    if any(servers.values()):
+        with existing.opened(servers) as first:
+            given = [Endpoint.read(text) for text in servers["sentinels"].split(",")]
+            yield first.topology.name, adjusted(source.of_sentinels(first, given))
+    elif sources["credentials"]:
+        path = Path(sources["credentials"]).expanduser()
+        yield credentials.read(path).name, adjusted(lambda: credentials.read(path).open(MONITOR))
+    else:
+        with options.opened() as environment:
+            yield environment.topology.name, adjusted(source.of_inventory(environment))
+
+
+def _databases(text: str) -> tuple[int, ...]:
+    numbers = (whole(0, 1023).required("--precious", word) for word in text.split(",") if text)
+    return tuple(sorted({*map(int, numbers)}))
+
+
+def _address(text: str) -> tuple[str, int]:
+    """Parse the value of --listen."""
+    match = re.fullmatch(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]{1,63})):(\d+)", text, re.ASCII)
+    if not match:
+        raise RedisHaError(f"--listen: takes an address such as {LOOPBACK}, not `{shorten(text)}`")
+    return match[1] or match[2], int(whole(1, 65535).required("--listen: the port", match[3]))
+
+
+@task(TaskGroup.INSPECT, help={"to": Option("the folder for the files", value="FOLDER")})
+def rules(to: str = "monitoring") -> None:
+    """Write alert rules and a dashboard.
+
+    They are for Prometheus and Grafana, and fit every set.
+    """
+    from redis_ha.monitor import services
+
+    for path in services.write_rules(Path(to).expanduser()):
+        say(str(path))
+
+
+@environment_task(
+    TaskGroup.INSPECT,
+    help={
+        "to": Option("the folder for the files", value="FOLDER"),
+        "listen": LISTEN,
+        "account": Option("the system user that runs the services", default="you", value="NAME"),
+        "program": Option("redis-ha on their machine", default="this program", value="PATH"),
+    },
+)
+def services(
+    environment: Environment,
+    to: str = "monitoring",
+    listen: str = LOOPBACK,
+    account: str = "",
+    program: str = "",
+) -> None:
+    """Write systemd units for `monitor` and `backup`.
+
+    They run on any machine that has redis-ha and reaches the servers.
+    Their credentials file has only the users `monitor` and `backup`.
+    """
+    from redis_ha.monitor.services import Machine, write_services
+
+    this = places.PROJECT / "inv" if places.CMD != places.NAME else Path(sys.argv[0]).absolute()
+    machine = Machine(
+        program or str(this), account or getpass.getuser(), endpoint(*_address(listen))
+    )
+    commands = write_services(environment, machine, Path(to).expanduser())
+    if not environment.accounts.has_users:
+        note("this set has no ACL users: the credentials have its password, with all rights")
+    note("on the machine that is to run them:")
+    for command in commands:
+        say(command)
+
+
+TASKS = {"serve": serve, "rules": rules, "services": services}

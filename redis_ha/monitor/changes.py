@@ -1,0 +1,49 @@
+"""Count the changes of master, and tell switchovers from failovers.
+
+From outside both look the same. So a switchover first sends CLIENT UNPAUSE to the next master. The
+command has no effect there, and INFO counts it.
+"""
+
+import math
+
+from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.wait import now_s
+
+FAILOVER, SWITCHOVER = "failover", "switchover"
+TRACE = "client|unpause"
+ANNOUNCED_S = 60.0
+"""A switchover that has not happened after this time has failed."""
+
+
+def calls(node: RedisState, command: str) -> int:
+    """Return how often a Redis has run a command since its start."""
+    return int(node.info.get(f"cmdstat_{command}", {}).get("calls", 0))
+
+
+class MasterChanges:
+    """The changes of master between snapshots; `counts` has their number by kind."""
+
+    def __init__(self) -> None:
+        self.counts = {FAILOVER: 0, SWITCHOVER: 0}
+        self._master: str | None = None
+        self._traces: dict[str, tuple[str, int]] = {}
+        self._announced_s: dict[str, float] = {}
+
+    def observe(self, snapshot: Snapshot) -> None:
+        """Take the next snapshot."""
+        for node in snapshot.nodes:
+            if node.info:
+                self._look_for_trace(node)
+        if snapshot.master in (None, self._master):
+            return
+        if self._master:
+            age_s = now_s() - self._announced_s.get(str(snapshot.master), -math.inf)
+            self.counts[SWITCHOVER if age_s < ANNOUNCED_S else FAILOVER] += 1
+        self._master = snapshot.master
+        self._announced_s.clear()
+
+    def _look_for_trace(self, node: RedisState) -> None:
+        trace = str(node.info["run_id"]), calls(node, TRACE)
+        if trace[1] and trace != self._traces.get(node.name, trace):
+            self._announced_s[node.name] = now_s()
+        self._traces[node.name] = trace

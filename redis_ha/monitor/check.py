@@ -1,0 +1,55 @@
+"""The result of a reading as a plugin of Nagios or Icinga reports it."""
+
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import Self
+
+from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.monitor.reading import Reading
+from redis_ha.text import printable
+
+
+class State(IntEnum):
+    """The exit statuses of a plugin."""
+
+    OK = 0
+    WARNING = 1
+    CRITICAL = 2
+    UNKNOWN = 3
+
+
+@dataclass(frozen=True)
+class Check:
+    """The result of a check.
+
+    Args:
+        figures: its performance data.
+    """
+
+    state: State
+    text: str
+    figures: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, reading: Reading) -> Self:
+        """Return CRITICAL without writes or without a failover, WARNING for any other problem."""
+        verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
+        disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
+        figures = (f"problems={len(verdict.problems)}", *disks)
+        if not (verdict.takes_writes and verdict.is_ready):
+            headline = "a failover would not work" if verdict.takes_writes else "no writes"
+            return cls(State.CRITICAL, f"{headline}: {'; '.join(texts)}", figures)
+        if texts:
+            return cls(State.WARNING, "; ".join(texts), figures)
+        return cls(State.OK, f"healthy: {verdict.failover_text}", figures)
+
+    @classmethod
+    def failed(cls, error: RedisHaError) -> Self:
+        """Return CRITICAL if the Sentinels are gone or disagree, UNKNOWN for other errors."""
+        is_critical = isinstance(error, Unreachable | CheckFailed)
+        return cls(State.CRITICAL if is_critical else State.UNKNOWN, str(error))
+
+    def __str__(self) -> str:
+        text = printable(self.text).replace("|", "¦")  # the figures begin at the first one
+        figures = f" | {' '.join(self.figures)}" if self.figures else ""
+        return f"REDIS-HA {self.state.name} - {text}{figures}"

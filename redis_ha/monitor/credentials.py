@@ -1,0 +1,178 @@
+"""What `monitor` and `backup` need to reach a set: addresses, settings and their own logins.
+
+They have no SSH and no other password. So a machine for monitoring gets only this.
+"""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Self
+
+from pydantic import TypeAdapter
+
+from redis_ha import secrets, state
+from redis_ha.cluster.existing import ExistingNode, ExistingProvider, ServerSpec
+from redis_ha.errors import RedisHaError
+from redis_ha.inventory import Inventory
+from redis_ha.inventory.model import Backup, Monitor, tables
+from redis_ha.nodes.accounts import Account, Phase, hashed
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.tls import Tls
+from redis_ha.places import CMD
+from redis_ha.providers import EXISTING, HOSTS, Choice
+from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.redis import Redis
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.roles.sentinel import Sentinel
+from redis_ha.roles.users import BACKUP, MONITOR, secret
+
+WRITE = f"`{CMD} monitor.services`"
+DAY_HOURS = 24
+ISSUED = "credentials"
+"""The file in the folder of an environment with the hashes of the passwords that services have."""
+
+
+@dataclass(frozen=True)
+class Credentials:
+    """The content of a credentials file.
+
+    Args:
+        addresses: those of the nodes, by name.
+        logins: for Redis by user, and for `sentinel`. A server accepts one of each list.
+    """
+
+    name: str
+    logins: dict[str, tuple[Account, ...]]
+    phase: Phase
+    tls: Tls
+    addresses: dict[str, str]
+    nodes: tuple[ServerSpec, ...]
+    redis: Redis
+    sentinel: Sentinel
+    adopted: Adopted
+    backup: Backup
+    monitor: Monitor
+
+    @classmethod
+    def of(cls, environment: Environment, addresses: Mapping[str, str]) -> Self:
+        """Return those of an environment."""
+        topology = environment.topology
+        logins = {user: _logins(environment, REDIS, user) for user in (MONITOR, BACKUP)}
+        nodes = tuple(
+            ServerSpec(
+                spec.name,
+                roles=(REDIS,) if spec in topology.redis_nodes else (),
+                priority=spec.priority,
+                sentinels=spec.sentinels,
+            )
+            for spec in topology.server_nodes
+        )
+        return cls(
+            topology.name,
+            {**logins, SENTINEL: _logins(environment, SENTINEL, MONITOR)},
+            environment.phase,
+            environment.tls,
+            {spec.name: addresses[spec.name] for spec in nodes},
+            nodes,
+            topology.redis,
+            topology.sentinel,
+            topology.table(Adopted),
+            topology.table(Backup),
+            topology.table(Monitor),
+        )
+
+    def issue(self, path: Path, environment: Environment) -> None:
+        """Write the file, and record its passwords for `secrets.rotate`."""
+        state.write_private(path, _FILE.dump_json(self, indent=2).decode() + "\n")
+        hashes = sorted({hashed(first.password) for first, *_ in self.logins.values()})
+        state.write_private(environment.folder / ISSUED, json.dumps(hashes) + "\n")
+
+    def open(self, user: str) -> "WatchedSet":
+        """Return the set as `monitor` or `backup` reaches it."""
+        own = (self.redis, self.sentinel, self.adopted, self.backup, self.monitor)
+        defaults = {table.kind: table.kind() for table in tables().values()}
+        topology = Inventory(self.name, self.nodes, defaults).with_tables(*own)
+        nodes = {spec.name: ExistingNode(spec, self.addresses[spec.name]) for spec in self.nodes}
+        passwords = {
+            REDIS: self.logins[user][0].password,
+            SENTINEL: self.logins[SENTINEL][0].password,
+        }
+        return WatchedSet(
+            topology,
+            Choice(EXISTING, f"the credentials of {self.name}"),
+            ExistingProvider(frozenset(nodes)),
+            Path(),
+            self,
+            user,
+            given_nodes=nodes,
+            given_secrets=secrets.Secrets(dict.fromkeys(secrets.names(), "") | passwords),
+        )
+
+
+_FILE = TypeAdapter(Credentials)
+
+
+def read(path: Path) -> Credentials:
+    """Read a credentials file.
+
+    Raises:
+        RedisHaError: it cannot be read, others can read it, or it has another form.
+    """
+    try:
+        if path.stat().st_mode & 0o077:
+            raise RedisHaError(f"{path}: others can read it", fix=f"`chmod 600 {path}`")
+        return _FILE.validate_json(path.read_bytes())
+    except OSError as error:
+        raise RedisHaError(f"{path}: {error.strerror}") from None
+    except ValueError:  # its text would show passwords
+        problem = f"{path}: no credentials of this version"
+        raise RedisHaError(problem, fix=f"{WRITE} writes them") from None
+
+
+def addresses_of(environment: Environment) -> dict[str, str]:
+    """Return the addresses of the nodes. The provider of existing machines would use SSH."""
+    if environment.choice.name == HOSTS:
+        return {spec.name: str(spec.address) for spec in environment.topology.nodes if spec.address}
+    return {host.spec.name: host.address for host in environment.provider.hosts()}
+
+
+def is_issued(environment: Environment, password: str | None) -> bool:
+    """Say whether the last credentials file has this password."""
+    path = environment.folder / ISSUED
+    return bool(password and path.exists() and hashed(password) in path.read_text("utf-8"))
+
+
+def _logins(environment: Environment, role: str, user: str) -> tuple[Account, ...]:
+    """Return the login of a user, then those that a server may still need during a change."""
+    accounts = environment.accounts
+    logins = [accounts.of(role, user)]
+    if old := environment.secrets.old(secret(user) if accounts.has_users else role):
+        logins.append(replace(logins[0], password=old))
+    if environment.phase is Phase.ADDING:
+        logins.append(Account("", environment.secrets[role]))
+    return tuple(logins)
+
+
+@dataclass(frozen=True)
+class WatchedSet(Environment):
+    """The servers of an inventory, which one user reaches by the Redis protocol alone."""
+
+    credentials: Credentials = field(repr=False)
+    user: str
+
+    @property
+    def phase(self) -> Phase:
+        return self.credentials.phase
+
+    @property
+    def tls(self) -> Tls:
+        return self.credentials.tls
+
+    def client_options(self, role: str) -> Mapping[str, Any]:
+        """Return the logins and TLS."""
+        first, *others = self.credentials.logins[self.user if role == REDIS else SENTINEL]
+        user = first.user if first.user and first.password else None
+        tls = self.tls.client_options(any_date=self.accepts_expired)
+        return {"password": first.password, "user": user, "others": tuple(others), **tls}

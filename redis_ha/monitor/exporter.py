@@ -1,0 +1,97 @@
+"""The exporter. It asks the set at each scrape, so it has no old values to serve."""
+
+import gc
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import prometheus_client
+from prometheus_client.core import Metric
+
+from redis_ha import state
+from redis_ha.concurrency import SingleFlight
+from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.monitor import metrics, reading
+from redis_ha.monitor.changes import MasterChanges
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Log
+from redis_ha.text import endpoint, printable
+
+GC_OBJECTS = 2000
+"""New objects until Python looks for garbage. The default of this program suits short commands."""
+
+
+class Exporter:
+    """Collects the metrics of one set. Scrapes at the same time share one reading.
+
+    Args:
+        find: returns the set as it is now, with the present passwords.
+        log: gets the problems in words when they change.
+        counts_changes: false for a single reading, which sees no change.
+    """
+
+    def __init__(
+        self, name: str, find: Callable[[], Environment], log: Log, *, counts_changes: bool = True
+    ) -> None:
+        self._name, self._find, self._log = name, find, log
+        self._changes = MasterChanges()
+        self._counts = self._changes.counts if counts_changes else {}
+        self._update = SingleFlight(self._refresh)
+        self._metrics: list[Metric] = []
+        self._logged: set[tuple[str, str]] = set()
+
+    def collect(self) -> list[Metric]:
+        """Ask the set, and return its metrics."""
+        self._update()
+        return self._metrics
+
+    def text(self) -> str:
+        """Return the metrics in the text format of Prometheus."""
+        return prometheus_client.generate_latest(self).decode()
+
+    def write(self, path: Path) -> None:
+        """Replace a file for the textfile collector of node_exporter."""
+        state.write_private(path, self.text(), mode=0o644)
+
+    def _refresh(self) -> None:
+        self._metrics = metrics.families(self._name, metrics.samples(self._read(), self._counts))
+
+    def _read(self) -> reading.Reading | None:
+        try:
+            now = reading.read(self._find())
+        except RedisHaError as error:
+            self._report(error.diagnoses)
+            return None
+        self._changes.observe(now.verdict.snapshot)
+        self._report(now.findings)
+        return now
+
+    def _report(self, problems: list[Diagnosis]) -> None:
+        places = set(map(metrics.place, problems))
+        if places != self._logged:
+            self._log(printable("; ".join(map(str, problems))) or "no problems")
+        self._logged = places
+
+
+@contextmanager
+def serving(exporter: Exporter, address: str, port: int) -> Iterator[None]:
+    """Serve the metrics during the block.
+
+    Raises:
+        RedisHaError: the address is not of this machine, or the port is in use.
+    """
+    registry = prometheus_client.CollectorRegistry()
+    registry.register(exporter)
+    prometheus_client.ProcessCollector(registry=registry)
+    try:
+        server, _ = prometheus_client.start_http_server(port, address, registry)
+    except OSError as error:
+        problem = f"cannot listen on {endpoint(address, port)}: {error.strerror}"
+        raise RedisHaError(problem, fix="choose another with --listen") from None
+    gc.freeze()
+    gc.set_threshold(GC_OBJECTS)
+    try:
+        yield
+    finally:
+        server.shutdown()
+        server.server_close()

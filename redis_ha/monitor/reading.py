@@ -1,0 +1,104 @@
+"""One look at a set: the verdict of `status`, and what only matters over time."""
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from redis_ha.backup import result
+from redis_ha.backup.result import BackupResult
+from redis_ha.cluster.certificates import RENEW, ServedCertificate, served_certificates
+from redis_ha.cluster.client import Server
+from redis_ha.cluster.existing import by_hand
+from redis_ha.cluster.guards import utc
+from redis_ha.cluster.health import RENAMED
+from redis_ha.cluster.state import Snapshot
+from redis_ha.cluster.verdict import Verdict, read_verdict
+from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD, WORKSPACE
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+
+BACKUP_GRACE_S = 3600
+"""A backup is late this long after it was due."""
+NEW_LOGIN = f"give the monitor the present one: for services, `{CMD} monitor.services` writes it"
+
+
+@dataclass(frozen=True)
+class Reading:
+    """The state of a set at one moment.
+
+    Args:
+        certificates: those of the servers that answer; none without TLS.
+    """
+
+    verdict: Verdict
+    settings: Monitor
+    certificates: Sequence[ServedCertificate]
+    backup: BackupResult
+
+    @property
+    def free_percent(self) -> Mapping[str, int]:
+        """Return the free disk of the nodes whose guards report it."""
+        return {node: one.free for node, one in self.verdict.reports.items() if one.free >= 0}
+
+    @property
+    def warnings(self) -> list[Diagnosis]:
+        """Return the warnings of `status`, then those about certificates and backups."""
+        return [*self.verdict.warnings, *self._ending_certificates(), *self._backup_warnings()]
+
+    @property
+    def findings(self) -> list[Diagnosis]:
+        """Return all that is wrong. Commands that are renamed on purpose are not."""
+        warnings = (warning for warning in self.warnings if warning.kind != RENAMED)
+        return [*self.verdict.problems, *self.verdict.obstacles, *warnings]
+
+    def _ending_certificates(self) -> Iterator[Diagnosis]:
+        for one in self.certificates:
+            if one.ends_soon:
+                problem = f"has a certificate that ends on {one.until:%Y-%m-%d}"
+                fix = f"`{RENEW}` replaces it"
+                yield Diagnosis(problem, one.server, fix=fix, kind="certificate_ends")
+
+    def _backup_warnings(self) -> Iterator[Diagnosis]:
+        backup, hours = self.backup, self.settings.backup_hours
+        if backup.error:
+            yield Diagnosis(f"the last backup has failed: {backup.error}", kind="backup_failed")
+        if backup.after_error:
+            problem = f"the last backup was not copied: {backup.after_error}"
+            yield Diagnosis(problem, kind="backup_not_copied")
+        if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
+            since = f" since {utc(backup.good_s)}" if backup.good_s else ""
+            fix = f"`{CMD} backup` takes one"
+            yield Diagnosis(f"there is no good backup{since}", fix=fix, kind="backup_late")
+
+
+def read(environment: Environment) -> Reading:
+    """Ask all servers, each with a time limit.
+
+    Raises:
+        WrongPassword: no Redis or no Sentinel accepts the login.
+    """
+    try:
+        verdict = read_verdict(environment)
+    except RedisHaError as error:
+        error.revise(partial(by_hand, fixes={"password": NEW_LOGIN}))
+        raise
+    topology = environment.topology
+    has_tls = environment.client_options(REDIS).get("tls")
+    servers = _answering(environment, verdict.snapshot) if has_tls else ()
+    backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))
+    return Reading(
+        verdict, topology.table(Monitor), served_certificates(environment, servers), backup
+    )
+
+
+def _answering(environment: Environment, snapshot: Snapshot) -> Iterator[Server]:
+    for node in snapshot.nodes:
+        if not node.is_down:
+            yield Server(environment.nodes[node.name], REDIS, node.port)
+    for sentinel in snapshot.sentinels:
+        if sentinel.refusal or not sentinel.error:
+            yield Server(environment.nodes[sentinel.node], SENTINEL, sentinel.port)

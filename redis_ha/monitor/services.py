@@ -1,0 +1,87 @@
+"""The files that let a set run unattended: units of systemd, alert rules and a dashboard."""
+
+import re
+import shlex
+from dataclasses import dataclass, replace
+from pathlib import Path, PurePosixPath
+
+from redis_ha import secrets, state, templates
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.monitor.credentials import DAY_HOURS, Credentials, addresses_of
+from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+
+RULES = ("alerts.yml", "dashboard.json")
+UNITS = ("monitor.service", "backup.service", "backup.timer")
+PUBLIC = 0o644
+
+
+def write_rules(folder: Path) -> list[Path]:
+    """Write the alert rules and the dashboard; return their paths."""
+    folder.mkdir(parents=True, exist_ok=True)
+    paths = {name: folder / f"redis-ha-{name}" for name in RULES}
+    for name, path in paths.items():
+        state.write_private(path, templates.read_source(f"monitor/{name}"), PUBLIC)
+    return list(paths.values())
+
+
+@dataclass(frozen=True)
+class Machine:
+    """The machine that runs the services.
+
+    Args:
+        program: the path of redis-ha there.
+        account: the system user that runs it.
+        listen: the address and port of the metrics.
+    """
+
+    program: str
+    account: str
+    listen: str
+
+    def __post_init__(self) -> None:
+        if not re.fullmatch(r"""/[^\x00-\x1f"'\\$%]+""", self.program):
+            raise RedisHaError("--program: takes an absolute path without quotes, \\, $ and %")
+        if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]{0,30}", self.account):
+            raise RedisHaError("--account: takes the name of a system user")
+
+
+def write_services(environment: Environment, machine: Machine, folder: Path) -> list[str]:
+    """Write the units and the credentials; return the commands that install them.
+
+    Raises:
+        NotApplicable: the logins are not final.
+    """
+    _require_final(environment)
+    name = f"redis-ha-{environment.topology.name}"
+    home, installed = PurePosixPath("/var/lib", name), f"/etc/{name}.json"
+    own = Credentials.of(environment, addresses_of(environment))
+    own = replace(
+        own,
+        backup=replace(own.backup, folder=str(home / own.backup.folder)),
+        monitor=replace(own.monitor, backup_hours=own.monitor.backup_hours or DAY_HOURS),
+    )
+    folder.mkdir(parents=True, exist_ok=True)
+    units = {unit: folder / f"{name}-{unit}" for unit in UNITS}
+    context = {"machine": machine, "name": name, "credentials": installed, "environment": own.name}
+    for unit, path in units.items():
+        text = templates.render(f"monitor/{unit}.j2", hours=own.monitor.backup_hours, **context)
+        state.write_private(path, text, PUBLIC)
+    own.issue(file := folder / f"{name}.json", environment)
+    monitor, backup, timer = (path.name for path in units.values())
+    commands = (
+        ("install", "-o", machine.account, "-m", "600", file, installed),
+        ("install", "-m", "644", *units.values(), "/etc/systemd/system/"),
+        ("systemctl", "daemon-reload"),
+        ("systemctl", "enable", "--now", monitor, timer),
+        ("systemctl", "start", backup),
+    )
+    return [shlex.join(("sudo", *map(str, command))) for command in commands]
+
+
+def _require_final(environment: Environment) -> None:
+    if not (environment.folder / secrets.FILE).exists():
+        raise NotApplicable(f"{environment.topology.name} has no servers yet; first `{CMD} up`")
+    if environment.phase in (Phase.ADDING, Phase.REMOVING) or environment.tls.is_changing:
+        raise NotApplicable(f"a change of users or TLS has not ended: first `{CMD} provision`")

@@ -1,0 +1,52 @@
+"""Find a set again for each reading: its passwords and its servers change while a monitor runs."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from redis_ha.cluster import existing
+from redis_ha.cluster.existing import Endpoint, ExistingSet
+from redis_ha.errors import Unreachable
+from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.monitor.credentials import DAY_HOURS, Credentials, addresses_of
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles.users import MONITOR
+
+Find = Callable[[], Environment]
+
+
+def of_inventory(environment: Environment) -> Find:
+    """Follow the passwords and CAs in the state folder of an environment."""
+    addresses = addresses_of(environment)
+
+    def find() -> Environment:
+        environment.reload_secrets()
+        return Credentials.of(environment, addresses).open(MONITOR)
+
+    return find
+
+
+def of_sentinels(first: ExistingSet, given: list[Endpoint]) -> Find:
+    """Follow existing servers; without the given Sentinels, ask those that were found last."""
+    last = first
+
+    def find() -> Environment:
+        nonlocal last
+        try:
+            last = existing.discover(given, first.topology.name, first.login)
+        except Unreachable:
+            nodes = last.sentinel_nodes
+            known = [Endpoint(node.address, port) for node in nodes for port in node.spec.sentinels]
+            last = existing.discover(known, first.topology.name, first.login)
+        return last
+
+    return find
+
+
+def adjusted(environment: Environment, precious: tuple[int, ...], backups: str) -> Environment:
+    """Return a set with other precious databases and another folder of backups, if given."""
+    backup, monitor = environment.topology.table(Backup), environment.topology.table(Monitor)
+    if backups:
+        backup = replace(backup, folder=str(Path(backups).expanduser().absolute()))
+        monitor = replace(monitor, backup_hours=monitor.backup_hours or DAY_HOURS)
+    return environment.with_tables(backup, replace(monitor, precious=precious or monitor.precious))

@@ -1,0 +1,217 @@
+"""The monitor, its alert rules and its dashboard, with a real set and a real Prometheus.
+
+By day the rules do not wait. With `--night` they run unchanged, with a scrape every 15 s.
+"""
+
+import json
+import re
+import shutil
+import sys
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import yaml
+
+from redis_ha import proc
+from redis_ha.cluster.client import redis_client
+from redis_ha.nodes.environment import opened
+from redis_ha.templates import read_source
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests import periods, prometheus
+from tests.contract.inv import Inv, run
+from tests.servers import SERVERS
+from tests.suites import watched as conditions
+from tests.suites.local_set import succeeded
+from tests.suites.watched import CACHE, PATIENCE, Watched, change_backups
+
+INVENTORY = Path(__file__).with_name("alerts.toml")
+MONITOR, PROMETHEUS = "127.0.208.2:9379", "127.0.208.2:9090"
+AT_ONCE = {"for: 30s": "for: 0s", "interval: 5s": "interval: 250ms", "s < 15 or": "s < 0 or"}
+CASES = {
+    conditions.flushed: {"PreciousKeysLost"},
+    conditions.backup_of_two_days_ago: {"BackupLate"},
+    conditions.backup_refused: {"BackupFailed"},
+    conditions.copy_failed: {"BackupNotCopied"},
+    conditions.certificate_for_a_week: {"CertificateEnds"},
+    conditions.data_replaced: {"DataReplaced"},
+    conditions.disk_nearly_full: {"DiskLow"},
+    conditions.priorities_of_zero: {"NoFailover", "Problem"},
+    conditions.sentinel_without_slaveof: {"NoFailover", "Problem"},
+    conditions.guards_stopped: {"GuardDown"},
+    conditions.too_few_replicas: {"NoWrites"},
+    conditions.two_sentinels_stopped: {"NoFailover", "Problem"},
+    conditions.master_killed: {"Failover"},
+    conditions.crashes: {"Restarting"},
+    conditions.login_refused: {"MonitorBlind"},
+    conditions.monitor_stopped: {"MonitorBlind"},
+}
+"""The alerts of each condition, in the order of the tests."""
+
+
+@contextmanager
+def serving(inv, *words):
+    monitor = inv.start("monitor", *words)
+    try:
+        yield monitor
+    finally:
+        monitor.kill()
+        sys.stderr.writelines(monitor.communicate())
+
+
+@pytest.fixture(scope="module")
+def watched(request, tmp_path_factory):
+    folder, server = tmp_path_factory.mktemp("monitoring"), SERVERS[0]
+    server.provide()  # the bundled one has no TLS
+    inv = Inv(INVENTORY, variables=server.variables)
+    rules = Path(succeeded(run("monitor.rules", "--to", str(folder))).out.splitlines()[0])
+    is_night = request.config.getoption("--night")
+    for slow, quick in () if is_night else AT_ONCE.items():
+        assert slow in rules.read_text()
+        rules.write_text(rules.read_text().replace(slow, quick))
+    try:
+        succeeded(inv("up"))
+        succeeded(inv("monitor.services", "--to", str(folder)))
+        change_backups(file := folder / "redis-ha-alerts.json", folder=str(folder))
+        succeeded(inv("backup", "--credentials", str(file)))
+        with (
+            serving(inv, "--credentials", str(file), "--listen", MONITOR) as monitor,
+            opened(str(INVENTORY), "local") as environment,
+            periods.quick(environment),
+            prometheus.running(folder, PROMETHEUS, MONITOR, "15s" if is_night else "500ms") as real,
+        ):
+            yield Watched(inv, environment, file, monitor, real)
+    finally:
+        inv("down", "--purge")
+
+
+def test_promtool_accepts_rules_and_metrics(watched, tmp_path):
+    promtool = prometheus.program("promtool")
+    rules, _ = succeeded(run("monitor.rules", "--to", str(tmp_path))).out.splitlines()
+    proc.run(promtool, "check", "rules", "--lint-fatal", rules)
+    proc.run(promtool, "check", "metrics", input_text=prometheus.get(f"http://{MONITOR}/metrics"))
+
+
+def test_systemd_accepts_the_units(watched):
+    units = sorted(map(str, watched.credentials.parent.glob("redis-ha-alerts-*")))
+    report = proc.run("systemd-analyze", "verify", *units)
+    assert len(units) == 3
+    assert "redis-ha-alerts" not in report.stderr
+
+
+def test_single_check_and_text_file(watched, tmp_path):
+    watched.until("redis_ha_healthy == 1")
+    watched.run("monitor", "--once", "--textfile", str(file := tmp_path / "redis-ha.prom"))
+    assert 'redis_ha_master{node="redis1",set="alerts"} 1.0' in file.read_text()
+    with conditions.too_few_replicas(watched):
+        check = watched.inv("monitor", "--once")
+    assert (check.status, check.out.partition(": ")[0]) == (2, "REDIS-HA CRITICAL - no writes")
+    check = watched.inv("monitor", "--once", "--credentials", str(tmp_path / "missing"))
+    assert (check.status, check.out.split()[1]) == (3, "UNKNOWN")
+
+
+def test_every_alert_has_a_case():
+    (group,) = yaml.safe_load(read_source("monitor/alerts.yml"))["groups"]
+    names = {rule["alert"].removeprefix("RedisHa") for rule in group["rules"] if "alert" in rule}
+    assert names == set().union(*CASES.values())
+
+
+def test_monitor_sends_no_command_that_it_may_not(watched):
+    watched.until("redis_ha_healthy == 1")
+    for node in watched.environment.redis_nodes:
+        assert "'monitor'" not in str(watched.send(node, "ACL", "LOG"))
+
+
+def test_guards_report_the_disk(watched):
+    space = shutil.disk_usage(watched.environment.folder)
+    ratios = [
+        float(one["value"][1]) for one in watched.prometheus.query("redis_ha_disk_free_ratio")
+    ]
+    assert ratios == pytest.approx([space.free / (space.free + space.used)] * 3, abs=0.05)
+
+
+def test_switchover_is_no_failover(watched):
+    watched.run("switchover")
+    watched.until('redis_ha_master_changes_total{kind="switchover"} == 1')
+    assert watched.prometheus.query('redis_ha_master_changes_total{kind="failover"} == 0')
+
+
+def test_scrape_ends_while_a_node_hangs(watched, time_limit):
+    node = watched.replicas[0]
+    node.units.pause("redis")
+    try:
+        watched.until('redis_ha_problem{kind="down"}')
+        start_s, text = now_s(), prometheus.get(f"http://{MONITOR}/metrics")
+        time_limit(now_s() - start_s, 5)
+    finally:
+        node.units.resume("redis")
+    assert f'redis_ha_problem{{kind="down",node="{node.name}",set="alerts"}} 1.0' in text
+    assert f'server="{node.name}"' not in text
+    watched.until("redis_ha_healthy == 1")
+
+
+def fill_cache(watched):
+    with redis_client(watched.environment, watched.master, database=CACHE) as client:
+        for number in range(600):
+            client.set(str(number), "x" * 50_000, ex=3600)
+            client.wait(2, 500)
+        assert client.info("stats")["evicted_keys"] > 0
+
+
+def rotate(watched):
+    """The passwords of the services stay until they have a new file."""
+    assert "monitor.services" in watched.inv("secrets.rotate").error
+    folder = watched.credentials.parent
+    watched.run("monitor.services", "--to", str(folder / "new"))
+    change_backups(new := folder / "new" / watched.credentials.name, folder=str(folder))
+    new.replace(watched.credentials)
+    watched.run("secrets.rotate")
+
+
+CALM = {
+    "idle": lambda _: None,
+    "full cache": fill_cache,
+    "flushed cache": lambda watched: watched.flush(CACHE),
+    "switchover": lambda watched: watched.run("switchover"),
+    "rolling restart": lambda watched: watched.run("restart", "--rolling"),
+    "rotation": rotate,
+}
+
+
+@pytest.mark.night
+@pytest.mark.parametrize("work", CALM)
+def test_daily_work_raises_no_alert(watched, work):
+    start_s = time.time()
+    CALM[work](watched)
+    watched.environment.reload_secrets()
+    pause_until(now_s() + 50)
+    is_disk_low = watched.prometheus.query('redis_ha_warning{kind="low_disk"}')
+    assert watched.prometheus.fired(start_s) == ({"RedisHaDiskLow"} if is_disk_low else set())
+
+
+def test_every_query_of_the_dashboard_has_a_result(watched):
+    dashboard = json.loads(read_source("monitor/dashboard.json"))
+    queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
+    metric, label = re.findall(r"\w+", dashboard["templating"]["list"][1]["query"])[1:]
+    (name,) = {one["metric"][label] for one in watched.prometheus.query(metric)}
+    with conditions.backup_of_two_days_ago(watched):
+        for query in queries:
+            watched.until(query.replace("$set", name).replace("$__range", "1h"))
+
+
+def case(condition):
+    marks = [pytest.mark.night] if condition is conditions.crashes else []
+    return pytest.param(condition, id=condition.__name__, marks=marks)
+
+
+@pytest.mark.parametrize("condition", [*map(case, CASES)])
+def test_condition_raises_its_alert(watched, condition, time_limit):
+    alerts = {f"RedisHa{name}" for name in CASES[condition]}
+    others = "|".join(alerts - {"RedisHaDiskLow"})  # the disk of this machine may be low
+    watched.until(f'redis_ha_healthy == 1 unless on () ALERTS{{alertname=~"{others}"}}')
+    watched.until("absent(redis_ha:planned)")
+    with condition(watched):
+        start_s = now_s()
+        wait_until(watched.prometheus.fired, accept=alerts.issubset, what="alert", **PATIENCE)
+        time_limit(now_s() - start_s, 60)

@@ -1,0 +1,31 @@
+import pytest
+
+from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.monitor import changes
+
+CASES = {
+    "no change": (["A b", "a b", "A b"], 0, 0),
+    "failover": (["A b", "a b", "a B"], 1, 0),
+    "switchover": (["A b", "a1 B1"], 0, 1),
+    "seen before the promotion": (["A b", "A b1", "A B1", "a1 B1"], 0, 1),
+    "after a restart with the same count": (["A b1", "a B1+"], 0, 1),
+    "trace of an earlier switchover": (["A b1", "a B1"], 1, 0),
+    "failed switchover": (["A b", *["A b1"] * 5, "a B1"], 1, 0),
+    "failover back at once": (["A b", "a1 B1", "A1 b1"], 1, 1),
+}
+"""A snapshot every 15 s. A master has a capital letter; then the count, and + after a restart."""
+
+
+def server(word: str) -> RedisState:
+    info = {"run_id": word.count("+"), "cmdstat_client|unpause": {"calls": word[1:2] or 0}}
+    role = "master" if word[0].isupper() else "replica"
+    return RedisState(word[0].lower(), "", role, 6379, 100, info=info)
+
+
+@pytest.mark.parametrize(("snapshots", "failovers", "switchovers"), CASES.values(), ids=CASES)
+def test_changes_are_counted_by_kind(monkeypatch, snapshots, failovers, switchovers):
+    counter = changes.MasterChanges()
+    for number, text in enumerate(snapshots):
+        monkeypatch.setattr(changes, "now_s", lambda number=number: 15 * number)
+        counter.observe(Snapshot(tuple(map(server, text.split())), (), 2))
+    assert counter.counts == {"failover": failovers, "switchover": switchovers}
