@@ -384,6 +384,10 @@ SUITES = {
     "killed": Suite(
         "Test that `up` reverts the changes of killed commands.", EVERYWHERE, nodes=WITHOUT_WEB
     ),
+    "alerts": Suite(
+        "Test that each alert of `monitor` fires in a real Prometheus, and none without cause.",
+        LOCAL,
+    ),
     "guard": Suite("Test that crashes and boots in an unlucky order lose no write.", LOCAL),
     "handover": Suite("Test that the guard passes the master's role on without a loss.", LOCAL),
     "power_cut": Suite(

@@ -16,6 +16,7 @@ def namespace() -> Collection:
         collection.add_collection(Collection(name, **tasks))
     collection.collections["provision"].default = "all"
     collection.collections["certificates"].default = "show"
+    collection.collections["monitor"].default = "serve"
     collection.collections["report"].default = "make"
     return collection
 
@@ -50,12 +51,13 @@ def _single_tasks() -> Iterator[Task[Any]]:
 
 def _task_families() -> dict[str, dict[str, Task[Any]]]:
     """Return the tasks with a name of two words, such as `logs.redis`, by the first one."""
-    from redis_ha.cli import certificates, host, logs, provision, report, secrets
+    from redis_ha.cli import certificates, host, logs, monitor, provision, report, secrets
 
     return {
         "provision": provision.provision,
         "logs": logs.logs,
         "report": report.TASKS,
+        "monitor": monitor.TASKS,
         "secrets": secrets.TASKS,
         "certificates": certificates.TASKS,
         "engine": {"install": host.install_engine, "stop": host.stop_engine},

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         "to": Option("the folder for the file", default="`backup.folder`", value="FOLDER"),
         "json": "print path, size and number of keys as JSON",
     },
+    user="backup",
 )
 def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     """Save all data of a replica to a file.

@@ -189,6 +189,11 @@ SERVERS: Mapping[str, Option] = {
     "key": Option("its key", default="in the file of the certificate", value="FILE"),
 }
 """The options for existing servers."""
+CREDENTIALS = {
+    "credentials": Option(
+        "a file of `monitor.services`, instead of the inventory", default="none", value="FILE"
+    )
+}
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -18,7 +18,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.tasks import Task
 
-from redis_ha.cli.options import COMMON, SERVERS, Flag, Option, flags
+from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
 from redis_ha.cli.output import error_text, note
 from redis_ha.errors import RedisHaError
 from redis_ha.places import IS_CHECKOUT, WORKSPACE
@@ -186,25 +186,37 @@ def environment_task(
     return decorate
 
 
-def server_task(group: TaskGroup, help: Options) -> Callable[[Body], CliTask]:  # noqa: A002 - Invoke's name for it
+def server_task(
+    group: TaskGroup,
+    help: Options,  # noqa: A002 - Invoke's name for it
+    user: str = "",
+) -> Callable[[Body], CliTask]:
     """Turn a function into a task for the nodes of an inventory or for existing servers.
 
     Its first parameter is an open `Environment`, with `--sentinels` an `ExistingSet`.
+
+    Args:
+        user: the ACL user of the task in a credentials file; it then takes `--credentials`.
     """
 
     def decorate(body: Body) -> CliTask:
         @wraps(body)
         def with_environment(options: EnvironmentOptions, **values: Any) -> None:
             servers = {name: values.pop(name, "") for name in SERVERS}
-            opened = options.opened()
+            opened: AbstractContextManager[Environment] = options.opened()
             if any(servers.values()):
                 from redis_ha.cli import existing
 
                 opened = existing.opened(servers)
+            if file := values.pop("credentials", ""):
+                from redis_ha.monitor import credentials
+
+                opened = nullcontext(credentials.read(Path(file).expanduser()).open(user))
             with opened as environment:
                 body(environment, **values)
 
-        return lazy_environment_task(group, help, more=SERVERS)(with_environment)
+        more = {**SERVERS, **CREDENTIALS} if user else SERVERS
+        return lazy_environment_task(group, help, more=more)(with_environment)
 
     return decorate
 
@@ -280,7 +292,8 @@ def lazy_environment_task(
 
 def _parameters(body: Body, skip: int) -> list[inspect.Parameter]:
     parameters = list(inspect.signature(body).parameters.values())[skip:]
-    return [item.replace(kind=inspect.Parameter.KEYWORD_ONLY) for item in parameters]
+    named = (item for item in parameters if item.kind is not item.VAR_KEYWORD)
+    return [item.replace(kind=inspect.Parameter.KEYWORD_ONLY) for item in named]
 
 
 def _create_task(

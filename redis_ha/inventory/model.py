@@ -65,6 +65,17 @@ class Backup:
     `rclone copy "$1" remote:backups`."""
 
 
+@table
+class Monitor:
+    """What `monitor` expects of the environment."""
+
+    precious: Annotated[tuple[Annotated[int, Field(ge=0, le=1023)], ...], *Unique] = ()
+    """The numbers of the databases whose flush raises an alert, such as those with sessions."""
+    backup_hours: Annotated[int, Field(ge=1, le=24)] | None = None
+    """The hours between two backups; a late one raises an alert. The timer of `monitor.services`
+    takes 24 without this key."""
+
+
 Kind = TypeVar("Kind")
 
 
@@ -193,6 +204,7 @@ PROVIDERS = [Table(name, *definition) for name, definition in networks.PROVIDERS
 CLIENT = Table("client", Client)
 ACCESS = Table("access", Access, access_contradictions)
 BACKUP = Table("backup", Backup)
+MONITOR = Table("monitor", Monitor)
 ADOPTED = Table("adopted", adopted.Adopted, adoption_contradictions)
 
 
@@ -203,7 +215,7 @@ def tables() -> dict[str, Table]:
         for role in roles.registry().values()
         if role.table
     ]
-    others = (CLIENT, ACCESS, BACKUP, *PROVIDERS, ADOPTED)
+    others = (CLIENT, ACCESS, BACKUP, MONITOR, *PROVIDERS, ADOPTED)
     return {table.name: table for table in (*role_tables, *others)}
 
 

@@ -36,6 +36,7 @@ from redis_ha.cluster.health import silent_servers
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.monitor import credentials
 from redis_ha.nodes import identity
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
@@ -122,7 +123,9 @@ def rotate(
     apply.provision(environment, plan.available_roles(environment), on_step, log)
     changing = _users_of(environment, {*environment.secrets.rotating})
     forced = ([only] if only else changing) if finish else []
-    waiting = _Trial(environment, changing, forced, start_s, log).run()
+    waiting = _of_services(environment, [user for user in changing if user not in forced])
+    tried = [user for user in changing if user not in waiting]
+    waiting |= _Trial(environment, tried, forced, start_s, log).run()
     done = tuple(user for user in changing if user not in waiting)
     secrets.end_rotation(environment.folder, [name for user in done for name in _secrets_of(user)])
     environment.reload_secrets()
@@ -130,6 +133,16 @@ def rotate(
         _set_default(environment, lambda server: _require_password(environment, server))
     apply.provision(environment, plan.required_roles(), on_step, log)
     return Rotation(done, waiting)
+
+
+def _of_services(environment: Environment, changing: Iterable[str]) -> dict[str, list[str]]:
+    """Return the users whose old password services have. These log in too rarely for a trial."""
+    return {
+        user: [f"the services of {credentials.WRITE}"]
+        for user in changing
+        for name in _secrets_of(user)
+        if credentials.is_issued(environment, environment.secrets.old(name))
+    }
 
 
 def _set_default(environment: Environment, commands: Callable[[Server], Commands]) -> None:

@@ -50,7 +50,7 @@ REDIS_KEYS = (
 )
 TOP_KEYS = (
     "access, adopted, backup, client, commander, docker, extends, hosts, local, "
-    "nodes, proxy, redis, "
+    "monitor, nodes, proxy, redis, "
     "sentinel, typo3, vagrant, web, without"
 )
 BROKEN = {
