@@ -1,15 +1,14 @@
 """Tar archives in memory, and compressed files."""
 
-import gzip
 import io
 import lzma
 import tarfile
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from redis_ha.errors import RedisHaError
+from redis_ha import input_files
 
 
 @dataclass(frozen=True)
@@ -48,19 +47,13 @@ def untar(content: bytes) -> dict[str, bytes]:
         return {name: file.read() for name, file in files.items() if file}
 
 
-UNPACK: dict[str, Callable[[bytes], bytes]] = {
-    ".gz": gzip.decompress,
-    ".xz": lzma.decompress,
-    "": bytes,
-}
-"""The functions for decompression by the suffix of a file."""
 DAMAGE = (OSError, EOFError, lzma.LZMAError, zlib.error)
 
 
 def find_packed(folder: Path, name: str) -> Path | None:
     """Return the path of a file, compressed or not; None if it does not exist."""
     plain = folder / name.removesuffix(".gz").removesuffix(".xz")
-    paths = (plain.with_name(plain.name + suffix) for suffix in UNPACK)
+    paths = (plain.with_name(plain.name + suffix) for suffix in (*input_files.UNPACK, ""))
     return next((path for path in paths if path.is_file()), None)
 
 
@@ -68,12 +61,9 @@ def read_packed(path: Path) -> bytes:
     """Return the decompressed content of a file.
 
     Raises:
-        RedisHaError: it cannot be read, or is damaged.
+        Unreadable: it cannot be read, is damaged, or too large.
     """
-    try:
-        return UNPACK.get(path.suffix, bytes)(path.read_bytes())
-    except DAMAGE as error:
-        raise RedisHaError(f"{path}: damaged: {error}") from None
+    return input_files.read_bytes(path, input_files.HISTORY, unpack=True)
 
 
 def save_packed(path: Path, data: bytes) -> None:

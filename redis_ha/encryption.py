@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
-from redis_ha import proc
+from redis_ha import input_files, proc
 from redis_ha.errors import RedisHaError, Unwritable
 from redis_ha.text import last_line
 from redis_ha.values import TextPattern
@@ -65,10 +65,9 @@ class Key:
                 raise RedisHaError(f"`--key-command` prints no key: {reason}")
             return result.stdout
         try:
-            return Path(self.file).expanduser().read_text(encoding="utf-8")
-        except (OSError, UnicodeDecodeError) as error:
-            reason = getattr(error, "strerror", None) or "it is no text"
-            raise RedisHaError(f"cannot read the key {self.file}: {reason}") from None
+            return input_files.read_text(Path(self.file).expanduser(), input_files.KEY)
+        except input_files.Unreadable as error:
+            raise RedisHaError(f"cannot read the key {self.file}: {error.reason}") from None
 
 
 def is_encrypted(path: Path) -> bool:

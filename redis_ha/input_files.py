@@ -47,15 +47,15 @@ SCRIPT = Kind("a script", 4 * MIB)
 PLAN = Kind("a plan", 16 * MIB)
 EXPORT = Kind("an export of secrets", 16 * MIB)
 SETTINGS = Kind("a file of settings", 16 * MIB)
-RECORD = Kind("a record", 16 * MIB)
+RECORD = Kind("a record", 128 * MIB)
 HISTORY = Kind("the history or evidence of a round", 128 * MIB)
 
 
 class Unreadable(RedisHaError):
     """A file cannot be read as its kind."""
 
-    def __init__(self, path: Path, reason: str) -> None:
-        self.reason = reason
+    def __init__(self, path: Path, reason: str, *, is_missing: bool = False) -> None:
+        self.reason, self.is_missing = reason, is_missing
         super().__init__(f"{path}: {reason}")
 
 
@@ -90,7 +90,8 @@ def read_bytes(path: Path, kind: Kind, *, unpack: bool = False) -> bytes:
     except DAMAGE as error:
         raise Unreadable(path, f"damaged: {error}") from None
     except OSError as error:
-        raise Unreadable(path, str(error.strerror)) from None
+        is_missing = isinstance(error, FileNotFoundError)
+        raise Unreadable(path, str(error.strerror), is_missing=is_missing) from None
     if len(content) > kind.limit:
         raise too_large
     return content

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from difflib import get_close_matches
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ would be similar to `port`."""
 def similar_name(word: str, known: Iterable[str]) -> str | None:
     """Return the most similar known name, None if none is similar."""
     names = {name.lower(): name for name in known}
-    matches = get_close_matches(word.lower(), list(names), n=1, cutoff=SIMILARITY)
+    matches = get_close_matches(word[:LONGEST].lower(), list(names), n=1, cutoff=SIMILARITY)
     return names[matches[0]] if matches else None
 
 
@@ -87,6 +88,8 @@ KeysBeside = Callable[[Loc], list[str]]
 """Returns the allowed keys at the place of an unknown one."""
 
 REQUIRED = "is required"
+MAX_ERRORS = 10
+"""The number of errors in one message."""
 
 
 @dataclass(frozen=True)
@@ -106,13 +109,14 @@ class Problem:
 
 def key_problem(loc: Loc) -> str:
     """Return a place as text: `nodes[1].host`."""
-    parts = [f"[{part}]" if isinstance(part, int) else f".{part}" for part in loc]
+    names = [shorten(str(part)) if len(str(part)) > LONGEST else part for part in loc]
+    parts = [f"[{part}]" if isinstance(part, int) else f".{part}" for part in names]
     return "".join(parts).removeprefix(".")
 
 
 def problem_text(error: ValidationError, keys_beside: KeysBeside) -> str:
-    """Return all problems in one line, each with its key and the allowed values."""
-    return "; ".join(map(str, validation_problems(error, keys_beside)))
+    """Return the first problems in one line, each with its key and the allowed values."""
+    return "; ".join(map(str, islice(validation_problems(error, keys_beside), MAX_ERRORS)))
 
 
 def validation_problems(
@@ -131,11 +135,8 @@ def validation_problems(
 def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
     """Omit the error of a list if one of its items has the reason."""
     items: list[dict[str, Any]] = [dict(item) for item in error.errors()]
-    for item in items:
-        loc = item["loc"]
-        inner = [other["loc"] for other in items if len(other["loc"]) > len(loc)]
-        if not any(other[: len(loc)] == loc for other in inner):
-            yield item
+    outer = {item["loc"][:length] for item in items for length in range(len(item["loc"]))}
+    return (item for item in items if item["loc"] not in outer)
 
 
 def _message(item: dict[str, Any], loc: Loc, keys_beside: KeysBeside) -> str:

@@ -9,6 +9,8 @@ from typing import Annotated
 
 from pydantic import Field
 
+from redis_ha.text import printable
+
 Count = Annotated[int, Field(ge=0)]
 Seconds = float | None
 """A time; None if it did not happen or is not known."""
@@ -88,6 +90,7 @@ def to_row(op: Operation) -> tuple[object, ...]:
 def from_row(row: Sequence[str]) -> Operation:
     """Parse a row of the file."""
     client, key, invoked, ended, outcome, node, error = row
+    client, node, error = printable(client), printable(node), printable(error)
     times = (float(invoked), float(ended))
     return Operation(client, key, *times, Outcome(outcome), node or None, error or None)
 

@@ -1,6 +1,5 @@
 """Reads the TOML files of an inventory, which can extend others, and merges them."""
 
-import codecs
 import re
 import tomllib
 from collections import Counter
@@ -12,15 +11,18 @@ from typing import Annotated, Any
 
 from pydantic import Field
 
+from redis_ha import input_files
 from redis_ha.errors import InventoryError
 from redis_ha.places import PROJECT, WORKSPACE
-from redis_ha.text import Loc, Problem, did_you_mean
+from redis_ha.text import MAX_ERRORS, Loc, Problem, did_you_mean
 from redis_ha.values import Name, table
 
 Document = dict[str, Any]
-MAX_ERRORS = 10
-"""The number of syntax errors in one message."""
-UTF16 = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+MAX_FILES = 32
+"""The longest chain of inventories that extend each other."""
+MAX_NODES = 500
+MAX_VALUES = 5000
+"""The most keys and items of lists in an inventory, with those that it extends."""
 LINE_NUMBER = re.compile(r"at line (\d+), column")
 STATEMENT = re.compile(r"\s*[^\s\[\]#][^\[{]*$")
 """A key with a value in one line, which can be removed without an effect on other lines."""
@@ -36,21 +38,6 @@ CAUSES = {
     r"[^=]*=\s*[^\s\"'\[{#]": "text needs quotation marks",
 }
 """Explanations of common syntax errors by the pattern of the line; the first match is used."""
-
-
-def decode(content: bytes) -> str:
-    """Return the text of a file, with all line ends as line feeds.
-
-    Raises:
-        ValueError: the encoding is neither UTF-8 nor that of the byte-order mark.
-    """
-    encoding = "utf-16" if content.startswith(UTF16) else "utf-8-sig"
-    try:
-        text = content.decode(encoding)
-    except UnicodeDecodeError as error:
-        line = content[: error.start].count(b"\n") + 1
-        raise ValueError(f"line {line} is not in UTF-8; save the file in this encoding") from None
-    return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def parse_document(text: str) -> tuple[Document, tuple[str, ...]]:
@@ -147,7 +134,8 @@ def inheritance_chain(name: str) -> tuple[Source, ...]:
     If one cannot be read, it is missing, and the last source has the error.
 
     Raises:
-        InventoryError: the file of the inventory itself is missing or unreadable.
+        InventoryError: the file of the inventory itself is missing or unreadable, or the
+            inventory is too large.
     """
     sources = [_read_source(_inventory_path(name, Path()))]
     while (last := sources[-1]).extends:
@@ -156,7 +144,20 @@ def inheritance_chain(name: str) -> tuple[Source, ...]:
         except InventoryError as error:
             sources[-1] = replace(last, errors=(*last.errors, f"extends: {error}"))
             break
+    _check_size(sources)
     return tuple(sources)
+
+
+def _check_size(sources: Sequence[Source]) -> None:
+    lists = (source.data.get(NODES) for source in sources)
+    if any(isinstance(nodes, list) and len(nodes) > MAX_NODES for nodes in lists):
+        raise InventoryError(f"{sources[0].path}: an inventory has at most {MAX_NODES} nodes")
+    values: list[Any] = [source.data for source in sources]
+    for value in values:  # it grows by the content of each table and list
+        if isinstance(value, dict | list):
+            values += value.values() if isinstance(value, dict) else value
+    if len(values) > MAX_VALUES:
+        raise InventoryError(f"{sources[0].path}: an inventory has at most {MAX_VALUES} values")
 
 
 def _read_base(sources: Sequence[Source]) -> Source:
@@ -166,6 +167,8 @@ def _read_base(sources: Sequence[Source]) -> Source:
         InventoryError: it is missing or has a syntax error, or the inventory extends itself.
     """
     last = sources[-1]
+    if len(sources) == MAX_FILES:
+        raise InventoryError(f"at most {MAX_FILES} inventories can extend each other")
     path = _inventory_path(last.extends, last.path.parent)
     if path.resolve() in [source.path.resolve() for source in sources]:
         raise InventoryError(f"circular: `{last.extends}` extends this inventory")
@@ -195,22 +198,22 @@ def _inventory_files() -> Iterator[Path]:
 
 def _read_source(path: Path) -> Source:
     try:
-        data, syntax_errors = parse_document(decode(path.read_bytes()))
+        data, syntax_errors = parse_document(input_files.read_text(path, input_files.INVENTORY))
         errors = [f"not valid TOML: {'; '.join(syntax_errors)}"] if syntax_errors else []
         return Source(path, _lower_directives(data), (*errors, *_duplicate_directives(data)))
-    except FileNotFoundError:
+    except input_files.Unreadable as error:
+        if not error.is_missing:
+            raise InventoryError(error) from None
         names = inventory_names()
         raise InventoryError(
             f"{path}: no such inventory{did_you_mean(path.stem, names)}; "
             f"there are {', '.join(names)}"
         ) from None
-    except OSError as error:
-        raise InventoryError(f"{path}: {error.strerror}") from None
     except RecursionError:
         raise InventoryError(
             f"{path}: not valid TOML: the nesting of lists or tables is too deep"
         ) from None
-    except ValueError as error:  # another encoding, or a number with too many digits for Python
+    except ValueError as error:  # a number with too many digits for Python
         raise InventoryError(f"{path}: not valid TOML: {error}") from None
 
 

@@ -1,4 +1,4 @@
-"""Loads an inventory, checks it and reports all errors at once; converts its main parts to JSON."""
+"""Loads an inventory, checks it and reports its errors at once; converts its main parts to JSON."""
 
 import json
 import re
@@ -27,7 +27,7 @@ from redis_ha.inventory.model import Inventory, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.sentinel import Sentinel
-from redis_ha.text import REQUIRED, Loc, Problem, did_you_mean, validation_problems
+from redis_ha.text import MAX_ERRORS, REQUIRED, Loc, Problem, did_you_mean, validation_problems
 from redis_ha.values import Name
 
 
@@ -204,8 +204,10 @@ def load(name: str) -> Inventory:
     if not any(source.errors for source in sources):
         errors += _contradictions(inventory, problems, merged)
     by_file: dict[Path, list[str]] = {}
-    for path, error in errors:
+    for path, error in errors[:MAX_ERRORS]:
         by_file.setdefault(path, []).append(str(error))
+    if len(errors) > MAX_ERRORS:
+        by_file[[*by_file][-1]].append(f"and {len(errors) - MAX_ERRORS} more")
     if by_file:
         raise InvalidValues(by_file)
     return inventory

@@ -5,13 +5,14 @@ They are tried in a connection within this process, so the rules are those of re
 
 import re
 import ssl
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from redis_ha import input_files
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.nodes.tls import TRUSTED, client_context
+from redis_ha.nodes.tls import TRUSTED
 
 ROUNDS = 4
 """A handshake is over after this many messages from each end."""
@@ -28,42 +29,54 @@ def read_own(folder: Path, nodes: Iterable[Node]) -> tuple[str, Mapping[str, str
     pairs = {}
     for node in nodes:
         certificate, key = (folder / f"{node.name}.{suffix}" for suffix in ("crt", "key"))
-        pairs[node.name] = f"{_read(certificate).rstrip()}\n{_read(key)}"
-        _check(trusted, certificate, key, node.address)
+        pairs[node.name] = _read(certificate) + _read(key)
+        if problem := _problem(trusted, pairs[node.name], node.address):
+            raise RedisHaError(
+                f"access.certificates: {certificate}: {problem}; it needs the key in {key.name}, "
+                f"the address {node.address}, a CA in {TRUSTED}, and to be valid for servers and "
+                "clients"
+            )
     return trusted, pairs
+
+
+def strict_warning(folder: Path, nodes: Sequence[Node]) -> str | None:
+    """Return why clients with strict checks refuse the certificates, None if they accept them.
+
+    Raises:
+        RedisHaError: as for `read_own`.
+    """
+    trusted, pairs = read_own(folder, nodes)
+    problems = (_problem(trusted, pairs[node.name], node.address, is_strict=True) for node in nodes)
+    if not (problem := next(filter(None, problems), None)):
+        return None
+    return (
+        f"access.certificates: clients on Python 3.13 or newer refuse them: {problem}; make the CA "
+        "with `-addext keyUsage=critical,keyCertSign,cRLSign`, and the others with OpenSSL 3"
+    )
 
 
 def _read(path: Path) -> str:
     try:
-        return path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or "not a PEM file"
-        raise RedisHaError(f"access.certificates: {path}: {reason}") from None
+        return input_files.read_pem(path)
+    except input_files.Unreadable as error:
+        raise RedisHaError(f"access.certificates: {error}") from None
 
 
-def _check(trusted: str, certificate: Path, key: Path, address: str) -> None:
-    """Let a client of this CA connect to a server with this certificate, and show the same one.
-
-    Raises:
-        RedisHaError: one of them refuses.
-    """
-    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+def _problem(trusted: str, pair: str, address: str, *, is_strict: bool = False) -> str | None:
+    """Let a client of this CA connect to a server, both with this certificate; return the error."""
+    server, client = map(ssl.SSLContext, (ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT))
+    server.verify_mode = ssl.CERT_REQUIRED
+    if is_strict:
+        client.verify_flags |= ssl.VERIFY_X509_STRICT
     try:
-        client_context(trusted)
-        client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         for context in (client, server):
             context.load_verify_locations(cadata=trusted)
-            # Without this function Python would ask for the password of the key.
-            context.load_cert_chain(certificate, key, password=lambda: "")
-        server.verify_mode = ssl.CERT_REQUIRED
+            input_files.load_chain(context, pair, password="")
         _handshake(server, client, address)
     except (ssl.SSLError, ValueError) as error:
         match = REASON.search(str(error))
-        raise RedisHaError(
-            f"access.certificates: {certificate}: {match[1].strip() if match else error}; it needs "
-            f"the key in {key.name}, the address {address}, a CA in {TRUSTED}, and to be valid for "
-            "servers and clients"
-        ) from None
+        return match[1].strip() if match else str(error)
+    return None
 
 
 def _handshake(server: ssl.SSLContext, client: ssl.SSLContext, address: str) -> None:

@@ -9,7 +9,7 @@ from typing import Self
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
-from redis_ha import __version__, state
+from redis_ha import __version__, input_files, state
 from redis_ha.cluster import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -51,8 +51,8 @@ class SavedPlan(BaseModel):
             RedisHaError: it is no plan.
         """
         try:
-            return cls.model_validate(json.loads(path.read_bytes()))
-        except (ValidationError, ValueError):
+            return cls.model_validate(json.loads(input_files.read_text(path, input_files.PLAN)))
+        except (ValidationError, ValueError, RecursionError):
             raise RedisHaError(f"{path} is no complete plan; {SAVE} writes one") from None
 
     def write(self, path: Path) -> None:

@@ -3,14 +3,13 @@
 import getpass
 import os
 import shlex
-import stat
 import sys
 from collections.abc import Callable, Mapping
 from functools import cache
 from pathlib import Path
 from threading import Lock
 
-from redis_ha import proc
+from redis_ha import input_files, proc
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.hosts import PROMPT, Hosts, read_source
 from redis_ha.text import last_line
@@ -26,8 +25,14 @@ class Passwords:
         self._settings, self._lock = settings, Lock()
         self._known: dict[str, str] = {}
 
+    def spellings(self, key: str, purpose: str) -> tuple[str, ...]:
+        """Return a password; one in a file also without spaces around it. See `get`."""
+        password = self.get(key, purpose)
+        is_file = getattr(self._settings, key).startswith("file:")
+        return input_files.spellings(password) if is_file else (password,)
+
     def get(self, key: str, purpose: str) -> str:
-        """Return a password.
+        """Return a password as its source has it.
 
         Args:
             key: its key in the table `hosts`.
@@ -69,16 +74,7 @@ def _ask(key: str, purpose: str) -> str:
 
 def _from_file(name: str) -> str:
     """Return the first line of a file that only this user can read."""
-    path = Path(name).expanduser()
-    try:
-        with path.open(encoding="utf-8") as file:
-            if stat.S_IMODE(os.fstat(file.fileno()).st_mode) & 0o077:
-                raise RedisHaError(f"others can read {path}; `chmod 600 {path}`")
-            return file.readline().rstrip("\r\n")
-    except OSError as error:
-        raise RedisHaError(f"{path}: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise RedisHaError(f"{path}: not a text file") from None
+    return input_files.read_text(Path(name).expanduser(), input_files.PASSWORDS).partition("\n")[0]
 
 
 def _from_command(command: str) -> str:

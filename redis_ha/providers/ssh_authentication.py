@@ -23,6 +23,7 @@ from paramiko import (
 from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
+from redis_ha import input_files
 from redis_ha.providers import Ssh
 from redis_ha.providers.ssh_config import HostConfig
 
@@ -56,7 +57,7 @@ def authenticate(transport: Transport, ssh: Ssh) -> None:
     if ssh.config:
         _Login(ssh, ssh.config).authenticate(transport)
     else:
-        transport.auth_publickey(ssh.user, _load_key(Path(str(ssh.key)), None))
+        transport.auth_publickey(ssh.user, _load_key(Path(str(ssh.key))))
 
 
 class _Login:
@@ -78,13 +79,14 @@ class _Login:
             fix = f"add yours to the authorized keys of {ssh.user}, or name another `hosts.key`"
             reason = "; ".join(self._unusable) or f"no key is accepted: {fix}"
             raise AuthenticationException(reason)
-        try:
-            transport.auth_password(ssh.user, self._password("password", ssh.place))
-        except AuthenticationException:
-            raise AuthenticationException("the password is refused") from None
+        for password in self._passwords("password", ssh.place):
+            with suppress(AuthenticationException):
+                transport.auth_password(ssh.user, password)
+                return
+        raise AuthenticationException("the password is refused")
 
-    def _password(self, key: str, purpose: str) -> str:
-        return self._ssh.passwords.get(key, purpose) if self._ssh.passwords else ""
+    def _passwords(self, key: str, purpose: str) -> tuple[str, ...]:
+        return self._ssh.passwords.spellings(key, purpose) if self._ssh.passwords else ()
 
     def _keys(self, in_agent: Sequence[PKey]) -> Iterator[PKey]:
         """Yield the named keys first, for servers allow few attempts; a passphrase comes last."""
@@ -95,20 +97,20 @@ class _Login:
         encrypted = []
         for path in (path for path in files if path not in {path for _, path in named}):
             try:
-                yield from self._from_file(path, None)
+                yield from self._from_file(path)
             except PasswordRequiredException:
                 encrypted.append(path)
         if not self._config.only_keys:
             yield from (key for key in in_agent if key.asbytes() not in files.values())
         for path in encrypted:
-            yield from self._from_file(path, self._password("passphrase", str(path)))
+            yield from self._from_file(path, *self._passwords("passphrase", str(path)))
 
-    def _from_file(self, path: Path, passphrase: str | None) -> Iterator[PKey]:
+    def _from_file(self, path: Path, *passphrases: str) -> Iterator[PKey]:
         try:
-            key = _load_key(path, passphrase)
+            key = _load_key(path, *passphrases)
         except PasswordRequiredException:
             raise
-        except (SSHException, OSError) as error:
+        except SSHException as error:
             if self._ssh.key:  # the inventory names it
                 raise
             self._unusable.append(str(error))
@@ -127,10 +129,17 @@ class _Login:
         yield key
 
 
+def _read(path: Path) -> str:
+    try:
+        return input_files.read_text(path, input_files.KEY)
+    except input_files.Unreadable as error:
+        raise SSHException(error) from None
+
+
 def _certified_key(path: Path) -> bytes | None:
     """Return the public key in a certificate, None if the file is none."""
-    with suppress(OSError, ValueError, UnsupportedAlgorithm):
-        found = serialization.load_ssh_public_identity(path.read_bytes().strip())
+    with suppress(SSHException, ValueError, UnsupportedAlgorithm):
+        found = serialization.load_ssh_public_identity(_read(path).strip().encode())
         if isinstance(found, serialization.SSHCertificate):
             form = (serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
             return b64decode(found.public_key().public_bytes(*form).split()[1])
@@ -140,19 +149,19 @@ def _certified_key(path: Path) -> bytes | None:
 def _public_key(path: Path) -> bytes | None:
     """Return the public key in a file or beside it, None if there is none."""
     for file in (Path(f"{path}.pub"), path):
-        with suppress(OSError, ValueError, IndexError):
-            return b64decode(file.read_bytes().split()[1], validate=True)
+        with suppress(SSHException, ValueError, IndexError):
+            return b64decode(_read(file).split()[1], validate=True)
     return None
 
 
-def _load_key(path: Path, passphrase: str | None) -> PKey:
-    """Return the private key in a file.
+def _load_key(path: Path, passphrase: str | None = None, *others: str) -> PKey:
+    """Return the private key in a file, with the first passphrase that fits.
 
     Raises:
         PasswordRequiredException: it needs a passphrase.
         SSHException: it is no private key, or has another passphrase.
     """
-    text = path.read_text(encoding="utf-8-sig", errors="replace")
+    text = _read(path)
     if PKCS8[1] in text and not passphrase:
         raise PasswordRequiredException
     with suppress(ValueError, TypeError):
@@ -165,6 +174,8 @@ def _load_key(path: Path, passphrase: str | None) -> PKey:
             raise
         except (SSHException, ValueError, IndexError):
             continue
+    if others:
+        return _load_key(path, *others)
     if passphrase:
         raise SSHException(f"{path}: wrong passphrase")
     in_agent = "; a key of a hardware token or a public key works once `ssh-add -l` lists it"

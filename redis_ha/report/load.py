@@ -12,11 +12,11 @@ from urllib.parse import quote
 from pydantic import ValidationError
 from pydantic_core import from_json
 
-from redis_ha import archive
+from redis_ha import archive, input_files
 from redis_ha.drill.record import Drill, Round, parse_drill
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
-from redis_ha.text import problem_text
+from redis_ha.text import printable, problem_text
 
 RECORDS = "failover-*.json"
 SERIES = "drill-*/*.json"
@@ -80,7 +80,8 @@ def record_files(source: Path) -> list[DrillFile]:
         raise RedisHaError(f"{source}: no such file or folder; `{CMD} failover` writes a record")
     records = [_parse_record(path, read_json(path)) for path in sorted(source.glob(RECORDS))]
     if not records:  # in the folder of a series, the names of records are free
-        contents = ((path, read_json(path)) for path in sorted(source.glob("*.json")))
+        paths = filter(_may_be_record, sorted(source.glob("*.json")))
+        contents = ((path, read_json(path)) for path in paths)
         records = [
             _parse_record(path, data)
             for path, data in contents
@@ -89,6 +90,14 @@ def record_files(source: Path) -> list[DrillFile]:
     if not records:
         raise RedisHaError(f"{source}: no recorded drills; `{CMD} failover` writes a record")
     return sorted(records, key=lambda record: _sort_key(record.drill))
+
+
+def _may_be_record(path: Path) -> bool:
+    """Say whether a file has to be read. A record has its fault near the start."""
+    if path.stat().st_size <= input_files.RECORD.limit:
+        return True
+    with path.open("rb") as file:
+        return b'"fault"' in file.read(input_files.MIB)
 
 
 def _sort_key(drill: Drill) -> tuple[object, ...]:
@@ -111,15 +120,24 @@ def newest_series(folder: Path) -> Path:
 
 
 def read_json(path: Path) -> Any:
-    """Return the content of a JSON file.
+    """Return the content of a record, with control characters escaped.
 
     Raises:
-        RedisHaError: it is not valid JSON or not valid UTF-8.
+        RedisHaError: it is too large, or no JSON.
     """
     try:
-        return from_json(path.read_bytes(), allow_inf_nan=False)
+        text = input_files.read_text(path, input_files.RECORD)
+        return _escaped(from_json(text, allow_inf_nan=False))
     except ValueError as error:
         raise damaged_file(path, str(error)) from None
+
+
+def _escaped(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {_escaped(key): _escaped(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [*map(_escaped, value)]
+    return printable(value, allowed="\n\t") if isinstance(value, str) else value
 
 
 def damaged_file(path: Path, reason: str) -> RedisHaError:

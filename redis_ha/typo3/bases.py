@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from redis_ha.errors import RedisHaError
+from redis_ha.input_files import SETTINGS, read_text
 from redis_ha.text import shorten
 
 BASE, VARIANTS, LANGUAGES = "base", "baseVariants", "languages"
@@ -81,8 +82,8 @@ def _imports(
 def _read(folder: Path, path: Path) -> yaml.MappingNode:
     name = path.relative_to(folder)
     try:
-        document = yaml.compose(path.read_text(encoding="utf-8-sig"), Loader=yaml.SafeLoader)
-    except (yaml.YAMLError, OSError, UnicodeError) as error:
+        document = yaml.compose(read_text(path, SETTINGS), Loader=yaml.SafeLoader)
+    except yaml.YAMLError as error:
         reason = shorten(" ".join(str(error).split()))
         raise RedisHaError(f"{name}: no valid YAML: {reason}") from None
     if not isinstance(document, yaml.MappingNode):

@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from redis_ha import input_files
 from redis_ha.errors import RedisHaError
 from redis_ha.text import shorten
 from redis_ha.typo3.site import RedisUse, Site
@@ -50,9 +51,9 @@ def read_variables(path: Path) -> Variables:
         RedisHaError: the file is not readable, or contains no variables.
     """
     try:
-        text = _read_text(path.read_bytes())
-    except OSError as error:
-        raise RedisHaError(f"--env {path}: {error.strerror}") from error
+        text = _read_text(path)
+    except input_files.Unreadable as error:
+        raise RedisHaError(f"--env {error}") from error
     reader = _read_data if path.suffix.lower() in DATA_FILES else _read_lines
     variables: Variables = {}
     try:
@@ -65,7 +66,8 @@ def read_variables(path: Path) -> Variables:
     return _resolve(variables, path)
 
 
-def _read_text(content: bytes) -> str:
+def _read_text(path: Path) -> str:
+    content = input_files.read_bytes(path, input_files.SETTINGS)
     encoding = next((ENCODINGS[mark] for mark in ENCODINGS if content.startswith(mark)), "utf-8")
     try:
         return content.decode(encoding)
@@ -148,7 +150,7 @@ def _decode(text: str | None) -> str | None:
 def _resolve(variables: Variables, path: Path) -> Variables:
     """Replace references to variables of the same file, and of `.env` in its folder."""
     env_file = path.with_name(".env")
-    others = dict(_read_lines(_read_text(env_file.read_bytes()))) if env_file.is_file() else {}
+    others = dict(_read_lines(_read_text(env_file))) if env_file.is_file() else {}
     known = {**variables, **others}
 
     def value(reference: re.Match[str]) -> str:
@@ -202,7 +204,7 @@ def ddev_container(folder: Path) -> Container | None:
     """Return the web container of a DDEV project, None if the folder is no such project."""
     if not (path := folder / DDEV).is_file():
         return None
-    settings = yaml.safe_load(path.read_text(encoding="utf-8-sig")) or {}
+    settings = yaml.safe_load(_read_text(path)) or {}
     name = settings.get("name") or folder.resolve().name
     return Container(f"ddev-{name}-web", DDEV_ROOT)
 

@@ -13,6 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
+from redis_ha import input_files
 from redis_ha.errors import RedisHaError
 from redis_ha.text import shorten
 from redis_ha.typo3.bases import localise_bases
@@ -60,9 +61,7 @@ class Project:
     def _read(self, name: str) -> Mapping[str, Any]:
         path = self.folder / name
         try:
-            content = json.loads(path.read_text(encoding="utf-8-sig"))
-        except OSError as error:
-            raise RedisHaError(f"{path}: {error.strerror}") from None
+            content = json.loads(input_files.read_text(path, input_files.SETTINGS))
         except ValueError as error:
             raise RedisHaError(f"{path}: no valid JSON: {shorten(str(error))}") from None
         if not isinstance(content, dict):

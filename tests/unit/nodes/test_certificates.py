@@ -29,13 +29,9 @@ def store(built: Environment) -> Store:
 def accepts(store: Store, built: Environment, name: str = "redis1", address: str = "") -> bool:
     """Say whether a node and a client of this CA accept each other's certificate."""
     node = built.node(name)
-    pair = built.folder / "pair.pem"
-    pair.write_text(store.text_for(node))
-    try:
-        own_certificates._check(store.trusted, pair, pair, address or node.address)
-    except RedisHaError:
-        return False
-    return True
+    return not own_certificates._problem(
+        store.trusted, store.text_for(node), address or node.address
+    )
 
 
 def test_nodes_get_certificates_that_clients_accept(built: Environment, store: Store) -> None:
@@ -157,7 +153,6 @@ def test_expired_certificate_is_refused(
     monkeypatch.setattr(certificates, "EARLIER", timedelta(days=2))
     store.renew(built.server_nodes)
     store.complete(built.server_nodes)
-    pair = built.folder / "pair.pem"
-    pair.write_text(store.text_for(built.node("redis1")))
-    with pytest.raises(RedisHaError, match="certificate has expired"):
-        own_certificates._check(store.trusted, pair, pair, built.node("redis1").address)
+    node = built.node("redis1")
+    problem = own_certificates._problem(store.trusted, store.text_for(node), node.address)
+    assert problem == "certificate has expired"

@@ -123,7 +123,7 @@ DAMAGES: dict[str, tuple[str, Callable[[bytes], bytes | None], str]] = {
     "incomplete evidence": (
         EVIDENCE,
         lambda content: content[:-20],
-        "damaged: Compressed data ended",
+        "damaged: Compressed file ended",
     ),
     "evidence with missing fields": (
         EVIDENCE,
