@@ -3,18 +3,19 @@
 import getpass
 import os
 import ssl
-import stat
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Any
 
+from redis_ha import input_files
 from redis_ha.cli.output import note
 from redis_ha.cli.task import masked
 from redis_ha.cluster import existing
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import RedisHaError, WrongPassword
 from redis_ha.secrets import Secrets
 
 ROLES = ("redis", "sentinel")
@@ -46,14 +47,23 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
     """Find the servers; ask for a password if one of them needs it."""
     sentinels = [existing.Endpoint.read(text) for text in servers["sentinels"].split(",")]
     users = {"redis": servers["user"], "sentinel": servers["sentinel_user"]}
-    passwords, tls = _passwords(servers["password_file"]), _tls_context(servers)
+    file, tls = servers["password_file"], _tls_context(servers)
+    passwords, *others = _passwords(file)
     while True:
         login = existing.Login(Secrets(passwords), users, tls)
         try:
             with masked(login.secrets):
                 return existing.discover(sentinels, servers["master"], login)
         except existing.PasswordNeeded as error:
+            if file and not sys.stdin.isatty():
+                line = ROLES.index(error.role) + 1
+                problem = f"asks for a password: write it in line {line} of {file}"
+                raise RedisHaError(problem, server=error.diagnosis.server) from None
             passwords[error.role] = _ask_password(error.diagnosis.server, users[error.role])
+        except WrongPassword:
+            if not others:
+                raise
+            passwords = others.pop(0)
 
 
 def _ask_password(server: str, user: str) -> str:
@@ -72,23 +82,17 @@ def _ask_password(server: str, user: str) -> str:
     )
 
 
-def _passwords(path: str) -> dict[str, str]:
-    """Return the passwords in a file, or those in environment variables.
+def _passwords(path: str) -> list[dict[str, str]]:
+    """Return the passwords in a file with each of their spellings, or those in variables.
 
     Raises:
         RedisHaError: others can read the file, or it cannot be read.
     """
     if not path:
-        return {role: os.environ.get(f"REDIS_HA_{role.upper()}_PASSWORD", "") for role in ROLES}
-    try:
-        with Path(path).open(encoding="utf-8") as file:
-            mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
-            if mode & 0o077:
-                raise RedisHaError(f"{path}: others can read it; `chmod 600 {path}`")
-            lines = [*file.read().splitlines(), "", ""]
-    except UnicodeDecodeError:
-        raise RedisHaError(f"{path}: not a text file") from None
-    return dict(zip(ROLES, lines, strict=False))
+        return [{role: os.environ.get(f"REDIS_HA_{role.upper()}_PASSWORD", "") for role in ROLES}]
+    lines = f"{input_files.read_text(Path(path), input_files.PASSWORDS)}\n".split("\n")
+    pairs = product(*map(input_files.spellings, lines[: len(ROLES)]))
+    return [dict(zip(ROLES, pair, strict=True)) for pair in pairs]
 
 
 def _tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
@@ -105,16 +109,16 @@ def _tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
         if cert or key:
             raise RedisHaError("--cert and --key: only with --tls or --ca")
         return None
-    for path in filter(None, (ca, cert, key)):
-        Path(path).open("rb").close()  # its error has the name of the file
+    trusted, *own = (input_files.read_pem(Path(name)) if name else "" for name in (ca, cert, key))
     try:
-        context = ssl.create_default_context(cafile=ca or None)
+        context = ssl.create_default_context(cadata=trusted or None)
         context.check_hostname = not ca
         if cert or key:
-            context.load_cert_chain(cert or key, key or None)
-    except ssl.SSLError as error:
+            input_files.load_chain(context, "".join(own))
+    except ssl.SSLError:
         names = ", ".join(filter(None, (ca, cert, key)))
-        raise RedisHaError(f"{names}: {error.reason or 'not a certificate in PEM form'}") from None
+        fix = "--ca takes certificates, --cert and --key a certificate and its own key"
+        raise RedisHaError(f"{names}: not usable for TLS", fix=fix) from None
     if ca:  # Python 3.13 refuses the certificates of many private CAs
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic import TypeAdapter, ValidationError
 
-from redis_ha import encryption, journal, secrets, state
+from redis_ha import encryption, input_files, journal, secrets, state
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -54,6 +54,7 @@ def take_over(environment: Environment, source: Path, key: encryption.Key) -> li
     """
     with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
         plain = Path(folder, "state.json")
+        input_files.read_bytes(source, input_files.EXPORT)  # its limit
         encryption.decrypt(source, plain, key)
         record = _parse(source, plain.read_text(encoding="utf-8"))
     names = environment.topology.name, environment.choice.name

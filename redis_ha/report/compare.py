@@ -19,6 +19,7 @@ from redis_ha.drill.evidence import SEVERITY, Evidence, Verdict, middle, worst
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Drill, FigureValue, Round
 from redis_ha.errors import RedisHaError
+from redis_ha.input_files import TooLarge
 from redis_ha.report import load, model, phrases
 from redis_ha.text import problem_text
 
@@ -281,6 +282,8 @@ def _check_round(recorded: Round, folder: Path) -> Round:
     """Return the results from evidence and history; the verdict is unknown without them."""
     try:
         return analyze(_read_evidence(recorded, folder), _read_history(recorded, folder))
+    except TooLarge:
+        raise
     except RedisHaError as error:
         return Round(verdict=Verdict.UNKNOWN, problems=(str(error),))
 

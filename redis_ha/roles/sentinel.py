@@ -8,6 +8,7 @@ from typing import Annotated, Any
 
 from pydantic import Field
 
+from redis_ha import input_files
 from redis_ha.roles import redis
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
@@ -28,7 +29,7 @@ SCRIPT_NAMES = {
 def script_text(key: str, topology: Any) -> str | None:
     """Return the text of a script, None if the inventory does not set its key."""
     path = _script_path(topology, key)
-    return path.read_text(encoding="utf-8") if path else None
+    return input_files.read_text(path, input_files.SCRIPT) if path else None
 
 
 def timeout_drop_in(topology: Any) -> str | None:
@@ -60,11 +61,11 @@ def script_contradictions(topology: Any) -> Iterator[Contradiction]:
         if not (path := _script_path(topology, key)):
             continue
         try:
-            if path.read_text(encoding="utf-8").startswith("#!"):
+            if input_files.read_text(path, input_files.SCRIPT).startswith("#!"):
                 continue
             problem = "the first line must name a program, such as `#!/bin/sh`"
-        except (OSError, UnicodeDecodeError) as error:
-            problem = getattr(error, "strerror", None) or "not a text file"
+        except input_files.Unreadable as error:
+            problem = error.reason
         yield Contradiction(f"sentinel.{key}", f"{path}: {problem}")
 
 

@@ -315,6 +315,17 @@ def test_passwords_come_from_a_private_file(servers: Servers, tmp_path: Path) ->
     assert (result.status, "others can read it" in result.error) == (2, True)
 
 
+def test_password_file_is_read_as_an_editor_saves_it(servers: Servers, tmp_path: Path) -> None:
+    words = ("status", "--sentinels", servers.plain.sentinels, "--master", "mymaster")
+    file = Path(password_file(tmp_path))
+    file.write_text(f"{PASSWORD} \r\n{SENTINEL_PASSWORD}\t", encoding="utf-16")
+    result = run(*words, "--password-file", str(file))
+    assert result.status == 0, result.err
+    file.write_text(PASSWORD, encoding="utf-8-sig")
+    result = run(*words, "--password-file", str(file))
+    assert result.error.endswith(f"asks for a password: write it in line 2 of {file}")
+
+
 def test_without_a_password_the_error_names_the_ways(servers: Servers) -> None:
     result = run("status", "--sentinels", servers.plain.sentinels)
     assert result.status == 2

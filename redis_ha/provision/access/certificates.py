@@ -20,7 +20,7 @@ from redis_ha.inventory.access import ON_NODES, Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.certificates import Store, join_authorities
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.own_certificates import read_own
+from redis_ha.nodes.own_certificates import read_own, strict_warning
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.places import CMD
 from redis_ha.provision.access import node_certificates
@@ -81,6 +81,8 @@ def install(run: ScriptRun) -> None:
     if environment.topology.table(Access).certificates == ON_NODES:
         _read_again(run, store)
         return
+    if store.own and (warning := strict_warning(store.own, environment.server_nodes)):
+        run.log(warning)
     if not run.is_check:
         wanted = join_authorities(store.complete(environment.server_nodes))
         both = join_authorities(store.trusted, wanted)
