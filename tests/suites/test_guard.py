@@ -13,7 +13,7 @@ import pytest
 
 from redis_ha.wait import now_s, pause_until, poll, wait_until
 from tests.soak.disk import Disk, read_only_configuration
-from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, Nodes, Setup, started
+from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, SENTINEL, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 from tests.suites.local_set import succeeded
 
@@ -212,6 +212,40 @@ def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, faul
     case.give_head_start(stale, complete)
     nodes.signal(SIGCONT, [complete], REDIS)
     case.write()
+    case.assert_nothing_lost()
+
+
+def test_master_wakes_up_while_sentinel_promotes_a_replica(case: Case) -> None:
+    """The other replica still follows it, and confirms writes that the promoted one lacks."""
+    nodes = case.nodes
+    nodes.signal(SIGSTOP, [case.master], REDIS)
+    wait_until(
+        lambda: any(nodes.info(name).get("role") == "master" for name in case.replicas),
+        what="Sentinel promotes a replica",
+        timeout_s=RETURNS_S,
+        interval_s=0.01,
+    )
+    nodes.signal(SIGCONT, [case.master], REDIS)
+    for _ in range(3):
+        case.writer.write_to(case.master, 100)
+    case.assert_nothing_lost()
+
+
+@pytest.mark.night
+def test_master_dies_while_the_sentinels_are_in_tilt(case: Case) -> None:
+    """Afterwards Sentinel alone finds that the replicas have been without a master for too long."""
+    nodes = case.nodes
+    nodes.signal(SIGSTOP, nodes.names, SENTINEL)
+    pause_until(now_s() + 3)
+    nodes.signal(SIGCONT, nodes.names, SENTINEL)
+    wait_until(
+        lambda: all(
+            nodes.ask(name, "INFO", role=SENTINEL)["sentinel_tilt"] for name in nodes.names
+        ),
+        what="the Sentinels are in TILT",
+        timeout_s=RETURNS_S,
+    )
+    assert case.fail_over(REDIS) != case.master
     case.assert_nothing_lost()
 
 
