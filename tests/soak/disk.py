@@ -18,6 +18,7 @@ class Disk:
     def __init__(self, nodes: Nodes, name: str) -> None:
         root = nodes.folder / name
         self.data = root / "var/lib/redis"
+        self.configuration = root / "etc/redis"
         self._append_only = self.data / "appendonlydir"
         self._notes = [root / "var/lib/redis-ha" / note for note in NOTES]
 

@@ -1,5 +1,7 @@
 """The steps of a sequence. Each one works in every state, if only by doing nothing."""
 
+import re
+import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from signal import SIGCONT, SIGSTOP
@@ -8,7 +10,7 @@ from tempfile import TemporaryDirectory
 from redis_ha.wait import now_s, pause_until, poll
 from tests.soak.disk import Disk, read_only_configuration
 from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, MASTER_NAME, REDIS, SENTINEL
-from tests.soak.trial import Trial
+from tests.soak.trial import Trial, Violation
 
 Action = Callable[[Trial, list[str]], object]
 """Gets the nodes that the target of the step names."""
@@ -185,6 +187,39 @@ def cut(trial: Trial, name: str, disk: Disk) -> None:
     disk.cut(trial.writer.sent_since(now_s() - 10))
 
 
+def edit_configuration(role: str, edit: Callable[[str], str | None]) -> Action:
+    """Kill a server, and change its file; None deletes it. It may not start before `up`."""
+
+    def action(trial: Trial, names: list[str]) -> None:
+        stop(role)(trial, names)
+        for name in trial.disks.keys() & names:
+            path = trial.disks[name].configuration / f"{role}.conf"
+            if path.exists() and (text := edit(path.read_text())) is not None:
+                path.write_text(text)
+            else:
+                path.unlink(missing_ok=True)
+        trial.nodes.start(names, role)
+
+    return action
+
+
+def double_replicas(text: str) -> str:
+    return re.sub(r"sentinel known-replica .*\n", r"\g<0>\g<0>", text)
+
+
+def lose_state(trial: Trial, _: list[str]) -> None:
+    """Remove the passwords and certificates of a running set from this machine, and recover."""
+    trial.check_up()
+    folder = trial.nodes.folder
+    for name in ("secrets.json", "identity", "users", "tls"):
+        (folder / name).unlink(missing_ok=True)
+    shutil.rmtree(folder / "certificates", ignore_errors=True)
+    if trial.apply_inventory("up").status != 2:
+        raise Violation("`up` changes the servers of another state folder", "it did not refuse")
+    if (result := trial.run("secrets.recover")).status:
+        raise Violation("`secrets.recover` does not end the state", result.err)
+
+
 def unwritable(action: Action) -> Action:
     """Take a step while no server can write its configuration."""
 
@@ -216,6 +251,9 @@ def without_writer(action: Action) -> Action:
 COMMANDS = {
     "up": Step(up, weight=2),
     "status": Step(lambda trial, _: trial.check_healthy(), weight=3),
+    "follow-status": Step(lambda trial, _: trial.check_advice("status"), weight=3),
+    "follow-doctor": Step(lambda trial, _: trial.check_advice("doctor")),
+    "lose-state": Step(lose_state),
     "down-up": Step(in_turn(command("down"), up)),
     "down-boot": Step(in_turn(command("down"), boot_all)),
     "provision": Step(lambda trial, _: trial.apply_inventory("provision")),
@@ -254,6 +292,9 @@ FILES = {
     "older-data": Step(damage(older_data), SINGLE, weight=2),
     "older-disk": Step(damage(older_disk, with_note=True), SINGLE),
     "cut": Step(damage(cut), SINGLE, weight=2),
+    "no-redis-conf": Step(edit_configuration(REDIS, lambda _: None), SINGLE),
+    "no-sentinel-conf": Step(edit_configuration(SENTINEL, lambda _: None), ANY),
+    "doubled-replicas": Step(edit_configuration(SENTINEL, double_replicas), ANY),
     "unsaved-failover": Step(unwritable(in_turn(stop(REDIS), wait, write)), (MASTER,)),
 }
 BY_HAND = {

@@ -69,6 +69,13 @@ def test_up_may_not_ask_about_a_whole_set(trial: Trial, monkeypatch: pytest.Monk
         trial.check_up()
 
 
+def test_advised_command_must_not_refuse(trial: Trial, monkeypatch: pytest.MonkeyPatch) -> None:
+    results = {"status": Result(1, "`./inv heal` repairs it", ""), "heal": Result(2, "", "no")}
+    monkeypatch.setattr(Nodes, "run", lambda _, task, *__: results[task])
+    with pytest.raises(Violation, match="the advice does not work: heal"):
+        trial.check_advice("status")
+
+
 def test_healthy_is_not_true_if_no_master_follows(
     trial: Trial, monkeypatch: pytest.MonkeyPatch
 ) -> None:

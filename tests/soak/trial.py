@@ -1,5 +1,6 @@
 """A running sequence: the three checks, and the exceptions that its faults earn."""
 
+import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
@@ -13,6 +14,8 @@ from tests.soak.nodes import MACHINE, REDIS, Nodes, Setup
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 
 QUESTION, ACKNOWLEDGE = "--data-from", "--acknowledge"
+ADVICE = re.compile(r"`\./inv ((?:up|provision|heal|restart|switchover)[^`]*)`")
+"""A command that `status` or `doctor` advises, and that changes the set."""
 
 
 class Violation(Exception):
@@ -104,6 +107,20 @@ class Trial:
         if result.status:
             raise Violation("`up` does not end the state", _last_lines(result))
         self.damaged.clear()
+
+    def check_advice(self, task: str) -> None:
+        """Check that the first command that `status` or `doctor` advises works in this state."""
+        self.nodes.signal(SIGCONT, self.nodes.setup.machines, *MACHINE)
+        result = self.run(task, "--json")
+        if not result.status or not (advice := ADVICE.search(result.out + result.err)):
+            return
+        command, *words = advice[1].split()
+        if command == "up":
+            self.check_up()
+            return
+        run = self.apply_inventory if command == "provision" else self.run
+        if (result := run(command, *words)).status == 2:
+            raise Violation("the advice does not work", f"{advice[1]}: {_last_lines(result)}")
 
     def check_whole(self, timeout_s: float = RETURNS_S) -> None:
         """Check that `status` is healthy after `up`, once an operator has acknowledged alarms."""
