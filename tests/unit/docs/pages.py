@@ -50,6 +50,10 @@ class Page:
         lines = [line for line in table.splitlines()[2:] if line.startswith("|")]
         return [[cell.strip() for cell in CELLS.split(line.strip("|"))] for line in lines]
 
+    def names(self, first: str) -> list[str]:
+        """Return the names between backticks in the first column of that table."""
+        return [name for row in self.rows(first) for name in re.findall(r"`(\w+)`", row[0])]
+
 
 def page(name: str) -> Page:
     """Return the page at a path inside the checkout."""

@@ -14,6 +14,7 @@ from redis_ha.cli import namespace
 from redis_ha.faults import FAULTS, planned, processes
 from redis_ha.inventory import INVENTORIES, NodeSpec
 from redis_ha.inventory.model import tables
+from redis_ha.monitor.metrics import METRICS
 from redis_ha.templates import PROJECT
 from tests.unit.docs.pages import Page, page, pages
 
@@ -170,8 +171,7 @@ def test_the_inventories_that_ship_are_described() -> None:
 
 
 def test_every_environment_variable_is_documented() -> None:
-    rows = page("docs/configuration.md").rows("variable")
-    described = {name for row in rows for name in re.findall(r"`(\w+)`", row[0])}
+    described = set(page("docs/configuration.md").names("variable"))
     assert set(OURS.findall(sources())) - INTERNAL <= described
 
 
@@ -201,3 +201,10 @@ def test_every_page_is_listed() -> None:
     assert unlisted(Page("README.md", "[a](docs/a.md)"), ["docs/a.md", "docs/b.md"]) == [
         "docs/b.md"
     ]
+
+
+def test_monitoring_page_has_every_metric_and_alert() -> None:
+    document, rules = page("docs/monitoring.md"), (PROJECT / "files/monitor/alerts.yml").read_text()
+    assert document.names("metric") == list(METRICS)
+    alerts = re.findall(r"alert: (\w+).*?severity: (\w+)", rules, re.DOTALL)
+    assert [(row[0].strip("`"), row[1]) for row in document.rows("alert")] == alerts

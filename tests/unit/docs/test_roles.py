@@ -19,14 +19,9 @@ CAPABILITY = re.compile(r'capability\("([\w/]+)", [^,]+, "(\w+)"\)')
 ROLES = page("docs/architecture.md")
 
 
-def described(written: Page, header: str) -> list[str]:
-    """Return the names in the first column of a table."""
-    return [name for row in written.rows(header) for name in re.findall(r"`(\w+)`", row[0])]
-
-
 @pytest.mark.parametrize("kind", [Role, File, Process, Connection])
 def test_the_page_has_every_field(kind: Any) -> None:
-    assert described(ROLES, f"field of `{kind.__name__}`") == [field.name for field in fields(kind)]
+    assert ROLES.names(f"field of `{kind.__name__}`") == [field.name for field in fields(kind)]
 
 
 def offered(written: Page) -> set[tuple[str, str]]:
@@ -54,4 +49,4 @@ def test_the_page_has_present_import_paths() -> None:
 def test_undocumented_part_of_a_role_is_reported() -> None:
     written = Page("a.md", "# A\n\n| in the folder | name |\n|---|---|\n| `cli` | `TASKS`, `X` |\n")
     assert offered(written) == {("cli", "TASKS"), ("cli", "X")}
-    assert described(written, "in the folder") == ["cli"]
+    assert written.names("in the folder") == ["cli"]
