@@ -1,15 +1,12 @@
 """A Redis environment for TYPO3 that is created, broken on purpose and measured."""
 
-from pathlib import Path
-
 __version__ = "0.1.0"
 """The last release; the TYPO3 extension has this number too."""
 COMMIT = "%ct %H %(describe:tags=true,match=v*)"
 """The format of time, hash and tag, here and in `.git_archival.txt`."""
-_ROOT = Path(__file__).parent.parent
 
 
-def source_version(root: Path = _ROOT) -> str:
+def source_version(root: str = "") -> str:
     """Return the version of a checkout or of a `git archive`; a package is built with it.
 
     It grows with the time of the commit, because a shallow clone can count no commits. Only the
@@ -24,17 +21,19 @@ def source_version(root: Path = _ROOT) -> str:
     return f"{__version__}.post{stamp}+g{commit[:9]}"
 
 
-def _commit(root: Path) -> str:
+def _commit(root: str) -> str:
     """Return time, hash and tag of the commit. `git archive` writes them into a file."""
     import subprocess
     from contextlib import suppress
+    from pathlib import Path
 
+    folder = Path(root) if root else Path(__file__).parent.parent
     with suppress(OSError):  # no such file, or no git
-        text = (root / ".git_archival.txt").read_text(encoding="utf-8").strip()
+        text = (folder / ".git_archival.txt").read_text(encoding="utf-8").strip()
         if not text.startswith("$"):
             return text
-        if (root / ".git").exists():  # otherwise git would find a repository further up
+        if (folder / ".git").exists():  # otherwise git would find a repository further up
             words = ("log", "-1", "--no-show-signature", f"--format={COMMIT}")
-            command = ("git", "-C", str(root), *words)
+            command = ("git", "-C", str(folder), *words)
             return subprocess.run(command, capture_output=True, text=True, check=False).stdout
     return ""

@@ -39,11 +39,11 @@ def test_the_project_has_the_file_for_archives() -> None:
 
 
 def test_only_the_tagged_commit_has_the_number_of_the_release(checkout: Path) -> None:
-    assert source_version(checkout).startswith(f"{__version__}.post20300102030405+g")
+    assert source_version(str(checkout)).startswith(f"{__version__}.post20300102030405+g")
     git(checkout, "tag", f"v{__version__}")
-    assert source_version(checkout) == __version__
+    assert source_version(str(checkout)) == __version__
     git(checkout, "commit", "--allow-empty", "-m", "second", date=SECOND)
-    assert source_version(checkout).startswith(f"{__version__}.post20300102030406+g")
+    assert source_version(str(checkout)).startswith(f"{__version__}.post20300102030406+g")
 
 
 def test_a_shallow_clone_and_an_archive_have_the_same_version(
@@ -53,7 +53,7 @@ def test_a_shallow_clone_and_an_archive_have_the_same_version(
     git(tmp_path, "clone", "--depth=1", "--no-tags", checkout.as_uri(), "shallow")
     git(checkout, "archive", "--output", tmp_path / "source.zip", "HEAD")
     shutil.unpack_archive(tmp_path / "source.zip", tmp_path / "archive")
-    versions = {source_version(tmp_path / name) for name in ("checkout", "shallow", "archive")}
+    versions = {source_version(str(tmp_path / name)) for name in ("checkout", "shallow", "archive")}
     assert len(versions) == 1
     assert versions != {__version__}
 
@@ -61,6 +61,6 @@ def test_a_shallow_clone_and_an_archive_have_the_same_version(
 def test_a_plain_copy_has_the_release_also_inside_another_repository(checkout: Path) -> None:
     copy = checkout / "vendor"
     copy.mkdir()
-    assert source_version(copy) == __version__
+    assert source_version(str(copy)) == __version__
     shutil.copy(checkout / ".git_archival.txt", copy)
-    assert source_version(copy) == __version__
+    assert source_version(str(copy)) == __version__
