@@ -81,6 +81,12 @@ def test_extension_has_the_same_bytes_as_from_a_checkout(redis_ha: Command, tmp_
     assert (tmp_path / result.out.strip()).read_bytes() == expected
 
 
+def test_alert_rules_and_dashboard_are_written(redis_ha: Command, tmp_path: Path) -> None:
+    rules, dashboard = redis_ha("monitor.rules").out.splitlines()
+    assert "RedisHaNoFailover" in (tmp_path / rules).read_text()
+    assert "redis_ha_failover_ready" in (tmp_path / dashboard).read_text()
+
+
 def test_up_and_down_work_in_an_empty_folder(
     redis_ha: Command, inventory: Path, installed: Installation, tmp_path: Path
 ) -> None:
