@@ -1,7 +1,7 @@
 """The identity of an environment: a random name in its state folder and on its server nodes.
 
-It changes with the passwords and with the CA, and the folder keeps the earlier names. So a copy of
-the folder from before such a change does not know the name on the nodes.
+It changes with the passwords, the users and TLS, and the folder keeps the earlier names. So a copy
+of the folder from before such a change does not know the name on the nodes.
 """
 
 from __future__ import annotations

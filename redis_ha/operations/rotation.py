@@ -108,7 +108,7 @@ def rotate(
     started = {*environment.secrets.rotating}
     if finish and not (started >= {*_secrets_of(only)} if only else started):
         raise NotApplicable(f"--finish: no rotation of {only or 'a password'} has begun")
-    if started:
+    if started and not only:
         log(f"continues the rotation of {', '.join(_users_of(environment, started))}")
     selected = [only] if only else [] if started else user_names(environment)
     names = [name for user in selected for name in _secrets_of(user) if name not in started]
@@ -121,11 +121,10 @@ def rotate(
     start_s = now_s()
     environment.reload_secrets()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
-    changing = _users_of(environment, {*environment.secrets.rotating})
-    forced = ([only] if only else changing) if finish else []
-    waiting = _of_services(environment, [user for user in changing if user not in forced])
+    changing = [only] if only else _users_of(environment, {*environment.secrets.rotating})
+    waiting = {} if finish else _of_services(environment, changing)
     tried = [user for user in changing if user not in waiting]
-    waiting |= _Trial(environment, tried, forced, start_s, log).run()
+    waiting |= _Trial(environment, tried, start_s, log).run(is_final=finish)
     done = tuple(user for user in changing if user not in waiting)
     secrets.end_rotation(environment.folder, [name for user in done for name in _secrets_of(user)])
     environment.reload_secrets()
@@ -205,36 +204,33 @@ class _Trial:
     """All servers refuse the old passwords, unless a client still uses one.
 
     Args:
-        forced: users whose old passwords stay removed in any case.
         start_s: when the nodes began to get the new passwords.
     """
 
     def __init__(
-        self,
-        environment: Environment,
-        selected: Sequence[str],
-        forced: Sequence[str],
-        start_s: float,
-        log: Log,
+        self, environment: Environment, selected: Sequence[str], start_s: float, log: Log
     ) -> None:
         self._accounts, self._selected = environment.accounts, selected
         # This tool logs in with the new password from here on.
         self._environment = environment.with_secrets(environment.secrets.without_old())
         self._start_s, self._log = start_s, log
         self._servers = all_servers(environment)
-        self._watched = {*selected} - {*forced}
         self._waiting: dict[str, list[str]] = {}
         self._absent: set[tuple[str, str]] = set()
 
-    def run(self) -> dict[str, list[str]]:
-        """Return the users whose old password is in use, each with the addresses of its clients."""
+    def run(self, *, is_final: bool) -> dict[str, list[str]]:
+        """Return the users whose old password is in use, each with the addresses of its clients.
+
+        Args:
+            is_final: no old password is accepted again.
+        """
         self._trial_s = now_s()
         try:
             self._set_old(self._selected, is_valid=False)
             self._close_old_logins()
-            if self._watched:
+            if not is_final:
                 poll(self._look, accept=lambda _: False, timeout_s=WATCH_S, interval_s=POLL_S)
-            self._keep(self._absent, "did not connect again, and may still have")
+                self._keep(self._absent, "did not connect again, and may still have")
         except BaseException:
             self._set_old(self._selected, is_valid=True)
             raise
@@ -254,7 +250,7 @@ class _Trial:
     def _keep(self, logins: Logins, reason: str) -> None:
         """Accept the old passwords of these users again."""
         for user, address in sorted(logins):
-            if user not in self._watched or address in self._waiting.get(user, ()):
+            if user not in self._selected or address in self._waiting.get(user, ()):
                 continue
             if user not in self._waiting:
                 self._set_old([user], is_valid=True)

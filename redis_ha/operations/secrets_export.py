@@ -76,8 +76,9 @@ def _read(folder: Path) -> Iterator[tuple[str, str]]:
     """Yield the files of an environment by their path in its folder."""
     for path in sorted(folder.rglob("*")):
         name = path.relative_to(folder)
-        is_hidden = any(part.startswith(".") for part in name.parts)
-        if path.is_file() and name.parts[0] not in OF_THIS_MACHINE and not is_hidden:
+        # `secrets.recover` keeps replaced files, which may belong to other servers.
+        is_private = any(part.startswith(".") or ".replaced-" in part for part in name.parts)
+        if path.is_file() and name.parts[0] not in OF_THIS_MACHINE and not is_private:
             yield name.as_posix(), path.read_text(encoding="utf-8")
 
 

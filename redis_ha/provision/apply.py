@@ -105,9 +105,7 @@ def provision(
         may_evict=may_evict,
         data_from=data_from,
     )
-    identities = identity.require_own(environment) if run.has_servers else {}
-    if not is_check:
-        environment.secrets.save(environment.folder)
+    identities = _own_nodes(run)
     is_complete = {*plan.available_roles(environment)} <= {*roles}
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
@@ -138,6 +136,21 @@ def _check_request(
             plan.confirm_impact(environment, role, confirm)
     tls.require_support(environment)
     machines.require_checked(environment)
+
+
+def _own_nodes(run: ScriptRun) -> dict[str, str]:
+    """Refuse servers of another state folder, and save new passwords; return the identities."""
+    environment = run.environment
+    has_new_passwords = bool(environment.secrets.unsaved)
+    if not (run.has_servers or has_new_passwords):
+        return {}
+    identities = identity.require_own(environment)
+    phases = environment.phase, environment.tls.phase
+    is_changing = phases != (users.next_phase(environment), environment.next_tls)
+    if (has_new_passwords or is_changing) and not run.is_check:
+        environment.secrets.save(environment.folder)
+        identity.renew(environment.folder, identities.values())
+    return identities
 
 
 def _read_cluster(run: ScriptRun, snapshot: Snapshot | None) -> Snapshot:

@@ -37,6 +37,7 @@ def environment(folder: Path, provider: str = "docker", **passwords: str) -> Env
         (folder / "applied.json").write_text("{}")
         (folder / "id_ed25519").write_text("a key")
         (folder / "lock").touch()
+        (folder / "secrets.json.replaced-2026-01-01-000000").write_text("{}")
         (folder / "certificates").mkdir()
         (folder / "certificates" / "redis1.pem").write_text("a certificate")
     return built

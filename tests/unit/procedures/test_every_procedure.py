@@ -159,6 +159,7 @@ def test_check_changes_nothing(empty, procedure):
         empty.load(start)
         if number:
             interrupt(empty, procedure, number)
+        assert empty.environment.nodes  # the fake creates its machines with them
         before = everything(empty)
         procedure.check(empty)
         assert everything(empty) == before

@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha import secrets
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access
+from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes import audit, identity
 from redis_ha.operations import lifecycle, rotation, secrets_recovery
 from redis_ha.operations.secrets_recovery import Recovery
@@ -106,9 +106,19 @@ def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
     assert identities(fake) == {name} == {(folder_of(fake) / identity.FILE).read_text()}
 
 
-def test_copy_from_before_a_rotation_reads_and_does_not_bring_the_old_password_back(fake):
-    *_, copy = fake.save()
+def rotate(fake):
     rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
+
+
+def add_user(fake):
+    fake.change(Access(users=(ApplicationUser(name="shop"),)))
+    fake.provision()
+
+
+@pytest.mark.parametrize("change", [rotate, add_user])
+def test_copy_from_before_a_new_password_reads_and_does_not_replace_it(fake, change):
+    *_, copy = fake.save()
+    change(fake)
     fake.load((*fake.save()[:3], copy))
     identity.require_own(fake.environment, is_reading=True)
     with pytest.raises(RedisHaError, match=FOREIGN):
@@ -139,10 +149,12 @@ def test_recovery_locks_out_no_client(empty):
     assert fake.events == []
 
 
+@pytest.mark.long
 def test_rotation_removes_the_lost_passwords(fake):
     lost = fake.environment.secrets["user_app"]
     lose_folder(fake)
     recover(fake)
+    assert rotation.rotate(fake.environment, "backup", fake.on_step, fake.log).done == ("backup",)
     assert fake.master.users["app"].accepts(lost)
     assert "app" in rotation.rotate(fake.environment, "", fake.on_step, fake.log).done
     assert not any(server.users["app"].accepts(lost) for server in fake.world.servers())
