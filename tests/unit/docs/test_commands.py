@@ -21,6 +21,7 @@ OF_OTHERS = {
     "--keep": "tests/suites",
     "--shrink-minutes": "tests/soak",
     "--checkout": "tests/soak",
+    "--handover": "tests/soak",
     "--upgrade": "requirements/lock.sh",
     "--root": "provision/",
     "--no-recreate": "docker compose",
