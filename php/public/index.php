@@ -58,8 +58,8 @@ JSON.</p></noscript>
 <th scope="col">without a good answer on this page</th></tr></thead>
 <tbody></tbody>
 </table>
-<p class="quiet" id="unchanged">None since PHP started on this node. <code>./inv switchover</code> or
-<code>./inv failover</code> changes the master.</p>
+<p class="quiet" id="unchanged">None since the proxy started on this node. The tasks <code>switchover</code> and
+<code>failover</code> change the master.</p>
 </section>
 </main>
 </body>

@@ -46,12 +46,13 @@ def status_page(
     rows.writerow(COLUMNS)
     rows.writerow(("clients", "FRONTEND", "OPEN", "", "", "", ""))
     for node in NODES:
-        status, check = ("UP", "L7OK") if node == master else ("DOWN", "L7STS")
-        rows.writerow(("redis", node, status, "0", "75", check, ""))
+        rows.writerow(("redis", node, "UP" if node == master else "DOWN", "0", "75", "", ""))
     rows.writerow(("redis", "hold", "UP", "1", "80", "L7OK", ""))
     for node in NODES:
-        status = "UP" if node in writable else "DOWN"
-        check = "* L4TOUT" if node in unreachable else "L7OK"
+        status, check = ("UP", "L7OK") if node == master else ("DOWN", "L7RSP")
+        if node != master and node in writable:
+            check = "L7STS"
+        check = "* L4TOUT" if node in unreachable else check
         rows.writerow((f"master_{node}", node, status, "0", "9", check, ""))
         for sentinel, vote in votes.items():
             result = ("UP", "L7OK", "") if vote == node else ("DOWN", "L7RSP", MISMATCH)
@@ -90,11 +91,13 @@ REASONS = {
         status_page({name: name for name in NODES})
     ),
     "No majority of Sentinels is left: 1 of 3 answers this node, 2 have to agree. Until then the "
-    "proxy has no master. `./inv status` shows what helps.": status_page(
+    "proxy has no master. The task `status` shows what helps.": status_page(
         UNANIMOUS, ("redis1",), silent=("redis2", "redis3")
     ),
     "No majority of Sentinels is left: 0 of 3 answer this node, 2 have to agree. Until then the "
-    "proxy has no master. `./inv status` shows what helps.": status_page(UNANIMOUS, silent=NODES),
+    "proxy has no master. The task `status` shows what helps.": status_page(
+        UNANIMOUS, silent=NODES
+    ),
     "3 of 3 Sentinels name redis1, but this node cannot connect to it.": status_page(
         UNANIMOUS, unreachable=("redis1",)
     ),
@@ -129,7 +132,7 @@ def test_state_without_proxy_and_redis_has_a_reason(tmp_path: Path) -> None:
     assert "a-password" not in result.stdout + result.stderr
 
 
-def record(*masters: tuple[str, float, float | None]) -> Any:
+def record(*masters: tuple[Any, ...]) -> Any:
     """Record masters with the time of the request and the time of the change."""
     return run_php("changes.php", json.dumps(masters), "-d", "apc.enable_cli=1")
 
@@ -137,6 +140,22 @@ def record(*masters: tuple[str, float, float | None]) -> Any:
 def test_first_master_is_no_change() -> None:
     result = record(("redis1", 10, 3), ("redis1", 11, 4), ("redis2", 12, 11.5))
     assert result == {"list": [{"at": 11.5, "from": "redis1", "to": "redis2"}], "since": 11.5}
+
+
+def test_former_masters_are_the_nodes_that_went_down_after_the_start() -> None:
+    page = status_page(UNANIMOUS, master="redis1").replace("redis2,DOWN,0,75", "redis2,DOWN,0,30")
+    assert run_php("status.php", f"{page}starting,checks,DOWN,0,75,,\n")["former"] == {"redis2": 30}
+
+
+def test_change_that_no_browser_has_watched_is_listed_once() -> None:
+    former = {"redis1": 97}
+    result = record(("redis2", 200, 100, former), ("redis2", 201, 101, former))
+    assert result == {"list": [{"at": 100, "from": "redis1", "to": "redis2"}], "since": 100}
+
+
+def test_unwatched_return_of_the_same_master_is_a_change() -> None:
+    changes = record(("redis1", 10, 3), ("redis1", 200, 100, {"redis2": 97}))["list"]
+    assert changes == [{"at": 100, "from": "redis2", "to": "redis1"}]
 
 
 def test_time_of_the_same_master_stays() -> None:

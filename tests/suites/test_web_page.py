@@ -129,7 +129,7 @@ def test_the_status_page_reports_a_missing_majority_of_sentinels(
                 node_.units.kill(sentinel.name)
         text = page.locator("#where")
         expect(text).to_contain_text("No majority of Sentinels is left: 1 of 3", timeout=20_000)
-        expect(text).to_contain_text("`./inv status` shows what helps")
+        expect(text).to_contain_text("The task `status` shows what helps")
         expect(page.locator("#master")).to_contain_text("No master for")
         browser.picture(page, f"web-page-{environment.choice.name}-no-majority", whole=True)
         stack.close()

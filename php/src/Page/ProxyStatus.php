@@ -13,6 +13,7 @@ final class ProxyStatus
     private const CLIENTS = 'redis';
     private const STARTING = 'starting';
     private const ANSWERED = ['L7OK', 'L7RSP'];
+    private const NOT_CHOSEN = 'L7STS'; // a master that takes writes, and does not get the clients
     private const NO_CONNECTION = 'L4'; // L4CON and L4TOUT
 
     /**
@@ -23,6 +24,7 @@ final class ProxyStatus
      * @param ?string $master the node that gets the clients' connections
      * @param ?int $masterForS how long it has done so, in seconds
      * @param bool $isStarting whether connections wait for the first health checks, as after a reload
+     * @param array<string, int> $formerMasters the seconds since each other node lost the clients, the newest first
      */
     private function __construct(
         private readonly array $votes,
@@ -32,6 +34,7 @@ final class ProxyStatus
         public readonly ?string $master,
         public readonly ?int $masterForS,
         private readonly bool $isStarting,
+        public readonly array $formerMasters,
     ) {
     }
 
@@ -50,7 +53,8 @@ final class ProxyStatus
         $votes = $answering = $writable = $unreachable = [];
         $master = $masterForS = null;
         $isStarting = false;
-        foreach (self::servers($csv) as $row) {
+        $rows = [...self::servers($csv)];
+        foreach ($rows as $row) {
             [$backend, $server] = [$row['# pxname'], $row['svname']];
             $isUp = str_starts_with($row['status'], 'UP');
             $check = ltrim($row['check_status'], '* ');
@@ -60,7 +64,7 @@ final class ProxyStatus
                     $answering[$server] = $server;
                 }
             } elseif (str_starts_with($backend, self::MASTER_CHECKS)) {
-                if ($isUp) {
+                if ($isUp || $check === self::NOT_CHOSEN) {
                     $writable[] = $server;
                 }
                 if (str_starts_with($check, self::NO_CONNECTION)) {
@@ -73,9 +77,39 @@ final class ProxyStatus
             }
         }
 
-        return $votes === []
-            ? null
-            : new self($votes, array_values($answering), $writable, $unreachable, $master, $masterForS, $isStarting);
+        if ($votes === []) {
+            return null;
+        }
+        $former = array_intersect_key(self::formerMasters($rows), $votes);
+
+        return new self(
+            $votes,
+            array_values($answering),
+            $writable,
+            $unreachable,
+            $master,
+            $masterForS,
+            $isStarting,
+            $former,
+        );
+    }
+
+    /**
+     * @param list<array<string, string>> $rows
+     * @return array<string, int> nodes that never had the clients have been down since the first checks
+     */
+    private static function formerMasters(array $rows): array
+    {
+        $runsForS = (int) (array_column($rows, 'lastchg', '# pxname')[self::STARTING] ?? 0);
+        $former = [];
+        foreach ($rows as $row) {
+            if ($row['# pxname'] === self::CLIENTS && $row['status'] === 'DOWN' && (int) $row['lastchg'] < $runsForS) {
+                $former[$row['svname']] = (int) $row['lastchg'];
+            }
+        }
+        asort($former);
+
+        return $former;
     }
 
     /** Say whether a new connection may reach a master, now or as soon as the health checks have ended. */
@@ -130,7 +164,7 @@ final class ProxyStatus
 
         return "No majority of Sentinels is left: {$answering} of {$this->all()} {$verb} this node, "
             . "{$this->majority()} have to agree. Until then the proxy has no master. "
-            . '`./inv status` shows what helps.';
+            . 'The task `status` shows what helps.';
     }
 
     /** @return array<string, int> how many Sentinels name each node */

@@ -36,7 +36,8 @@ final class State
             return self::unavailable($settings, $proxy, $master, $reason);
         }
         $since = $proxy?->master === $master->name ? round($now - $proxy->masterForS, 3) : null;
-        MasterChanges::record($master->name, $now, $since);
+        $former = $since === null ? [] : array_map(static fn (int $s): float => $now - $s, $proxy->formerMasters);
+        MasterChanges::record($master->name, $now, $since, $former);
 
         return new self(200, [
             'now' => microtime(true),

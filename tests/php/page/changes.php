@@ -1,6 +1,6 @@
 <?php
 
-/* Records masters from standard input, [[MASTER, TIME, SINCE], …], and prints the changes. */
+/* Records masters from standard input, [[MASTER, TIME, SINCE, FORMER], …], and prints the changes. */
 
 declare(strict_types=1);
 
@@ -9,7 +9,8 @@ use RedisHa\Page\MasterChanges;
 require dirname(__DIR__, 3) . '/php/autoload.php';
 
 $records = json_decode((string) stream_get_contents(STDIN), true, flags: JSON_THROW_ON_ERROR);
-foreach ($records as [$master, $time, $since]) {
-    MasterChanges::record($master, $time, $since);
+foreach ($records as $record) {
+    $master = $record[0];
+    MasterChanges::record(...$record);
 }
 echo json_encode(['list' => MasterChanges::all(), 'since' => MasterChanges::since($master)], JSON_THROW_ON_ERROR);

@@ -12,6 +12,7 @@ $status = ProxyStatus::parse((string) stream_get_contents(STDIN));
 echo json_encode($status === null ? null : [
     'master' => $status->master,
     'for' => $status->masterForS,
+    'former' => (object) $status->formerMasters,
     'may_have_master' => $status->mayHaveMaster(),
     'sentinels' => $status->sentinels(),
     'reason' => $status->reason(),
