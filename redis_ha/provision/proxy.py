@@ -10,19 +10,21 @@ from redis_ha.services import proxy
 from redis_ha.tool import locate
 
 TIMES = {
-    "named_ms": 100,
-    "able_ms": 25,
-    "check_ms": 25,
+    "named_ms": 150,
+    "unnamed_ms": 125,
+    "able_ms": 50,
+    "unable_ms": 100,
     "again_ms": 10,
     "answer_ms": 180,
-    "retry_ms": 100,
+    "retry_ms": 50,
     "start_ms": 500,
 }
 """The times of checks and connections.
 
 named_ms, able_ms: the check interval of a Sentinel that names this node as master, and of a Redis
-    that is master. HAProxy also ends the handshake of a check after this time.
-check_ms: that of all other checks. Connections wait for the first answer that names a new master.
+    that gets the clients. HAProxy also ends the handshake of a check after this time.
+unnamed_ms, unable_ms: those of the others. After a failover, connections wait for both in turn, and
+    then for their next retry. An idle proxy does nothing but these checks.
 again_ms: the check interval after a wrong or late answer. Two in a row count, because one may be
     late on a busy machine, and connections are closed for it.
 answer_ms: the timeout of a check. A hung server is detected after about 0.4 s. With 120 ms, a
@@ -34,16 +36,15 @@ start_ms: the time until the first checks have ended, including that of a server
 """
 TLS_TIMES = {
     "named_ms": 500,
+    "unnamed_ms": 250,
     "able_ms": 500,
-    "check_ms": 100,
+    "unable_ms": 100,
     "again_ms": 50,
     "answer_ms": 500,
     "retry_ms": 250,
     "start_ms": 1000,
 }
 """The same with TLS: each check is a new connection, which costs seven times as much."""
-OWN_MS, OWN_AGAIN_MS = 15, 5
-"""The intervals at which the proxy checks its own result."""
 HOLD_MS = 250
 OLD_WORKER_MS = 1000
 """How long connections remain open after a reload."""
@@ -72,7 +73,6 @@ def variables(
     sockets = SOCKETS if node.is_machine else SOCKETS_IN_FOLDER
     kinds = proxy.kinds(environment.tls)
     times = TLS_TIMES if environment.tls.is_used else TIMES
-    names = [f"{redis.name}{kind['suffix']}" for redis in environment.redis_nodes for kind in kinds]
     return {
         "listen": proxy.address(node),
         "nodes": [
@@ -84,14 +84,10 @@ def variables(
         "majority": proxy.majority(topology),
         "fatal": proxy.critical_nodes(topology),
         "way_out": "a third machine with a Sentinel is the way out",
-        # One socket for each node, which answers whether it is master; "" is for any node.
-        "check_sockets": {"": f"{sockets}is_any.sock"}
-        | {name: f"{sockets}is_{name}.sock" for name in names},
+        "check_socket": f"{sockets}is_any.sock",
         "takes_writes": takes_writes(topology.redis.min_replicas_to_write),
         "is_full": IS_FULL,
         **times,
-        "own_ms": OWN_MS,
-        "own_again_ms": OWN_AGAIN_MS,
         "old_worker_ms": OLD_WORKER_MS,
         "grace_s": f"{grace_s:g}",
         "hold_ms": HOLD_MS,

@@ -27,7 +27,8 @@ MAX_HOLD_S = 15.0
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
 """The timeout for the status page on a busy machine."""
-
+NOT_CHOSEN = "L7STS"
+"""The status of the check of a master that takes writes, and does not get the clients."""
 
 TLS_SUFFIX = "_tls"
 """During a change to TLS or back the proxy has two entries for each server. The one with TLS has
@@ -200,7 +201,7 @@ def _status(rows: Rows) -> ProxyStatus:
         since_s=min(int(rows["redis", name]["lastchg"]) for name in masters or names),
         connections=int(rows["clients", "FRONTEND"]["scur"]),
         votes={name: count for name, count in votes.items() if count},
-        writable=frozenset(_node_of(name) for name in names if _servers_up(rows, f"master_{name}")),
+        writable=frozenset(_node_of(name) for name in names if _takes_writes(rows, name)),
         is_ready=bool(masters) or has_started,
         unreachable=_unreachable(rows, "master_"),
         unreachable_sentinels=len(_unreachable(rows, "named_")),
@@ -209,6 +210,12 @@ def _status(rows: Rows) -> ProxyStatus:
 
 def _node_of(server: str) -> str:
     return server.removesuffix(TLS_SUFFIX)
+
+
+def _takes_writes(rows: Rows, name: str) -> bool:
+    """Say whether a server is a master that takes writes, even if it does not get the clients."""
+    row = rows.get((f"master_{name}", _node_of(name)), {})
+    return row.get("status", "").startswith("UP") or NOT_CHOSEN in row.get("check_status", "")
 
 
 def _servers_up(rows: Rows, name: str) -> list[str]:

@@ -65,7 +65,7 @@ def test_special_characters_in_passwords_are_encoded_and_masked(password: str) -
     sent = {
         bytes.fromhex(command) for command in re.findall(r"send-binary ([0-9a-f]+) # AUTH", text)
     }
-    assert {command.partition(b"*1\r\n$6\r\nDBSIZE")[0] for command in sent} == {
+    assert {re.split(rb"(?<=\r\n)(?=\*[13]\r\n)", command)[0] for command in sent} == {
         _auth(password),
         _auth(f"{password}!"),
     }
@@ -128,3 +128,9 @@ def test_only_local_nodes_require_haproxy_on_this_machine(monkeypatch: pytest.Mo
     local, machine = CASES["local-web1-haproxy.cfg"], CASES["machine-web1-haproxy.cfg"]
     assert "apt-get install haproxy" in str(proxy.obstacle(local))
     assert proxy.obstacle(machine) is None
+
+
+def test_idle_proxy_runs_few_checks() -> None:
+    """A check costs about 0.2 ms, and an idle proxy may take 3 % of a core."""
+    counts = {"named_ms": 3, "unnamed_ms": 6, "able_ms": 1, "unable_ms": 2}
+    assert sum(count * 1000 / proxy.TIMES[name] for name, count in counts.items()) < 120
