@@ -44,7 +44,7 @@ def events(
 ) -> None:
     """Explain the events of the Sentinels and the guards.
 
-    With --sentinels: the servers that they do not reach, and since when.
+    With --sentinels: the last failover, and the servers that they do not reach.
     """
     new: Iterable[SentinelEvent] = ()
     recent: Iterable[SentinelEvent]
@@ -54,6 +54,8 @@ def events(
         names, recent = sentinel_events.names(servers), sentinel_events.lasting_events(servers)
         if follow:
             new = sentinel_events.follow_events(servers)
+        elif not recent:
+            note("no failover, and no server is down; Sentinels keep no events, use --follow")
     else:
         from redis_ha.cluster import logs
         from redis_ha.roles import guard, sentinel

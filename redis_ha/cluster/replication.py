@@ -22,10 +22,19 @@ def info_cause(master: RedisState, replica: RedisState) -> str | None:
         return _failed_snapshot(master)
     received = int(replica.info.get("master_sync_read_bytes", 0))
     progress = f"it has received {received / MIB:.1f} MiB of a full copy" if received > 0 else None
-    return "; ".join(filter(None, (progress, _slow_child(master), master_cause(master)))) or None
+    return _joined(progress, master_cause(master))
 
 
 def master_cause(master: RedisState) -> str | None:
+    """Return what the master's INFO tells about copies that do not finish."""
+    return _joined(_slow_child(master), _repeated_copies(master))
+
+
+def _joined(*causes: str | None) -> str | None:
+    return "; ".join(filter(None, causes)) or None
+
+
+def _repeated_copies(master: RedisState) -> str | None:
     """Return why full copies fail, by the counters of the master since its start."""
     copies = int(master.info.get("sync_full", 0))
     if copies <= RETRIES * max(1, len(master.serves)):

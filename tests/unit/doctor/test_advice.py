@@ -1,0 +1,47 @@
+"""Advice that can be followed, and the buffers of the replication."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from redis_ha.cluster.redis_replies import MIB
+from redis_ha.doctor import rules, run, server_rules
+from tests.unit.builders import redis_view, snapshot
+from tests.unit.doctor.test_findings import DOWN, environment, file_of  # noqa: F401 - a fixture
+from tests.unit.doctor.test_rules import cluster
+
+
+def test_different_values_get_one_advice() -> None:
+    settings = cluster(down_after_ms=600_000)
+    first, *others = settings.sentinels
+    settings = replace(settings, sentinels=(replace(first, down_after_ms=5000), *others))
+    assert {finding.better for finding in rules.check_settings(settings)} >= {"2000 everywhere"}
+    assert not any("600000" in finding.better for finding in rules.check_settings(settings))
+
+
+def test_hostname_on_own_nodes_needs_no_refused_setting(environment) -> None:  # noqa: F811
+    file: Path = file_of(environment, "redis2", "redis")
+    file.write_text(f"{file.read_text()}replica-announce-ip db2\n")
+    findings = {one.setting: one.better for one in run.examine_settings(environment, DOWN)}
+    assert "provision" in findings["resolve-hostnames"]
+
+
+@pytest.mark.parametrize(
+    ("backlog", "memory", "limits", "settings"),
+    [
+        (32 * MIB, 256 * MIB, "268435456 67108864 60", []),
+        (MIB, 0, "0 0 0", []),
+        (MIB // 2, 4 * MIB, "0 0 0", []),
+        (16384, 256 * MIB, "0 0 0", ["repl-backlog-size"]),
+        (32 * MIB, 24 * MIB, "0 0 0", ["repl-backlog-size"]),
+        (MIB, 0, "268435456 65536 60", ["client-output-buffer-limit"]),
+    ],
+)
+def test_buffers_of_the_replication(backlog: int, memory: int, limits: str, settings) -> None:
+    node = redis_view(
+        "redis1",
+        info={"repl_backlog_size": backlog, "maxmemory": memory},
+        settings={"client-output-buffer-limit": f"normal 0 0 0 slave {limits} pubsub 1 1 1"},
+    )
+    assert [one.setting for one in server_rules.check_running(snapshot([node]))] == settings
