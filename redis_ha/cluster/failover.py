@@ -30,10 +30,10 @@ class Failover:
         if self.snapshot.master is None:
             return [Diagnosis("there is no master that answers", kind="no_master")]
         found = [*self._election_obstacles()]
-        if not (favourites := self._favourites()):
+        if not any(node.link == "up" for node in self._candidates()):
             problem = "no replica is connected, in sync and allowed to become master"
             found.append(Diagnosis(problem, kind="no_candidate"))
-        return [*found, *filter(None, map(self._promotion_obstacle, favourites))]
+        return [*found, *filter(None, map(self._promotion_obstacle, self._favourites()))]
 
     @property
     def successor(self) -> str | None:
@@ -77,15 +77,16 @@ class Failover:
         sentinels = (sentinel for sentinel in self.snapshot.sentinels if not sentinel.error)
         return any(sentinel.can_use(node) for sentinel in sentinels)
 
+    def _candidates(self) -> list[RedisState]:
+        return [node for node in self._replicas() if _priority(node) and self._is_usable(node)]
+
     def _favourites(self) -> list[RedisState]:
         """Return the replicas with the best priority. The last writes decide between them.
 
         Sentinel selects the same replica again after a promotion that has failed.
         """
-        usable = filter(self._is_usable, self._replicas())
-        priorities = [(node, priority) for node in usable if (priority := _priority(node))]
-        best = min((priority for _, priority in priorities), default=0)
-        return [node for node, priority in priorities if priority == best]
+        best = min(map(_priority, candidates := self._candidates()), default=0)
+        return [node for node in candidates if _priority(node) == best]
 
     def _promotion_obstacle(self, new: RedisState) -> Diagnosis | None:
         """Return the first thing that goes wrong if Sentinel selects this replica."""
@@ -110,9 +111,9 @@ class Failover:
         return Diagnosis(f"may become master, but {problem}", new.name, new.name, kind=kind)
 
     def _can_follow(self, node: RedisState, new: RedisState) -> bool:
-        """A server with a full disk refuses PING, but not the command to follow."""
+        """Sentinel does not wait for a replica that it considers down, and may leave it out."""
         return (
-            (self._is_usable(node) or bool(node.refusal and node.refusal.kind == "disk"))
+            self._is_usable(node)
             and node.name not in self.held
             and not self._refuses_sentinel(node)
             and not health.refuses_login(new, node)

@@ -179,8 +179,9 @@ def test_a_read_from_a_replica_without_a_master_is_explained(environment: Enviro
         server_errors.connected(environment, replica.name) as server,
         server_errors.cut_off(server),
     ):
-        (problem,) = health.problems(query.read_snapshot(environment))
-        assert problem.startswith(f"{replica.name}: the link to its master is ")
+        link, login = health.problems(query.read_snapshot(environment))
+        assert link.startswith(f"{replica.name}: the link to its master is ")
+        assert "its `masterauth` is refused there" in login
         with (
             pytest.raises(
                 ServerRefused, match=r"has lost its master and serves no old data \(GET: MASTERD"

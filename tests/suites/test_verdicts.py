@@ -66,18 +66,14 @@ def to_sentinels(numbers: tuple[int, ...], command: str) -> Plant:
     return lambda servers: servers.to_sentinels(numbers, *command.split())
 
 
-def fail_snapshots(numbers: tuple[int, ...]) -> Plant:
-    """A folder has the name of the snapshot."""
-
-    def plant(servers: BareSet) -> None:
-        for number in numbers:
-            path = Path(servers.info(number)["config_file"]).with_name("dump.rdb")
-            path.unlink(missing_ok=True)
-            path.mkdir()
-        servers.to_redis(numbers, "CONFIG", "SET", "save", "3600 1")
-        servers.to_redis(numbers, "BGSAVE", "SCHEDULE")
-
-    return plant
+def fail_snapshots(servers: BareSet) -> None:
+    """On both replicas, a folder has the name of the snapshot."""
+    for number in BOTH:
+        path = Path(servers.info(number)["config_file"]).with_name("dump.rdb")
+        path.unlink(missing_ok=True)
+        path.mkdir()
+    servers.to_redis(BOTH, "CONFIG", "SET", "save", "3600 1")
+    servers.to_redis(BOTH, "BGSAVE", "SCHEDULE")
 
 
 @dataclass(frozen=True)
@@ -113,7 +109,6 @@ CASES = {
     "the follower needs two replicas": Case(
         PLAIN, setting(SECOND, "min-replicas-to-write", 2), problem="standby_setting"
     ),
-    "the follower answers MISCONF": Case(PLAIN, fail_snapshots(SECOND), problem="disk"),
     "three Sentinels have one id": Case(
         replace(PLAIN, is_acquainted=False), id, "no_majority", "same_myid"
     ),
@@ -139,7 +134,7 @@ CASES = {
     "both replicas have priority 0": Case(
         PLAIN, setting(BOTH, "replica-priority", 0), "no_candidate", "no_candidate"
     ),
-    "both replicas answer MISCONF": Case(PLAIN, fail_snapshots(BOTH), "no_candidate", "disk"),
+    "both replicas answer MISCONF": Case(PLAIN, fail_snapshots, "no_candidate", "disk"),
     "the successor denies SLAVEOF": Case(
         WITH_USERS, user(FIRST, "sentinel", "-slaveof"), "no_promotion", "user_rights"
     ),
