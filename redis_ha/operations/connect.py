@@ -127,6 +127,8 @@ def _known_user(environment: Environment, user: str) -> str:
     names = [*users.USERS, *(application.name for application in applications)]
     if user not in names:
         raise RedisHaError(unknown_name("user", user, names))
+    if users.secret(user) in environment.secrets.unsaved:
+        raise NotApplicable(f"the servers have no user `{user}` yet", fix=f"`{CMD} up` adds it")
     return user
 
 

@@ -1,0 +1,57 @@
+"""What `connect` prints for an application. `tests/suites/test_connect.py` runs it."""
+
+import ast
+from pathlib import Path
+
+import pytest
+
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes import accounts, tls
+from redis_ha.nodes.environment import Environment
+from redis_ha.operations import connect
+from redis_ha.secrets import Secrets
+from tests.unit import builders
+
+PASSWORDS = {"redis": "one word", "sentinel": "it's", "user_app": "$HOME\\n"}
+
+
+@pytest.fixture
+def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Environment:
+    monkeypatch.setattr(connect, "_has_running_proxy", lambda _: False)
+    folder = tmp_path / 'Zoë\'s "folder"'
+    folder.mkdir()
+    return builders.folders(folder).with_secrets(Secrets(PASSWORDS))
+
+
+def test_variables_are_quoted_for_a_shell(environment: Environment) -> None:
+    lines = connect.printed_form(environment, "env").splitlines()
+    assert {"REDIS_USERNAME=default", "REDIS_PASSWORD='one word'"} <= set(lines)
+    assert not (environment.folder / connect.PASSWORDS).exists()
+
+
+def test_a_program_reads_the_password_from_a_private_file(environment: Environment) -> None:
+    accounts.save_phase(environment.folder, accounts.Phase.USERS)
+    program = ast.parse(connect.printed_form(environment, "redis-py"))
+    (file,) = (environment.folder / connect.PASSWORDS).iterdir()
+    assert str(file) in [node.value for node in ast.walk(program) if isinstance(node, ast.Constant)]
+    assert (file.read_text(), file.stat().st_mode & 0o777) == (PASSWORDS["user_app"], 0o600)
+
+
+def test_typo3_without_a_proxy_asks_the_sentinels(environment: Environment) -> None:
+    tls.save_phase(environment.folder, tls.TlsPhase.TLS)
+    settings = connect.printed_form(environment, "typo3")
+    assert "'sentinels' => [" in settings
+    for file in ("passwords/redis", "passwords/sentinel", "certificates/ca.crt"):
+        assert f"/{file}'" in settings
+    assert "/etc/redis-ha" not in settings
+
+
+def test_logins_that_would_fail_are_refused(environment: Environment) -> None:
+    with pytest.raises(RedisHaError, match="have no ACL users"):
+        connect.printed_form(environment, "env", "app")
+    accounts.save_phase(environment.folder, accounts.Phase.USERS)
+    with pytest.raises(RedisHaError, match="no user `app` yet"):
+        connect.printed_form(environment.with_secrets(Secrets(PASSWORDS, PASSWORDS)), "env", "app")
+    tls.save_phase(environment.folder, tls.TlsPhase.ADDING)
+    with pytest.raises(RedisHaError, match="a change of TLS is unfinished"):
+        connect.printed_form(environment, "env")
