@@ -132,7 +132,8 @@ def lifecycle(session: nox.Session) -> None:
 @nox.session(tags=[REST])
 def verdicts(session: nox.Session) -> None:
     """Compare "a failover would work" with what happens; at night on every supported server."""
-    _pytest(session, "tests/suites/test_verdicts.py", "--provider=local")
+    files = ("tests/suites/test_verdicts.py", "tests/suites/test_verdict_causes.py")
+    _pytest(session, *files, "--provider=local")
 
 
 @nox.session(tags=[REST])
@@ -435,6 +436,11 @@ SUITES = {
         "Test the firewall on a node with firewalld, which is installed for that. Nightly.",
         NIGHTLY_DOCKER,
         _own("firewall"),
+    ),
+    "rights": Suite(
+        "Test the rights of ACL users with client libraries and redis_exporter.",
+        LOCAL,
+        _own("rights"),
     ),
     "users": Suite(
         "Test that a running set changes to ACL users and back, and to new passwords, under load.",

@@ -74,7 +74,7 @@ def names(environment: ExistingSet) -> list[str]:
 
 
 def lasting_events(environment: ExistingSet) -> list[SentinelEvent]:
-    """Return since when each Sentinel does not reach a server, sorted by time.
+    """Return since when each Sentinel does not reach a server, and its last failover, by time.
 
     Raises:
         RedisHaError: no Sentinel answers.
@@ -90,7 +90,22 @@ def lasting_events(environment: ExistingSet) -> list[SentinelEvent]:
         if isinstance(reply := replies[sentinel.name], SentinelInfo)
         for entry, detail in _down_servers(reply)
     ]
+    for sentinel in sentinels:
+        if isinstance(reply := replies[sentinel.name], SentinelInfo):
+            events += _last_failover(sentinel, reply, now)
     return sorted(events, key=lambda event: event.at)
+
+
+def _last_failover(sentinel: _Sentinel, reply: SentinelInfo, now: datetime) -> list[SentinelEvent]:
+    """Return the change of master since a Sentinel's start. It does not keep the old master."""
+    master = reply.master
+    age = timedelta(milliseconds=int(master["role-reported-time"]))
+    if master["config-epoch"] == "0" or age.total_seconds() + 1 >= (reply.uptime_s or 0):
+        return []
+    detail = " ".join(master[key] for key in ("name", "ip", "port"))
+    text = f"names {endpoint(master['ip'], master['port'])} as master after a failover"
+    at = (now - age).isoformat(timespec="milliseconds")
+    return [SentinelEvent(at, sentinel.name, "+switch-master", detail, text)]
 
 
 def _down_servers(reply: SentinelInfo) -> Iterator[tuple[dict[str, str], str]]:
