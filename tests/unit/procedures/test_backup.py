@@ -1,5 +1,7 @@
 """Backups and their restoration: where data come from, and which data stay."""
 
+from dataclasses import replace
+
 import pytest
 
 from redis_ha import encryption
@@ -69,6 +71,14 @@ def test_backup_from_before_a_flush_stays(fake, tmp_path, has_result):
     empty = [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(2)]
     assert retention.backups(tmp_path, "default") == [good, empty[-1]]
     assert fake.lines[-1].startswith(f"{good.name} stays")
+
+
+def test_backup_stays_in_its_folder_whatever_the_name_of_the_master(fake, tmp_path):
+    environment, folder = fake.environment, tmp_path / "a/b/backups"
+    topology = replace(environment.topology, name="../../x")
+    file = rdb.take(replace(environment, topology=topology), folder)
+    written = {path for path in (tmp_path / "a").rglob("*") if path.is_file()}
+    assert written == {file.path, result.path(folder, "../../x")} == {*folder.iterdir()}
 
 
 def test_result_keeps_the_last_good_backup_after_a_failure(fake, tmp_path):
