@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from dataclasses import dataclass
 from pathlib import Path
 from textwrap import shorten
@@ -22,6 +23,9 @@ RECORDS = "failover-*.json"
 SERIES = "drill-*/*.json"
 EVIDENCE_FOLDERS = ("", "histories")
 """Where histories and evidence are, relative to the record."""
+INVALID_BYTE = re.compile(r"\\\\|\\ud[89ab]..\\ud...|\\udc([89a-f].)")
+"""Its group is a byte of a key's name, as earlier releases of `memory` wrote it. The other
+alternatives skip a backslash and a pair of surrogates."""
 MAX_MESSAGE = 300
 """Longest error message in characters: a file of another kind lacks every field."""
 
@@ -127,6 +131,7 @@ def read_json(path: Path) -> Any:
     """
     try:
         text = input_files.read_text(path, input_files.RECORD)
+        text = INVALID_BYTE.sub(lambda match: rf"\\x{match[1]}" if match[1] else match[0], text)
         return _escaped(from_json(text, allow_inf_nan=False))
     except ValueError as error:
         raise damaged_file(path, str(error)) from None

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.errors import RedisHaError
-from redis_ha.report.load import newest_series, read_drills
+from redis_ha.report.load import newest_series, read_drills, read_json
 from tests import drills
 
 
@@ -70,3 +70,8 @@ def test_newest_series(tmp_path: Path) -> None:
         record.write_text("{}")
         os.utime(record, (time_s, time_s))
     assert newest_series(tmp_path) == tmp_path / "drill-docker-1"
+
+
+def test_invalid_byte_in_an_old_record_becomes_text(tmp_path: Path) -> None:
+    (path := tmp_path / "memory.json").write_text(json.dumps(["a\udcff", "\U0001f4a9", r"\udcff"]))
+    assert read_json(path) == [r"a\xff", "\U0001f4a9", r"\udcff"]
