@@ -24,6 +24,7 @@ class Config(NamedTuple):
         may_be_plain: servers may lack TLS, because it is being turned on or off.
         state: the guard's folder.
         hands_over: `sentinel.handover`.
+        path: the file with these settings.
     """
 
     address: str
@@ -41,6 +42,7 @@ class Config(NamedTuple):
     may_be_plain: bool
     state: Path
     hands_over: bool = False
+    path: Path = Path()
 
     @classmethod
     def read(cls, path: Path) -> Config:
@@ -63,4 +65,5 @@ class Config(NamedTuple):
             may_be_plain=values.get("tls") != "only",
             state=Path(values["state"]),
             hands_over=values.get("handover") == "yes",
+            path=path,
         )

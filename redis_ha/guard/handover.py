@@ -7,10 +7,9 @@ hand-over that stops at any step loses no confirmed write.
 from __future__ import annotations
 
 import fcntl
-import os
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import NamedTuple
 
 from . import disk, heir
@@ -49,14 +48,14 @@ class Result(NamedTuple):
 
 @contextmanager
 def turn(config: Config) -> Iterator[None]:
-    """Lock the guard's folder: the guard would resume a master that is being handed over."""
-    config.state.mkdir(parents=True, exist_ok=True)
-    folder = os.open(config.state, os.O_RDONLY)
-    try:
-        fcntl.flock(folder, fcntl.LOCK_EX)
+    """Let one process of a node act: the guard would resume a master that is being handed over.
+
+    The lock is that of the configuration file, which other accounts cannot open.
+    """
+    with ExitStack() as stack:
+        with suppress(FileNotFoundError):  # without it, no other process starts
+            fcntl.flock(stack.enter_context(config.path.open()), fcntl.LOCK_EX)
         yield
-    finally:
-        os.close(folder)
 
 
 class Handover:
