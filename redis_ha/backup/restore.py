@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 
 from redis_ha.backup import source
 from redis_ha.backup.append_only import AppendOnlyFiles
@@ -63,8 +64,8 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
     The next run continues an interrupted one.
 
     Raises:
-        CheckFailed: a disk is too full, and nothing was changed; or the set takes writes with the
-            new data, and is not healthy.
+        CheckFailed: a disk is too full, and nothing was changed; or the set comes up with the
+            new data, and is not healthy yet.
         RedisHaError: the nodes cannot take the data, and nothing was changed; or the set has not
             come up with them, and has its old data again.
     """
@@ -78,7 +79,7 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
     try:
         return _start_with(run, master, file, saved, can_start=_all_follow(before, master))
     except RedisHaError as error:
-        if _takes_writes(environment, master):
+        if _comes_up(environment, master):
             raise CheckFailed(
                 f"the set has the restored data, but: {error}", fix=f"`{CMD} up` continues"
             ) from None
@@ -133,17 +134,26 @@ def _save_data(run: ScriptRun, node: Node) -> set[str]:
     return saved_names() - earlier
 
 
-def _takes_writes(environment: Environment, master: Node) -> bool:
-    """Say whether the set has come up. Then clients may have confirmed writes in the new data."""
-
-    def accept(snapshot: Snapshot) -> bool:
-        linked = sum(replica.link == "up" for replica in snapshot.replicas)
-        needed = environment.topology.redis.min_replicas_to_write
-        return snapshot.master == master.name and linked >= needed
-
+def _comes_up(environment: Environment, master: Node) -> bool:
+    """Say whether the new data stay after a failed step."""
+    needed = environment.topology.redis.min_replicas_to_write
+    accept = partial(_is_under_way, master=master.name, needed=needed)
     with suppress(RedisHaError):
         return accept(wait.wait_for(environment, accept, COMES_UP_S))
     return False
+
+
+def _is_under_way(snapshot: Snapshot, master: str, needed: int) -> bool:
+    """Say whether a master may have confirmed writes, or large data are still loaded or copied.
+
+    Args:
+        needed: the number of replicas for a write.
+    """
+    linked = sum(replica.link == "up" or replica.is_syncing for replica in snapshot.replicas)
+    is_loading = any(
+        server.name == master and server.info.get("loading") for server in snapshot.nodes
+    )
+    return is_loading or (snapshot.master == master and linked >= needed)
 
 
 def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> str:

@@ -1,4 +1,4 @@
-"""redis_ha/backup/restore.py: when servers may start with their present files."""
+"""redis_ha/backup/restore.py: when servers may start with their present files, and when data stay."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -29,3 +29,19 @@ def test_all_servers_have_to_name_the_master(replica, sentinel, can_start) -> No
     )
     master = SimpleNamespace(name=healthy.master, address=healthy.masters[0].address)
     assert restore._all_follow(changed, master) is can_start
+
+
+@pytest.mark.parametrize(
+    ("master", "replicas", "stays"),
+    [
+        ({}, {}, True),
+        ({}, {"link": "down", "is_syncing": True}, True),
+        ({"role": "replica", "info": {"loading": 1}}, {"link": "down"}, True),
+        ({}, {"link": "down"}, False),
+        ({"role": "down"}, {"link": "down"}, False),
+    ],
+)
+def test_new_data_stay_while_they_are_loaded_or_copied(master, replicas, stays) -> None:
+    first, *others = (healthy := builders.snapshot()).nodes
+    nodes = (replace(first, **master), *(replace(other, **replicas) for other in others))
+    assert restore._is_under_way(replace(healthy, nodes=nodes), first.name, 1) is stays
