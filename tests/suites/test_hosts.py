@@ -91,8 +91,12 @@ def test_machine_that_is_down_has_one_line(inv: Inv, machines: Machines) -> None
     assert docker("pause", down)
     try:
         result = inv("up")
+        others = [inv("backup", "--to", str(machines.folder)), inv("provision", "--check")]
     finally:
         docker("unpause", down)
+    for other in others:
+        assert other.status == 0, other.err
+        assert "redis3: no SSH to " in other.err
     assert result.status == 1
     assert result.error.startswith("redis-ha: redis3: no SSH to ")
     assert "redis1, redis2: only packages are installed" in result.err
