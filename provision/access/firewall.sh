@@ -126,7 +126,7 @@ keep() {
 keep_table() {
 	writing "$PROGRAM" install -D -m 755 "$FILES/firewall.sh" "$PROGRAM"
 	writing "$UNIT" install -D -m 644 "$FILES/$SERVICE" "$UNIT"
-	writing "$RULES" mkdir -p "${RULES%/*}"
+	writing "$RULES" install -d -m 755 "${RULES%/*}"
 	writing "$RULES" replace_file "$RULES" "$FILES/firewall.nft" -m 644
 	quietly systemctl daemon-reload
 	quietly systemctl enable "$SERVICE"

@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
 # Find out whether an existing machine can take a Redis. It changes nothing.
-# usage: examine.sh --ports PORT,... --units UNIT,...
+# usage: examine.sh --ports PORT,... --units UNIT,... [--all-ports PORT,...] [--scripts yes]
+#   --all-ports  those of all servers of the set, to which this machine's servers connect
+#   --scripts    Sentinel runs scripts
 # Prints a line for each fact:
 #   clock SECONDS              the time of this machine (epoch)
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
+#   selinux COMMAND            SELinux would stop a server; this command allows what it needs
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -12,18 +15,24 @@ set -euo pipefail
 
 PORTS=
 UNITS=
+ALL_PORTS=
+SCRIPTS=
 PROC=${PROC:-/proc}
 # This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
 OURS=${OURS:-/usr/local/lib/redis-ha/mend-aof.sh}
 FOLDERS=(/etc /var/lib)
 # Less is too little for packages and a configuration
 FREE_KIB=51200
+# The ports of the type redis_port_t in the distributions' policy
+SELINUX_PORTS=(6379 16379 26379)
 
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
 		--ports) PORTS=,${2:?}, ;;
 		--units) UNITS=,${2:?}, ;;
+		--all-ports) ALL_PORTS=${2:?} ;;
+		--scripts) SCRIPTS=${2:?} ;;
 		*) die "unknown option: $1" ;;
 		esac
 		shift 2
@@ -62,10 +71,36 @@ servers() {
 	done
 }
 
+# is_redis_port PORT - whether SELinux lets Redis listen on it and connect to it
+is_redis_port() {
+	local range
+	[[ " ${SELINUX_PORTS[*]} " != *" $1 "* ]] || return 0
+	for range in $(semanage port --list 2>/dev/null | sed -n 's/^redis_port_t  *tcp//p' | tr , ' '); do
+		if [ "${range%-*}" -le "$1" ] && [ "$1" -le "${range#*-}" ]; then return 0; fi
+	done
+	return 1
+}
+
+selinux() {
+	local port notify
+	[ "$(getenforce 2>/dev/null)" = Enforcing ] || return 0
+	# Without this boolean the policy does not confine Redis
+	notify=$(getsebool redis_enable_notify 2>/dev/null) || return 0
+	for port in ${ALL_PORTS//,/ }; do
+		is_redis_port "$port" && continue
+		have semanage || echo "selinux dnf install policycoreutils-python-utils"
+		echo "selinux semanage port -a -t redis_port_t -p tcp $port"
+	done
+	if [ -n "$SCRIPTS" ] && [[ $notify == *off ]]; then
+		echo "selinux setsebool -P redis_enable_notify on"
+	fi
+}
+
 main() {
 	parse "$@"
 	echo "clock $(date +%s)"
 	unwritable
+	selinux
 	[ -e "$OURS" ] || [ -e "${OURS%/*}/info-period.sh" ] || servers
 }
 

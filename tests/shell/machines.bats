@@ -55,6 +55,24 @@ examine() {
 	[[ $output != *server* ]]
 }
 
+# selinux MODE NOTIFY - run examine.sh for a set with unusual ports and with scripts
+selinux() {
+	stub getenforce "echo $1"
+	stub getsebool "echo 'redis_enable_notify --> $2'"
+	stub semanage 'printf "http_port_t tcp 80, 6380\nredis_port_t     tcp      26380-26390, 6379, 16379, 26379\n"'
+	stub mktemp "echo $root/probe"
+	PROC=$root run bash "$COMMON/examine.sh" --ports - --units - --all-ports 6380,26379,26381 --scripts yes
+}
+
+@test "SELinux: ports and scripts that the policy refuses get their commands" {
+	selinux Enforcing off
+	[ "$(grep ^selinux <<<"$output")" = $'selinux semanage port -a -t redis_port_t -p tcp 6380\nselinux setsebool -P redis_enable_notify on' ]
+	selinux Enforcing on
+	[[ $output != *setsebool* ]]
+	selinux Permissive off
+	[[ $output == clock* && $output != *selinux* ]]
+}
+
 @test "a file system without room is reported" {
 	stub df 'printf "Avail\n100\n"'
 	examine
