@@ -267,14 +267,14 @@ def differences_beside_users(expected: str, current: str) -> list[SettingDiff]:
 def unmanaged(expected: str, current: str) -> frozenset[Key]:
     """Return the settings that an operator added to a rendered file.
 
-    A file of another origin has none: it is replaced as a whole.
+    A file of another origin is replaced, except for its modules: Redis 8 has data types in them.
 
     Args:
         expected: the file as it is rendered now.
         current: the file on the node.
     """
     if not any(line.startswith(MANAGED) for line in current.splitlines()):
-        return frozenset()
+        return frozenset(key for key in parse_config(current) if key[0] == "loadmodule")
     new, old = parse_config(expected), parse_config(current)
     masters, directives = _other_masters(new, old), from_inventory(current)
     return frozenset(

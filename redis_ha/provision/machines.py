@@ -3,6 +3,7 @@
 import re
 import time
 from collections.abc import Mapping
+from functools import partial
 from typing import Literal
 
 from redis_ha import state
@@ -16,6 +17,7 @@ from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import inventory_changes, plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.roles.sentinel import timeout_drop_in
 from redis_ha.templates import scripts
 from redis_ha.text import last_line, printable
 
@@ -49,7 +51,7 @@ def check_machines(
     """
     problems = dict(login_problems)
     nodes = [node for node in environment.nodes.values() if node.name not in problems]
-    results = run_each(nodes, _examine)
+    results = run_each(nodes, partial(_examine, environment))
     problems |= {name: str(result) for name, result in results.items() if result}
     if found := [result for result in results.values() if isinstance(result, OtherRedis)]:
         raise RedisHaError("; ".join(map(str, found)))
@@ -98,7 +100,7 @@ class OtherRedis(RedisHaError):
     """A Redis runs that this tool has not installed."""
 
 
-def _examine(node: Node) -> RedisHaError | None:
+def _examine(environment: Environment, node: Node) -> RedisHaError | None:
     """Return why a machine cannot be used, None if it can."""
     servers = node.servers
     ports = ",".join(str(process.port) for process in servers) or "-"
@@ -106,7 +108,9 @@ def _examine(node: Node) -> RedisHaError | None:
     start_s = time.time()
     try:
         with uploaded(node, EXAMINE) as script:
-            output = script.run("--ports", ports, "--units", units).stdout
+            output = script.run(
+                "--ports", ports, "--units", units, *_needs(environment, node)
+            ).stdout
     except CommandFailed as error:
         return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
     except Unwritable as error:  # without its advice: `up` adds one for all machines
@@ -120,8 +124,20 @@ def _examine(node: Node) -> RedisHaError | None:
                 ahead_s = int(time_s) - (start_s + time.time()) / 2
                 if abs(ahead_s) > CLOCK_S:
                     return CheckFailed(f"{node.name}: {_clock_text(ahead_s)}")
+    if commands := re.findall(r"^selinux (.+)", output, re.MULTILINE):
+        problem = f"SELinux would stop its servers: run `{' && '.join(dict.fromkeys(commands))}`"
+        return CheckFailed(problem, node=node.name)
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
     return OtherRedis(_other_redis_text(node, found)) if found and not servers.adopted else None
+
+
+def _needs(environment: Environment, node: Node) -> tuple[str, ...]:
+    """Return the flags for what SELinux has to allow. Adopted servers run already."""
+    if not node.servers.names or node.servers.adopted:
+        return ()
+    ports = {str(process.port) for one in environment.nodes.values() for process in one.servers}
+    has_scripts = node.spec.sentinels and timeout_drop_in(environment.topology)
+    return ("--all-ports", ",".join(sorted(ports)), *(("--scripts", "yes") if has_scripts else ()))
 
 
 def _clock_text(ahead_s: float) -> str:

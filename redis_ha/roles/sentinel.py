@@ -163,6 +163,15 @@ def _process(port: int, *, is_first: bool) -> Process:
     )
 
 
+DROP_IN = "sentinel/10-redis-ha.conf"
+
+
+def _drop_in(unit: str, _topology: Any) -> str:
+    """Return the drop-in of a unit; only a template has the port in the name of its file."""
+    text = read_source(DROP_IN)
+    return text if unit.endswith("@") else text.replace("sentinel-%i.conf", "sentinel.conf")
+
+
 def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, quorum and scripts."""
     settings = topology.table(Sentinel)
@@ -200,9 +209,10 @@ ROLE = Role(
         ),
         *(
             File(
-                "sentinel/10-redis-ha.conf",
+                DROP_IN,
                 f"/etc/systemd/system/{unit}.service.d/10-redis-ha.conf",
                 only_machines=True,
+                made=partial(_drop_in, unit),
                 needed=is_own,
             )
             for unit in ("redis-sentinel", "redis-sentinel@")

@@ -73,6 +73,13 @@ def test_old_lines_of_this_project_and_of_the_server_do_not_stay(wanted: str, fo
 
 def test_file_of_another_origin_has_no_unmanaged_lines() -> None:
     assert unmanaged(REDIS, "port 1\nmaxclients 5000\n") == frozenset()
+
+
+def test_modules_of_a_package_stay() -> None:
+    modules = "loadmodule /usr/lib/redis/modules/rejson.so\nloadmodule /a/redisearch.so\n"
+    text = merge_config(REDIS, f"port 1\nsupervised auto\n{modules}")
+    assert text == REDIS + modules
+    assert merge_config(CHANGED, text) == CHANGED + modules
     assert merge_config(REDIS, "port 1\nmaxclients 5000\n") == REDIS
 
 

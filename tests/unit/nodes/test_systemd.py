@@ -9,6 +9,7 @@ from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import systemd
 from redis_ha.nodes.systemd import SIGNAL, SystemdUnits
 from redis_ha.proc import LATE, Result
+from redis_ha.roles import sentinel
 from redis_ha.roles.process import STOPS_S
 from redis_ha.templates import PROJECT
 
@@ -207,6 +208,13 @@ def test_redis_may_load_its_data_for_any_time() -> None:
     """Redis is ready after that, and Debian's unit would kill it after 90 s."""
     drop_in = (PROJECT / "files/redis/10-redis-ha.conf.j2").read_text()
     assert "\nTimeoutStartSec=infinity\n" in drop_in
+
+
+def test_sentinels_start_the_same_way_with_every_package() -> None:
+    files = [file for file in roles.registry()["sentinel"].files if file.source == sentinel.DROP_IN]
+    for file, name in zip(files, ("sentinel", "sentinel-%i"), strict=True):
+        start = f"ExecStart=/usr/bin/redis-sentinel /etc/redis/{name}.conf --supervised systemd"
+        assert f"\nExecStart=\n{start}" in file.made(None)
 
 
 def test_stop_timeouts_are_equal() -> None:

@@ -68,6 +68,7 @@ def test_missing_web_node_does_not_keep_the_servers(tmp_path: Path, prepared: li
 
 PROBLEMS = {
     "unwritable /var/lib Read-only file system": "cannot write /var/lib: Read-only file system",
+    "selinux one\nselinux two": "SELinux would stop its servers: run `one && two`",
     "clock 1000000000": "minutes behind this machine's: set it",
 }
 
