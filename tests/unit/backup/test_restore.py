@@ -1,4 +1,4 @@
-"""redis_ha/backup/restore.py: when servers may start with their present files, and when data stay."""
+"""When servers may start with their present files after a restore, and when its data stay."""
 
 from dataclasses import replace
 from types import SimpleNamespace
