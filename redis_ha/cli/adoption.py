@@ -109,7 +109,9 @@ def leave(
 
     name = environment.topology.name
     if not isinstance(environment.provider, ExistingMachines):
-        raise NotApplicable(f"`leave` is for existing machines; `{CMD} down --purge` removes nodes")
+        raise NotApplicable(
+            f"`leave` is for production servers; `{CMD} down --purge` removes nodes"
+        )
     environment.require_up()
     if check:
         adoption.leave(environment, say, opens_ports=open_ports, is_check=True)

@@ -114,7 +114,7 @@ def _is_confirmed(environment: Environment, confirm: str, *, yes: bool) -> bool:
         return yes
     if yes and not confirm:
         note(
-            "warning: `--yes` replaces the data of existing machines without their permission; add "
+            "warning: `--yes` replaces the data of production servers without a permission; add "
             f"`restore` to `hosts.allow`, and use `--confirm {environment.topology.name}`"
         )
     else:

@@ -170,9 +170,9 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
 @environment_task(
     TaskGroup.ENVIRONMENT,
     help={
-        "purge": "delete the nodes with all data and passwords; existing machines keep the data "
+        "purge": "delete the nodes with all data and passwords; production servers keep the data "
         "under another name",
-        "purge_data": "the same, and delete the data of existing machines",
+        "purge_data": "the same, and delete the data of production servers",
         "confirm": CONFIRM,
     },
 )
@@ -181,7 +181,7 @@ def down(
 ) -> None:
     """Stop the nodes; --purge deletes them and their data.
 
-    Existing machines keep running: their services stop.
+    Production servers keep running: their services stop.
     """
     from redis_ha.operations import lifecycle
 

@@ -33,10 +33,10 @@ def opened(
     """
     if not servers["sentinels"]:
         given = [f"--{name.replace('_', '-')}" for name, value in servers.items() if value]
-        raise RedisHaError(f"{', '.join(given)}: only for existing servers, with --sentinels")
+        raise RedisHaError(f"{', '.join(given)}: only for existing sets, with --sentinels")
     try:
         with masked(environment := _found(servers)):
-            note(f"master {environment.topology.name}, existing servers: nothing is changed")
+            note(f"master {environment.topology.name}, an existing set: nothing is changed")
             yield environment
     except RedisHaError as error:
         error.revise(partial(existing.by_hand, fixes=existing.BY_HAND | {"tls": tls_fix}))

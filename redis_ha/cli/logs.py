@@ -139,7 +139,7 @@ def _report_missing(source: str, error: RedisHaError) -> None:
 
 @environment_task(TaskGroup.INSPECT, help={"json": "print the records instead"})
 def audit(environment: Environment, json: bool = False) -> None:
-    """Show who has changed existing machines, and when.
+    """Show who has changed production servers, and when.
 
     Exit status 1 if the log of a machine cannot be read.
     """
@@ -147,7 +147,7 @@ def audit(environment: Environment, json: bool = False) -> None:
     from redis_ha.providers import HOSTS, ExistingMachines
 
     if not isinstance(environment.provider, ExistingMachines):
-        raise NotApplicable(f"only existing machines log their changes: `--provider {HOSTS}`")
+        raise NotApplicable(f"only production servers log their changes: `--provider {HOSTS}`")
     entries, errors = change_log.read(list(environment.nodes.values()))
     rows = [
         (

@@ -72,7 +72,7 @@ def memory(
     environment.require_up()
     if fill:
         if existing_set(environment):
-            raise RedisHaError("--fill: not for existing servers, which are only read")
+            raise RedisHaError("--fill: not for existing sets, which are only read")
         if over or every:
             raise RedisHaError("--fill only writes test data: omit --over and --every")
         _fill(environment, fill, json=json)

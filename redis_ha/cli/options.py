@@ -162,7 +162,7 @@ The variables INVOKE_PROVIDER and INVOKE_INVENTORY change their defaults.
 
 SERVERS: Mapping[str, Option] = {
     "sentinels": Option(
-        "inspect existing servers instead: one of their Sentinels or several, separated by commas",
+        "inspect an existing set instead: one of its Sentinels or several, separated by commas",
         default="the nodes of the inventory",
         value="ADDRESS[:PORT]",
     ),

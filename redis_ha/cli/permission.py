@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
 
 CONFIRM = Option(
-    "on existing machines: the name of the environment, to confirm that it is the right one",
+    "on production servers: the name of the environment, to confirm that it is the right one",
     default="none",
     value="NAME",
 )

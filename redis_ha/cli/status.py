@@ -45,7 +45,7 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
     if watch:
         if existing_set(environment):
-            raise RedisHaError(f"--watch: not for existing servers; `{CMD} events --follow` is")
+            raise RedisHaError(f"--watch: not for existing sets; `{CMD} events --follow` is")
         watch_status(environment, json=json)
         return
     current = read_status(environment)

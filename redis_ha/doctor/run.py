@@ -28,7 +28,7 @@ PROJECT_TOOLS = (
     Tool(
         "ssh",
         ("hosts",),
-        "existing machines, `shell`, `logs --tmux` and the console on machines",
+        "production servers, `shell`, `logs --tmux` and the console on machines",
         "apt-get install openssh-client",
     ),
     Tool("tmux", (), "`logs --tmux`", "apt-get install tmux"),

@@ -109,6 +109,6 @@ class NodeSpec:
     memory_mb: Megabytes | None = None
     """Its memory as a virtual machine, in MB; by default `vagrant.memory_mb`."""
     address: MachineAddress | None = None
-    """The address of an existing machine, at which the other nodes reach it."""
+    """The address of a production server, at which the other nodes reach it."""
     login: LoginText = ""
-    """Where to log in to an existing machine; by default its `address`."""
+    """Where to log in to a production server; by default its `address`."""

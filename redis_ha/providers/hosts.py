@@ -93,7 +93,7 @@ class HostsProvider:
     def _logins(self) -> dict[str, Ssh]:
         if missing := [spec.name for spec in self._topology.nodes if not spec.address]:
             raise ProviderError(
-                f"existing machines need an `address` in {self._topology.path}: "
+                f"production servers need an `address` in {self._topology.path}: "
                 f"{', '.join(missing)}; `{CMD} init --production` writes an example"
             )
         logins = {}

@@ -113,7 +113,7 @@ class Sentinel:
 
     directives: Directives = Field(default_factory=dict)
     """More directives for sentinel.conf, such as `loglevel = "warning"`. Names with a space need
-    quotes: `"sentinel auth-user" = "mymaster watcher"`."""
+    quotes: `"sentinel master-reboot-down-after-period" = "mymaster 5000"`."""
 
     @property
     def lines(self) -> tuple[str, ...]:

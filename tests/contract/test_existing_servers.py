@@ -379,7 +379,7 @@ def test_wrong_options_are_errors(words: tuple[str, ...], message: str) -> None:
 @pytest.mark.parametrize("task", [("status", "--watch"), ("memory", "--fill", "1mb")])
 def test_options_that_need_own_nodes_are_refused(task: tuple[str, ...], servers: Servers) -> None:
     result = examine(task[0], servers.plain, *task[1:])
-    assert (result.status, f"{task[1]}: not for existing servers" in result.error) == (2, True)
+    assert (result.status, f"{task[1]}: not for existing sets" in result.error) == (2, True)
 
 
 @pytest.mark.night

@@ -201,7 +201,7 @@ def test_alias_and_jump_hosts_come_from_the_ssh_configuration(
 
 
 def test_inventory_without_addresses_is_refused() -> None:
-    with pytest.raises(ProviderError, match="existing machines need an `address`"):
+    with pytest.raises(ProviderError, match="production servers need an `address`"):
         HostsProvider(inventory.load("default")).hosts()
 
 
