@@ -23,6 +23,7 @@ def parse_options(words: list[str] | None) -> argparse.Namespace:
     add("--minutes", type=float, help="begin no sequence after this time")
     add("--sequences", type=int, help="their number; one without this option and --minutes")
     add("--steps", type=int, default=15, help="the length of a sequence")
+    add("--handover", action="store_true", help="turn `sentinel.handover` on, and add its steps")
     add("--resume", action="store_true", help="leave out the sequences that this seed has passed")
     add("--server", action="append", choices=SERVERS_BY_NAME, help="draw only from these")
     add("--checkout", type=Path, default=PROJECT, help="the folder with the ./inv to test")
@@ -84,7 +85,9 @@ def main(words: list[str] | None = None) -> int:
     deadline_s = now_s() + 60 * (options.minutes or math.inf)
     failures = 0
     for number in islice(count(1), options.sequences or (None if options.minutes else 1)):
-        plan = Plan.draw(f"{options.seed}/{number}", names, options.steps)
+        plan = Plan.draw(
+            f"{options.seed}/{number}", names, options.steps, handover=options.handover
+        )
         if now_s() >= deadline_s:
             break
         if str(plan) in passed:

@@ -28,7 +28,7 @@ from redis_ha.errors import TimedOut
 from redis_ha.nodes import is_stopped
 from redis_ha.nodes.tls import client_context
 from redis_ha.places import PROJECT
-from redis_ha.wait import wait_until
+from redis_ha.wait import now_s, pause_until, wait_until
 from tests.contract.inv import TIMEOUT_S, Result, environment
 from tests.suites.local_set import succeeded
 
@@ -54,6 +54,7 @@ class Setup:
     min_replicas: int = 1
     users: bool = True
     tls: bool = False
+    handover: bool = False
 
     @property
     def machines(self) -> list[str]:
@@ -73,6 +74,7 @@ class Setup:
                 "quorum": len(self.machines) // 2 + 1,
                 "down_after_ms": DOWN_AFTER_S * 1000,
                 "failover_timeout_ms": 3000,
+                **({"handover": True} if self.handover else {}),  # older versions lack the key
             },
         }
         nodes = [
@@ -208,6 +210,29 @@ class Nodes:
         for process in self._pids(names, roles):
             self._supervisor("stopProcess", process, False)
         self._wait_ended(names, roles)
+
+    def interrupt_handover(self, names: list[str], number: int, after_s: float) -> None:
+        """Kill Redis, and signal its guard a moment later. supervisord restarts a killed guard."""
+        guards = self._pids(names, (GUARD,)).values()
+        for process in self._pids(names, (REDIS,)):
+            self._supervisor("stopProcess", process, False)
+        pause_until(now_s() + after_s)
+        for pid in guards:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+        self._wait_ended(names, (REDIS,))
+
+    def hand_over(self, name: str) -> None:
+        """Run the `ExecStop` of a node. It waits while the guard hangs."""
+        root = self.folder / name
+        files = root / "usr/local/lib/redis-ha/redis-guard", root / "etc/redis/guard.conf"
+        with suppress(subprocess.TimeoutExpired):
+            command = (sys.executable, "-ES", *files, "hand-over")
+            self.log(
+                subprocess.run(
+                    command, capture_output=True, check=True, text=True, timeout=10
+                ).stdout
+            )
 
     def terminate(self, names: list[str], *roles: str) -> None:
         """Stop processes as `systemctl stop` does."""

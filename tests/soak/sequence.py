@@ -12,7 +12,7 @@ from redis_ha.wait import now_s
 from tests import periods
 from tests.servers import SERVERS
 from tests.soak.nodes import SENTINEL, Nodes, Setup, started
-from tests.soak.steps import ONE, STEPS, take
+from tests.soak.steps import HANDOVER, ONE, STEPS, take
 from tests.soak.trial import Trial, Violation
 
 SERVERS_BY_NAME = {server.name: server for server in SERVERS}
@@ -30,12 +30,16 @@ class Plan:
     steps: tuple[str, ...]
 
     @classmethod
-    def draw(cls, seed: str, servers: Sequence[str], length: int) -> Self:
+    def draw(
+        cls, seed: str, servers: Sequence[str], length: int, *, handover: bool = False
+    ) -> Self:
         random = Random(seed)
         setup = Setup(*random.choice(SIZES), users=random.random() < 0.6, tls=random.random() < 0.3)
-        weights = [step.weight for step in STEPS.values()]
+        setup = replace(setup, handover=handover)
+        names = [name for name in STEPS if handover or name not in HANDOVER]
+        weights = [STEPS[name].weight for name in names]
         steps = []
-        for name in random.choices(list(STEPS), weights, k=length):
+        for name in random.choices(names, weights, k=length):
             target = random.choice(STEPS[name].targets or [""])
             target = random.choice(setup.names) if target == ONE else target
             steps.append(f"{name}:{target}" if target else name)

@@ -4,9 +4,11 @@ import re
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from signal import SIGCONT, SIGSTOP
+from random import SystemRandom
+from signal import SIGCONT, SIGKILL, SIGSTOP, Signals
 from tempfile import TemporaryDirectory
 
+from redis_ha.guard.heir import YOUNG_S
 from redis_ha.wait import now_s, pause_until, poll
 from tests.soak.disk import Disk, read_only_configuration
 from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, MASTER_NAME, REDIS, SENTINEL
@@ -19,6 +21,8 @@ MASTER, ONE, ALL = "master", "one", "all"
 SINGLE, ANY = (MASTER, ONE), (MASTER, ONE, ONE, ALL)
 REACTS_S = DOWN_AFTER_S + 2
 """The time in which Sentinels and guards usually react."""
+HANDOVER_S = 0.03
+"""The time from a crash to the last step of a hand-over."""
 
 
 @dataclass(frozen=True)
@@ -121,6 +125,23 @@ def stall(trial: Trial, names: list[str]) -> None:
         interval_s=0.05,
     )
     nodes.signal(SIGCONT, names, REDIS)
+
+
+def crash_and(number: Signals) -> Action:
+    """Kill a master that is old enough for a hand-over, and signal its guard during that."""
+
+    def action(trial: Trial, names: list[str]) -> None:
+        pause_until(now_s() + YOUNG_S)
+        with trial.destroying():
+            trial.nodes.interrupt_handover(names, number, SystemRandom().uniform(0, HANDOVER_S))
+
+    return action
+
+
+def hand_over(trial: Trial, names: list[str]) -> None:
+    """Do what systemd does before it stops Redis."""
+    for name in names:
+        trial.nodes.hand_over(name)
 
 
 def pad(trial: Trial, _: list[str]) -> None:
@@ -313,7 +334,15 @@ BY_HAND = {
     ),
     "function-flush": Step(by_hand("FUNCTION", "FLUSH", user="app"), (MASTER,), weight=2),
 }
-STEPS = COMMANDS | PROCESSES | FILES | BY_HAND
+HANDOVER = {
+    "late-crash": Step(in_turn(wait, stop(REDIS), write, start(REDIS)), (MASTER,), weight=6),
+    "crash-kill-guard": Step(crash_and(SIGKILL), (MASTER,), weight=6),
+    "crash-hang-guard": Step(crash_and(SIGSTOP), (MASTER,), weight=4),
+    "hand-over": Step(hand_over, SINGLE, weight=3),
+    "systemd-stop": Step(in_turn(hand_over, terminate(REDIS)), ANY, weight=3),
+}
+"""Only for a setup with `handover`."""
+STEPS = COMMANDS | PROCESSES | FILES | BY_HAND | HANDOVER
 
 
 def take(trial: Trial, step: str) -> None:

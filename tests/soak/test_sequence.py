@@ -6,7 +6,7 @@ import pytest
 
 from tests.soak import __main__ as program
 from tests.soak.sequence import SERVERS_BY_NAME, Plan, shortest
-from tests.soak.steps import STEPS
+from tests.soak.steps import HANDOVER, STEPS
 from tests.soak.trial import Violation
 
 SERVERS = list(SERVERS_BY_NAME)
@@ -20,9 +20,17 @@ def hangs_before_restart(plan: Plan) -> bool:
 def test_sixty_sequences_have_every_step_and_server_and_can_be_replayed() -> None:
     plans = [Plan.draw(str(seed), SERVERS, 15) for seed in range(60)]
     assert plans[0] == Plan.draw("0", SERVERS, 15)
-    assert {step.partition(":")[0] for plan in plans for step in plan.steps} == set(STEPS)
+    assert {
+        step.partition(":")[0] for plan in plans for step in plan.steps
+    } == STEPS.keys() - HANDOVER
     assert {plan.server for plan in plans} == set(SERVERS)
     assert [Plan.parse(str(plan)) for plan in plans] == plans
+
+
+def test_sequences_with_the_handover_have_its_steps() -> None:
+    plans = [Plan.draw(str(seed), SERVERS, 15, handover=True) for seed in range(20)]
+    assert {step.partition(":")[0] for plan in plans for step in plan.steps} >= set(HANDOVER)
+    assert all(Plan.parse(str(plan)).setup.handover for plan in plans)
 
 
 def test_shortest_plan_has_only_the_steps_that_matter() -> None:
@@ -40,11 +48,11 @@ def test_failure_prints_its_seed_and_runs_again_after_resume(
 
     monkeypatch.setattr(program, "RECORDS", tmp_path)
     monkeypatch.setattr(program, "available", list)
-    monkeypatch.setattr(Plan, "draw", lambda seed, *_: plans[seed])
+    monkeypatch.setattr(Plan, "draw", lambda seed, *_, **__: plans[seed])
     monkeypatch.setattr(Plan, "run", run)
     for words, has_first in (([], True), (["--resume"], False)):
         assert program.main(["--seed=7", "--sequences=2", *words]) == 1
         output = capsys.readouterr().out
         assert "FAILED seed-7-sequence-2: lost: all" in output
-        assert "tls=false hang:redis2 restart'" in output
+        assert "handover=false hang:redis2 restart'" in output
         assert ("seed-7-sequence-1" in output) is has_first
