@@ -62,6 +62,16 @@ def test_up_starts_stopped_servers_with_damaged_files(nodes: LocalSet) -> None:
 
 
 @pytest.mark.night
+def test_heal_and_restore_start_a_stopped_redis(nodes: LocalSet, tmp_path: Path) -> None:
+    file = nodes.run("backup", "--to", str(tmp_path), "--json").record["path"]
+    for words in (("heal",), ("restore", file, "--yes")):
+        replica = wait.wait_healthy(nodes.environment).replicas[0].name
+        nodes.environment.node(replica).units.kill("redis")
+        nodes.run(*words)
+    assert nodes.status()["healthy"]
+
+
+@pytest.mark.night
 def test_up_starts_two_sentinels_without_their_files(nodes: LocalSet) -> None:
     for name in ("redis2", "redis3"):
         nodes.environment.node(name).units.kill("sentinel")

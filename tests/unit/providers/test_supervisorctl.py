@@ -1,4 +1,4 @@
-"""The quick supervisorctl prints what scripts read from the real one, with a real supervisord."""
+"""A real supervisord: the quick supervisorctl, and the stop of a process."""
 
 import os
 import subprocess
@@ -56,3 +56,10 @@ def test_start_and_status(control):
     pid = control("pid", "node:good").stdout.strip()  # by the real one
     assert control("status", "node:good").stdout.startswith(f"node:good RUNNING pid {pid}, ")
     assert len(control("status", "node:*").stdout.splitlines()) == 2
+
+
+def test_process_that_ends_with_an_error_on_sigterm_stops_without_a_wait(control):
+    supervisor = Supervisor(Path("s"))
+    supervisor.start("node:good")
+    was_killed = supervisor.stop("node:good")
+    assert (was_killed, supervisor.processes()["node:good"]) == (False, "STOPPED")
