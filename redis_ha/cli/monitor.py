@@ -116,13 +116,13 @@ def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[
     def adjusted(find: Find) -> Find:
         return lambda: source.adjusted(find(), precious, sources["backups"])
 
-    if any(servers.values()):
+    if sources["credentials"]:
+        path = Path(sources["credentials"]).expanduser()
+        yield credentials.read(path).name, adjusted(lambda: credentials.read(path).open(MONITOR))
+    elif any(servers.values()):
         with existing.opened(servers) as first:
             given = [Endpoint.read(text) for text in servers["sentinels"].split(",")]
             yield first.topology.name, adjusted(source.of_sentinels(first, given))
-    elif sources["credentials"]:
-        path = Path(sources["credentials"]).expanduser()
-        yield credentials.read(path).name, adjusted(lambda: credentials.read(path).open(MONITOR))
     else:
         with options.opened() as environment:
             yield environment.topology.name, adjusted(source.of_inventory(environment))

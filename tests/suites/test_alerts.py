@@ -17,6 +17,7 @@ import yaml
 from redis_ha import proc
 from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.environment import opened
+from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.templates import read_source
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import periods, prometheus
@@ -102,8 +103,14 @@ def test_systemd_accepts_the_units(watched):
 
 def test_single_check_and_text_file(watched, tmp_path):
     watched.until("redis_ha_healthy == 1")
-    watched.run("monitor", "--once", "--textfile", str(file := tmp_path / "redis-ha.prom"))
-    assert 'redis_ha_master{node="redis1",set="alerts"} 1.0' in file.read_text()
+    environment, file = watched.environment, tmp_path / "redis-ha.prom"
+    servers = ("--sentinels", "127.0.208.12", "--user", "monitor", "--sentinel-user", "monitor")
+    files = ("--ca", str(environment.folder / CERTIFICATES / TRUSTED), "--textfile", str(file))
+    names = ("REDIS_HA_REDIS_PASSWORD", "REDIS_HA_SENTINEL_PASSWORD")
+    passwords = dict.fromkeys(names, environment.secrets["user_monitor"])
+    succeeded(run("monitor", *servers, *files, **passwords))
+    assert re.search(r'redis_ha_master\{node="127.0.208.11".* 1', file.read_text())
+    assert file.read_text().count("\nredis_ha_certificate_end") == 6
     with conditions.too_few_replicas(watched):
         check = watched.inv("monitor", "--once")
     assert (check.status, check.out.partition(": ")[0]) == (2, "REDIS-HA CRITICAL - no writes")

@@ -10,6 +10,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from redis_ha.backup import rdb, result
+from redis_ha.cluster import existing
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor import credentials, reading, source
@@ -17,6 +18,7 @@ from redis_ha.monitor.check import Check, State
 from redis_ha.monitor.exporter import Exporter
 from redis_ha.monitor.services import Machine, write_services
 from redis_ha.operations import rotation
+from redis_ha.secrets import Secrets
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider
 
@@ -91,6 +93,16 @@ def test_refused_login_leaves_no_verdict(fake):
     samples = scrape()
     assert samples["up"] == 0
     assert not samples.keys() & {"healthy", "failover_ready", "master redis1"}
+
+
+def test_existing_servers_are_followed_without_the_given_sentinel(empty):
+    fake, given = sets.foreign(empty), [existing.Endpoint("192.0.2.13", 26379)]
+    login = existing.Login(Secrets({"redis": sets.PASSWORD, "sentinel": ""}), connect=fake.connect)
+    find = source.of_sentinels(existing.discover(given, "", login), given)
+    assert Check.of(reading.read(find())).state is State.OK
+    fake.machine("redis3").stop("sentinel")
+    problems = reading.read(source.adjusted(find(), (1,), "")).verdict.problems
+    assert ("down", "192.0.2.13") in [(problem.kind, problem.node) for problem in problems]
 
 
 def test_check_warns_while_a_failover_works_and_is_critical_without(fake):
