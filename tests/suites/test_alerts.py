@@ -177,7 +177,7 @@ def rotate(watched):
 
 
 CALM = {
-    "idle": lambda _: None,
+    "idle": lambda _: pause_until(now_s() + 45),
     "full cache": fill_cache,
     "flushed cache": lambda watched: watched.flush(CACHE),
     "switchover": lambda watched: watched.run("switchover"),
@@ -192,7 +192,8 @@ def test_daily_work_raises_no_alert(watched, work):
     start_s = time.time()
     CALM[work](watched)
     watched.environment.reload_secrets()
-    pause_until(now_s() + 50)
+    watched.until(f"redis_ha_healthy == 1 and redis_ha_read_timestamp_seconds > {time.time()}")
+    pause_until(now_s() + 6)  # the rules have seen that
     is_disk_low = watched.prometheus.query('redis_ha_warning{kind="low_disk"}')
     assert watched.prometheus.fired(start_s) == ({"RedisHaDiskLow"} if is_disk_low else set())
 
