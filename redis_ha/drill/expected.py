@@ -183,7 +183,9 @@ class SwitchoverResult:
     was_asked_early: bool | None = None
     """The Sentinel read the role of the new master just before the promotion, and again only a
     second later: writes stall for that second. null in older records of Valkey's COORDINATED
-    failover."""
+    failover, and after a hand-over."""
+    by_handover: bool = False
+    """The guard of the old master has promoted the new one, and no Sentinel."""
     again_s: dict[str, Seconds] = field(default_factory=dict)
     """When each kind of client wrote to another node than the old master, after `at_s`; null for
     never."""
@@ -206,6 +208,7 @@ def switchover_result(
             held_s=timing.held_s,
             named_s=timing.named_s,
             was_asked_early=timing.was_asked_early,
+            by_handover=timing.by_handover,
             again_s=dict(_first_write_s(switchover, history, kinds)),
         )
 
