@@ -213,6 +213,8 @@ def switchover_text(switchover: SwitchoverResult) -> str:
 
 def info_timing(switchover: SwitchoverResult) -> str:
     """Return whether Sentinel's INFO reached the new master before the promotion."""
+    if switchover.by_handover:
+        return "hand-over"
     if switchover.was_asked_early is None:
         return "COORDINATED"
     return "INFO too early" if switchover.was_asked_early else "INFO in time"
