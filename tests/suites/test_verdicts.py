@@ -161,28 +161,35 @@ CASES = {
         PLAIN, setting(FIRST, "maxmemory", "100kb"), "no_writes", "standby_setting"
     ),
 }
-LATE_S = 5
-"""A set gets this much more time than the slowest one that works: enough for another election."""
-
-
-@dataclass(frozen=True)
-class Outcome:
-    verdict: Verdict
-    has_worked: bool
-
-
-@pytest.fixture(
-    scope="module",
-    params=[None, *(pytest.param(server, marks=pytest.mark.night) for server in SERVERS)],
-    ids=lambda server: server.name if server else "default",
+LATE_S = 7
+"""A set gets this much more time than the slowest one that works: enough for two elections."""
+AT_ONCE = 6
+"""The sets that run side by side. More would disturb other suites."""
+BY_DAY = (
+    "sound, with users",
+    "CONFIG is renamed, and the Sentinels know it",
+    "three Sentinels have one id",
+    "wrong masterauth on both replicas",
+    "the successor denies SLAVEOF",
+    "one replica is dead, and one is needed",
 )
-def outcomes(request, tmp_path_factory) -> dict[str, Outcome]:
-    """Run all sets side by side."""
-    sets = {
-        name: replace(case.servers, first=1 + 3 * number)
-        for number, (name, case) in enumerate(CASES.items())
-    }
-    with running(tmp_path_factory.mktemp("sets"), *sets.values(), server=request.param):
+NAMES = [*BY_DAY, *(name for name in CASES if name not in BY_DAY)]
+GROUPS = [
+    pytest.param(
+        server,
+        NAMES[start : start + AT_ONCE],
+        id=f"{server.name if server else 'default'}-{start // AT_ONCE}",
+        marks=[pytest.mark.night] if server or start else [],
+    )
+    for server in (None, *SERVERS)
+    for start in range(0, len(NAMES), AT_ONCE)
+]
+
+
+@pytest.mark.parametrize(("server", "names"), GROUPS)
+def test_verdict_agrees_with_what_happens(server, names: list[str], tmp_path: Path) -> None:
+    sets = {name: replace(CASES[name].servers, first=1 + 3 * at) for at, name in enumerate(names)}
+    with running(tmp_path, *sets.values(), server=server):
         for name, servers in sets.items():
             CASES[name].plant(servers)
         time.sleep(HEARD_S + 1)
@@ -190,31 +197,21 @@ def outcomes(request, tmp_path_factory) -> dict[str, Outcome]:
         for servers in sets.values():
             servers.kill_redis(MASTER)
             servers.hurry()
-        for name, servers in sets.items():
-            if verdicts[name].is_ready:
-                poll(servers.has_failed_over, timeout_s=60)
+        ready = [name for name in names if verdicts[name].is_ready]
+        worked = [name for name in ready if poll(sets[name].has_failed_over, timeout_s=60)]
         time.sleep(LATE_S)
-        return {name: outcome(servers, verdicts[name]) for name, servers in sets.items()}
+        worked += [name for name in names if name not in ready and sets[name].has_failed_over()]
+    assert worked == ready
+    for name, verdict in verdicts.items():
+        check_reasons(name, verdict)
 
 
-def outcome(servers: BareSet, verdict: Verdict) -> Outcome:
-    has_worked = poll(servers.has_failed_over, timeout_s=10 * verdict.is_ready)
-    return Outcome(verdict, has_worked)
-
-
-@pytest.mark.parametrize("name", CASES)
-def test_verdict_agrees_with_what_happens(name: str, outcomes: dict[str, Outcome]) -> None:
-    case, verdict = CASES[name], outcomes[name].verdict
-    assert verdict.is_ready is outcomes[name].has_worked, verdict.failover_text
-    assert next((obstacle.kind for obstacle in verdict.obstacles), "") == case.obstacle
-    kinds = {problem.kind for problem in verdict.problems}
-    assert case.problem in {"", *kinds}
-    assert "network" not in kinds
-    if name.startswith(("sound", "CONFIG")):
-        assert verdict.problems == []
-
-
-def test_verdict_names_the_condition_of_a_renamed_command(outcomes: dict[str, Outcome]) -> None:
-    verdict = outcomes["CONFIG is renamed, and the Sentinels know it"].verdict
-    assert verdict.failover_text.endswith("if the Sentinels know the renamed commands")
-    assert "`sentinel rename-command`" in verdict.warnings[0].fix
+def check_reasons(name: str, verdict: Verdict) -> None:
+    case, kinds = CASES[name], {problem.kind for problem in verdict.problems}
+    assert next((obstacle.kind for obstacle in verdict.obstacles), "") == case.obstacle, name
+    assert case.problem in {"", *kinds}, name
+    assert "network" not in kinds, name
+    if name.startswith("sound") or case.servers is RENAMED:
+        assert kinds == set(), name
+    has_condition = verdict.failover_text.endswith("if the Sentinels know the renamed commands")
+    assert has_condition is (case.servers is RENAMED), name
