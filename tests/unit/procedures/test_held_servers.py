@@ -229,7 +229,8 @@ def test_diff_of_an_adopted_set_shows_what_the_guard_needs(empty):
 )
 def test_adopted_servers_need_the_rights_of_the_user_guard(role, rights):
     (line,) = re.findall(r"^user guard .*", read_source(f"access/{role}-users.j2"), re.MULTILINE)
-    assert {*re.findall(r" ([+&][\w|:-]+)", line)} == {*rights}
+    optional = {"+client|no-evict"}  # the guard ignores its refusal
+    assert {*re.findall(r" ([+&][\w|:-]+)", line)} - optional == {*rights}
 
 
 def test_servers_restart_as_plain_ones_after_leave(empty):
