@@ -1,0 +1,167 @@
+"""Begin and end the maintenance of a node, or of all nodes.
+
+The guard of a node in maintenance keeps its `replica-priority` at 0. If all do that, no Sentinel
+and no guard promotes a replica. Every Redis node has an empty file for each maintenance: it
+survives a reboot, and the other guards report a node while it is down.
+"""
+
+from collections.abc import Sequence
+
+from redis_ha.cluster import guards, health, living, query, wait
+from redis_ha.cluster.maintenance import PAUSED, is_paused
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
+from redis_ha.guard.priority import MAINTENANCE
+from redis_ha.guard.view import ALL
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+from redis_ha.roles.guard import STATE
+from redis_ha.text import unknown_name
+from redis_ha.wait import wait_until
+
+
+def begin(environment: Environment, target: str, log: Log) -> str:
+    """Move the master away from a node and exclude it from promotion, or pause the failover.
+
+    Args:
+        environment: without its dead nodes.
+        target: the name of a node, or `ALL`.
+
+    Raises:
+        CheckFailed: a node is down, or the others would take no writes; nothing was changed.
+        TimedOut: a guard or a Sentinel has not followed; the maintenance has not begun.
+    """
+    entry = _entry(environment, target)
+    names = [node.name for node in environment.whole.redis_nodes if target in (ALL, node.name)]
+    _require_running(environment, names)
+    if target != ALL:
+        _move_master(environment, target, log)
+    was_on = _is_stored(environment, names[0], entry)
+    _store(environment, entry, is_on=True)
+    try:
+        snapshot = _wait_until_known(environment, entry, is_on=True)
+    except TimedOut:
+        _store(environment, entry, is_on=was_on)
+        raise
+    if snapshot.master == target:
+        raise CheckFailed("has become master meanwhile", target, fix="repeat the command")
+    if target == ALL:
+        return f"{PAUSED}: no replica replaces a master that fails"
+    return f"{target} is in maintenance: it may be stopped, and is never promoted"
+
+
+def end(environment: Environment, target: str) -> str:
+    """Let a node become master again and wait until it is in sync, or end the pause.
+
+    Raises:
+        CheckFailed: the node is down; nothing was changed.
+        TimedOut: it is not in sync; its maintenance has ended.
+    """
+    entry = _entry(environment, target)
+    _require_running(environment, [target])
+    _store(environment, entry, is_on=False)
+    if target != ALL:
+        wait_until(
+            lambda: query.read_snapshot(environment),
+            accept=lambda snapshot: target in _in_sync(snapshot),
+            show=lambda snapshot: "; ".join(health.failures(snapshot)),
+            what=f"{target} is in sync",
+            timeout_s=wait.SETTLE_S,
+        )
+    snapshot = _wait_until_known(environment, entry, is_on=False)
+    result = "the pause has ended" if target == ALL else f"{target} is back and in sync"
+    return f"{result}; other maintenance still pauses failover" if is_paused(snapshot) else result
+
+
+def _entry(environment: Environment, target: str) -> str:
+    """Return the name of the file for a target. Guards know each other only by address."""
+    entries = {node.name: node.address for node in environment.whole.redis_nodes} | {ALL: ALL}
+    if target not in entries:
+        raise RedisHaError(unknown_name("Redis node", target, entries))
+    return entries[target]
+
+
+def _require_running(environment: Environment, names: Sequence[str]) -> None:
+    if dead := ", ".join(name for name in names if name in environment.dead):
+        raise CheckFailed(f"{dead} must run for this; nothing was changed")
+
+
+def _in_sync(snapshot: Snapshot) -> set[str | None]:
+    """Return the master, and the replicas that have its data."""
+    return {snapshot.master, *(node.name for node in snapshot.replicas if node.is_in_sync)}
+
+
+def _move_master(environment: Environment, name: str, log: Log) -> None:
+    """Check that the other nodes take writes without this one, and make one of them master."""
+    snapshot = query.read_snapshot(environment)
+    master = health.require_master(snapshot)
+    guarded = guards.read_guarded(environment, snapshot)
+    excluded = {
+        node.name
+        for node in snapshot.nodes
+        if node.name in guarded.reports
+        and node.address in guarded.reports[node.name].in_maintenance
+    }
+    others = _in_sync(snapshot) - excluded - {name}
+    needed = environment.topology.redis.min_replicas_to_write + 1
+    if len(others) < needed:
+        raise CheckFailed(
+            f"without {name} the set would take no writes: that needs {needed} nodes that are in "
+            f"sync and not in maintenance, and {len(others)} would be left; nothing was changed",
+            fix="bring the others back first, or lower `redis.min_replicas_to_write`",
+        )
+    if master == name:
+        log(str(living.switch_over(environment, None, log)))
+
+
+def _path(node: Node, entry: str) -> str:
+    return node.path(f"{STATE}/{MAINTENANCE}/{entry}")
+
+
+def _is_stored(environment: Environment, name: str, entry: str) -> bool:
+    node = environment.node(name)
+    return None not in node.read(_path(node, entry)).values()
+
+
+def _store(environment: Environment, entry: str, *, is_on: bool) -> None:
+    command = ("install", "-D", "-m", "644", "/dev/null") if is_on else ("rm", "-f")
+    for_each(
+        environment.redis_nodes, lambda node: node.run(*command, _path(node, entry), sudo=True)
+    )
+
+
+def _wait_until_known(environment: Environment, entry: str, *, is_on: bool) -> Snapshot:
+    """Wait until the guards report the change, and the Sentinels have read the priorities."""
+
+    def read() -> tuple[Snapshot, list[str]]:
+        snapshot = query.read_snapshot(environment)
+        reports = guards.read_guarded(environment, snapshot).reports
+        late = [
+            f"the guard of {node.name} does not report it: `{CMD} up` starts and updates it"
+            for node in snapshot.nodes
+            if node.info
+            and is_on != (node.name in reports and entry in reports[node.name].in_maintenance)
+        ]
+        return snapshot, late or _old_priorities(snapshot)
+
+    return wait_until(
+        read,
+        accept=lambda result: not result[1],
+        show=lambda result: "; ".join(result[1]),
+        what="guards and Sentinels know of the change",
+        timeout_s=wait.LEARNS_S,
+    )[0]
+
+
+def _old_priorities(snapshot: Snapshot) -> list[str]:
+    """Return in words the Sentinels that answer and have an old priority of a linked replica."""
+    return [
+        f"Sentinel {sentinel.name} has an old priority of {node.name}"
+        for sentinel in snapshot.sentinels
+        for node in snapshot.replicas
+        if node.link == "up"
+        and dict(sentinel.replicas).get(node.name) not in (None, node.running_priority)
+    ]
