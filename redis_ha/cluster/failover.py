@@ -7,7 +7,7 @@ replica, the other replicas can follow it, and it then takes writes.
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from redis_ha.cluster import acl, health, peers, redis_replies
+from redis_ha.cluster import acl, health, redis_replies
 from redis_ha.cluster.state import NO_FAILOVER, RedisState, SentinelState, Snapshot
 from redis_ha.errors import Diagnosis
 
@@ -141,5 +141,5 @@ def _votes(leader: SentinelState, voters: list[SentinelState]) -> int:
         if (voter.node, voter.port) not in unheard
         if voter is leader or not acl.denies_vote(voter.users, leader.running)
     }
-    extras = peers.extra_sentinels(leader)
-    return min(len(ids), leader.known_sentinels - len(extras)) + sum(one.lives for one in extras)
+    extras = [peer.is_heard for peer in leader.peers_seen if peer.node is None]
+    return min(len(ids), leader.known_sentinels - len(extras)) + sum(extras)

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.cluster import acl, health, redis_replies, replication, verdict
+from redis_ha.cluster.failover import Failover
 from redis_ha.cluster.guards import HANG_S, GuardedSet
 from redis_ha.cluster.processes import ProcessState
 from redis_ha.cluster.redis_replies import RedisReplies
@@ -68,6 +69,14 @@ def test_replica_that_the_inventory_excludes_is_no_warning() -> None:
 def test_replica_of_a_replica_is_a_warning_and_a_backup_is_not() -> None:
     (warning,) = judged((MASTER, replace(TWO, serves=("a:6379", "b:0")), THREE)).warnings
     assert (warning.kind, warning.server) == ("chained_replica", "replica a:6379")
+
+
+@pytest.mark.parametrize(("unheard_s", "obstacles"), [(1, []), (60, [("no_majority", "")])])
+def test_other_sentinel_votes_only_if_it_replies(unheard_s: int, obstacles) -> None:
+    """While Sentinel tries to connect to a dead one, that has no flag for a moment."""
+    others = (KnownServer(None, "10.0.0.9", 26379, ("sentinel",), unheard_s),) * 3
+    sentinels = [sentinel_view(name, known_sentinels=6, peers_seen=others) for name in NAMES]
+    assert kinds(Failover(snapshot(sentinels=sentinels)).obstacles()) == obstacles
 
 
 def test_alarm_of_a_guard_is_a_problem() -> None:
