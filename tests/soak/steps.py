@@ -58,6 +58,14 @@ def up(trial: Trial, _: list[str]) -> None:
     trial.check_up()
 
 
+def in_maintenance(trial: Trial, names: list[str]) -> None:
+    """Write while a node is in maintenance. `off` ends it even if the node is not in sync."""
+    for name in names:
+        if trial.run("maintenance", name, "on").status == 0:
+            write(trial, names)
+        trial.run("maintenance", name, "off")
+
+
 def boot_all(trial: Trial, _: list[str]) -> None:
     trial.nodes.boot_all()
 
@@ -281,6 +289,7 @@ COMMANDS = {
     "restart": Step(command("restart"), weight=2),
     "rolling-restart": Step(command("restart", "--rolling")),
     "switchover": Step(command("switchover"), (ONE,), weight=2),
+    "maintenance": Step(in_maintenance, (MASTER, ONE)),
     "reset-master": Step(command("reset-master")),
     "heal": Step(command("heal")),
     "failover": Step(command("failover", "--load", "0.02")),
