@@ -391,6 +391,7 @@ SUITES = {
     ),
     "guard": Suite("Test that crashes and boots in an unlucky order lose no write.", LOCAL),
     "handover": Suite("Test that the guard passes the master's role on without a loss.", LOCAL),
+    "maintenance": Suite("Test that no node in maintenance is promoted.", LOCAL),
     "power_cut": Suite(
         "Test that machines that boot in an unlucky order lose no write.", DOCKER, _own("power-cut")
     ),

@@ -8,6 +8,7 @@ groups:
         expr: >-
           count by (instance, set) (
             redis_ha_uptime_seconds < 15 or redis_ha_problem{kind="loading"}
+            or redis_ha_warning{kind="maintenance"}
           )
 
       - alert: RedisHaNoWrites

@@ -32,6 +32,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
         environment,
         host,
         logs,
+        maintenance,
         memory,
         ports,
         provision,
@@ -42,6 +43,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     yield from (environment.init, environment.up, environment.down, status.status, doctor.doctor)
     yield from (connect.connect, environment.switchover, environment.restart, environment.upgrade)
     yield from (environment.heal, environment.reset_master, environment.hosts)
+    yield maintenance.maintenance
     yield from (backup.backup, backup.restore, logs.audit, adoption.adopt, adoption.leave)
     yield from (logs.events, memory.memory, provision.diff, provision.render, ports.ports)
     yield from (environment.shell, environment.run, drill.failover, drill.drill)

@@ -142,10 +142,12 @@ LAST_STEP = ("down", "stop the nodes; --purge also deletes their data")
 
 def _show_environment(environment: Environment, result: UpResult, *, verbose: bool) -> None:
     """Print the result, what an application needs, and the next steps."""
+    from redis_ha.cluster.maintenance import summary
     from redis_ha.providers import ExistingMachines
 
     snapshot = result.snapshot
-    verdict(f"{environment.topology.name} is up ({environment.choice.name})", good=True)
+    result_text = f"{environment.topology.name} is up ({environment.choice.name})"
+    verdict(result_text + summary(snapshot), good=True)
     if verbose:
         status.show_cluster(snapshot)
     else:

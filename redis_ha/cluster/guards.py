@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
+from redis_ha.cluster import maintenance
 from redis_ha.cluster.acl import client_fields
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.redis_replies import key_count
@@ -182,6 +183,7 @@ def guard_problems(guarded: GuardedSet, running: Collection[str] | None) -> Iter
 
 def guard_warnings(guarded: GuardedSet) -> Iterator[Diagnosis]:
     """Yield disks that are nearly full, and replicas that an operator has excluded."""
+    yield from maintenance.warnings(guarded.snapshot, guarded.reports)
     for name, report in guarded.reports.items():
         if 0 <= report.free <= LOW_DISK:
             problem = f"the disk with its data is {100 - report.free} % full"
@@ -189,7 +191,7 @@ def guard_warnings(guarded: GuardedSet) -> Iterator[Diagnosis]:
             yield Diagnosis(problem, node=name, fix=fix, kind="low_disk")
     excluded = {name for name, report in guarded.reports.items() if not report.is_eligible}
     for replica in guarded.snapshot.replicas:
-        if replica.priority and replica.name in excluded:
+        if replica.priority and replica.name in excluded and not replica.is_in_maintenance:
             problem = "runs with `replica-priority` 0, and is never promoted"
             fix = "`CONFIG SET replica-priority 100` there ends that"
             yield Diagnosis(problem, replica.name, replica.name, fix, "excluded")

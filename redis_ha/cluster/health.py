@@ -216,6 +216,7 @@ INTERNAL = {
     "follows",
     "info",
     "is_held",
+    "is_in_maintenance",
     "is_locked",
     "is_syncing",
     "refused_login_s",
@@ -413,8 +414,10 @@ def _replica_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
     replicas = snapshot.replicas
     for replica in replicas:
         yield from _replica_problem(replica, snapshot)
-    # The inventory may exclude every replica from a promotion. That is no problem.
-    candidates = ", ".join(replica.name for replica in replicas if replica.priority)
+    # The inventory or maintenance may exclude every replica from a promotion. That is no problem.
+    candidates = ", ".join(
+        one.name for one in replicas if one.priority and not one.is_in_maintenance
+    )
     are_blocked = all(replica.running_priority == 0 for replica in replicas)
     if candidates and are_blocked and any(replica.follows for replica in replicas):
         problem = f"no replica can be promoted: {candidates} must not run with `replica-priority` 0"

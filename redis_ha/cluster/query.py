@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from redis_ha import version
-from redis_ha.cluster import acl, peers, redis_replies
+from redis_ha.cluster import acl, maintenance, peers, redis_replies
 from redis_ha.cluster import client as cluster_client
 from redis_ha.cluster.client import redis_client, with_address
 from redis_ha.cluster.config_file import NAMES
@@ -127,6 +127,9 @@ def _redis_state(environment: Environment, node: Node) -> RedisState:
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account, own_user(environment, "redis"))
+            if _running_priority(replies) == 0:
+                is_reported = maintenance.is_reported(client, down.address)
+                down = replace(down, is_in_maintenance=is_reported)
         server = with_address(node.name, node.address, down.port)
         _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:
@@ -157,7 +160,7 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         server=server.product,
         follows=info["master_host"] if is_replica and info.get("master_port") != 0 else None,
         is_syncing=bool(is_replica and info["master_sync_in_progress"]),
-        running_priority=info.get("slave_priority", replies.number("replica-priority")),
+        running_priority=_running_priority(replies),
         is_held=_is_held(replies.settings) if "masteruser" in replies.settings else None,
         refusal=replace(error, server=down.name, node=down.name) if error else None,
         stays_refused=bool(error and not error.is_temporary),
@@ -172,6 +175,11 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
         clock_s=replies.clock_s,
         info=info,
     )
+
+
+def _running_priority(replies: RedisReplies) -> int | None:
+    priority: int | None = replies.info.get("slave_priority", replies.number("replica-priority"))
+    return priority
 
 
 def _is_held(settings: Mapping[str, str]) -> bool:

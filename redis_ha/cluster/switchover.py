@@ -215,6 +215,8 @@ def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
         if snapshot.master == to:
             raise CheckFailed(f"{to} is master already")
     if not candidates:
+        if any(node.is_in_maintenance and to in (None, node.name) for node in snapshot.replicas):
+            raise CheckFailed(f"{to or 'the next master'} is in maintenance, and is never promoted")
         raise CheckFailed(f"{to} cannot be made master" if to else "no replica can be made master")
     old, ahead = snapshot.masters[0], logs.ahead_s
     new = min(candidates, key=lambda node: (ahead(node, old) > 0, node.priority, node.name))

@@ -117,9 +117,11 @@ class Guard:
         self.led_s = self.led_s if server.is_master else None
         self.own.hold()
         self._observe(server)
-        is_eligible = self.config.is_eligible and not self.priority.is_barred
+        is_barred = self.priority.is_barred or self.priority.is_in_maintenance
+        is_eligible = self.config.is_eligible and not is_barred
         state = STATES.get(self.action.step, "waiting")
         report = self.reporter.report(server, state, is_eligible=is_eligible)
+        report = report._replace(maintenance=self.priority.maintenance)
         self.own.publish(report)
         action = self._decide(server._replace(report=report))
         if (action.step, action.target) != (self.action.step, self.action.target):
@@ -136,6 +138,7 @@ class Guard:
         situation = server.author, server.is_master, server.is_linked, server.is_loading
         if situation != self.situation:
             self.situation, self.since_s, self.is_agreed = situation, now_s, False
+        self.priority.read_maintenance(server.address)
         self.priority.observe(server.author)
         self.reporter.observe(server, now_s)
         if now_s - self.saved_s >= SLOW_S or now_s == self.since_s:

@@ -17,6 +17,8 @@ CHANGES = "rdb_changes_since_last_save"
 LOADING = -1
 LARGE_BYTES = 32 << 20
 """From this size, a full copy to all replicas takes longer than a failover."""
+ALL = "all"
+"""In place of an address: all servers are in maintenance."""
 
 
 def released_user(masteruser: str, default: str = "") -> str:
@@ -40,6 +42,7 @@ class Report(NamedTuple):
         changes: `CHANGES` when the tail was measured, or `LOADING`.
         least: the last `tail` after this mark. It remains true as a lower limit.
         free: the free space of the disk with the data in whole percent, -1 if unknown.
+        maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
     """
 
     state: str = "waiting"
@@ -54,6 +57,11 @@ class Report(NamedTuple):
     changes: int = 0
     least: int = 0
     free: int = -1
+    maintenance: str = ""
+
+    @property
+    def in_maintenance(self) -> set[str]:
+        return set(self.maintenance.split("+"))
 
     def at(self, changes: int) -> Report | None:
         """Return what is still valid. A report from before the data were loaded is not."""
@@ -81,6 +89,7 @@ class Report(NamedTuple):
                 int(words["changes"]),
                 int(words["least"]),
                 int(words.get("free", -1)),
+                words.get("maintenance", ""),
             )
         except (KeyError, ValueError):
             return None

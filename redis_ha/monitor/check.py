@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Self
 
+from redis_ha.cluster import maintenance
+from redis_ha.cluster.guards import REPLACED_DATA
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
 from redis_ha.monitor.reading import Reading
 from redis_ha.text import printable
@@ -36,12 +38,22 @@ class Check:
         verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
         disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
         figures = (f"problems={len(verdict.problems)}", *disks)
+        planned = [str(one) for one in verdict.warnings if one.kind == maintenance.KIND]
+        if planned and verdict.takes_writes:
+            return cls._planned(reading, planned, figures)
         if not (verdict.takes_writes and verdict.is_ready):
             headline = "a failover would not work" if verdict.takes_writes else "no writes"
             return cls(State.CRITICAL, f"{headline}: {'; '.join(texts)}", figures)
         if texts:
             return cls(State.WARNING, "; ".join(texts), figures)
         return cls(State.OK, f"healthy: {verdict.failover_text}", figures)
+
+    @classmethod
+    def _planned(cls, reading: Reading, planned: list[str], figures: tuple[str, ...]) -> Self:
+        """Return WARNING only for what a stopped server does not explain, as the alerts do."""
+        lost = (one for one in reading.verdict.problems if one.kind == REPLACED_DATA)
+        others = [str(one) for one in (*lost, *reading.warnings) if one.kind != maintenance.KIND]
+        return cls(State.WARNING if others else State.OK, "; ".join([*others, *planned]), figures)
 
     @classmethod
     def failed(cls, error: RedisHaError) -> Self:

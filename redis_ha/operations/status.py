@@ -7,7 +7,16 @@ from functools import partial
 from typing import Any
 
 from redis_ha import recover
-from redis_ha.cluster import existing, guards, health, persist, processes, query, verdict
+from redis_ha.cluster import (
+    existing,
+    guards,
+    health,
+    maintenance,
+    persist,
+    processes,
+    query,
+    verdict,
+)
 from redis_ha.cluster.guards import GuardedSet, ReplacedData
 from redis_ha.cluster.processes import RUNNING, ProcessState
 from redis_ha.cluster.state import Snapshot
@@ -79,7 +88,7 @@ class EnvironmentStatus:
 
 def healthy_text(snapshot: Snapshot) -> str:
     """Return the verdict of a healthy cluster."""
-    return f"healthy: {snapshot.master} is master"
+    return f"healthy: {snapshot.master} is master{maintenance.summary(snapshot)}"
 
 
 def read_status(environment: Environment) -> EnvironmentStatus:

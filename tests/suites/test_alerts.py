@@ -176,6 +176,17 @@ def rotate(watched):
     watched.run("secrets.rotate")
 
 
+def maintain(watched):
+    """A stopped replica leaves no failover, for longer than the alerts wait."""
+    node = next(one for one in watched.environment.redis_nodes if one.name != watched.master.name)
+    watched.run("maintenance", node.name, "on")
+    node.units.hold("redis")
+    node.units.kill("redis")
+    pause_until(now_s() + 45)
+    node.units.start("redis")
+    watched.run("maintenance", node.name, "off")
+
+
 CALM = {
     "idle": lambda _: pause_until(now_s() + 45),
     "full cache": fill_cache,
@@ -183,6 +194,7 @@ CALM = {
     "switchover": lambda watched: watched.run("switchover"),
     "rolling restart": lambda watched: watched.run("restart", "--rolling"),
     "rotation": rotate,
+    "maintenance": maintain,
 }
 
 

@@ -2,9 +2,10 @@
 
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.memory import Memory
+from redis_ha.guard.priority import MAINTENANCE
 from redis_ha.guard.rules import NEVER, PREFERRED, Step, decide
-from redis_ha.guard.view import HELD, NO_MASTER, Report, Sentinel, Server, View, released_user
-from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, NOTE, REPLACED
+from redis_ha.guard.view import ALL, HELD, NO_MASTER, Report, Sentinel, Server, View, released_user
+from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, NOTE, REPLACED, STATE
 
 GUARD_CONFIGS = (CONFIG, ADOPTED_CONFIG)
 NOWHERE = (NO_MASTER[0], int(NO_MASTER[1]))
@@ -79,13 +80,17 @@ class Guard:
             files[NOTE] = str(self.memory.note).encode()
         if own.is_linked or (self.step is Step.LEAD and own.replicas):
             files.pop(CHOSEN, None)
+        entries = sorted(
+            path.rpartition("/")[2] for path in self.machine.below(f"{STATE}/{MAINTENANCE}")
+        )
         is_moving = own.is_linked or own.replicas
         report = Report(
             tail=-1 if is_moving else 0,  # each write has its mark at once
             is_exact=not is_moving,
             note=self.memory.lost(own),
             had=self.memory.had(own),
-            is_eligible=self.settings["priority"] != "0",
+            is_eligible=self.settings["priority"] != "0" and not {ALL, own.address} & {*entries},
+            maintenance="+".join(entries),
             is_chosen=CHOSEN in files,
         )
         self.client.name = str(report)
