@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
 # Save the data of a stopped Redis that will become a replica and replace them. The date is added to their names.
-# usage: keep-data.sh [OPTION of place.sh]...; prints where the data are, or why they are not saved
+# usage: keep-data.sh [--without-room fail] [OPTION of place.sh]...; prints where the data are, or why they are not saved
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
+WITHOUT_ROOM=
+
 parse() {
 	while [ $# -gt 0 ]; do
-		parse_place "$@"
+		case $1 in
+		--without-room) WITHOUT_ROOM=${2:?} ;;
+		*) parse_place "$@" ;;
+		esac
 		shift 2
 	done
 }
@@ -38,6 +43,7 @@ main() {
 	[ ${#files[@]} -gt 0 ] || return 0
 	size=$(du -ck "${files[@]}" | tail -n 1 | cut -f 1)
 	if ! has_room "$size"; then
+		[ "$WITHOUT_ROOM" != fail ] || die "$ROOT$DATA has no room to keep the present data"
 		echo "its old data are not saved: $ROOT$DATA has no room for $((size / 1024 + 1)) MiB more"
 		return
 	fi

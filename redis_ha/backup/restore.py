@@ -130,7 +130,7 @@ def _save_data(run: ScriptRun, node: Node) -> set[str]:
         return {path.partition("/")[0] for path in paths if ".replaced-" in path}
 
     earlier = saved_names()
-    data.save_data(run, node)
+    data.save_data(run, node, is_required=True)
     return saved_names() - earlier
 
 
@@ -147,13 +147,14 @@ def _is_under_way(snapshot: Snapshot, master: str, needed: int) -> bool:
     """Say whether a master may have confirmed writes, or large data are still loaded or copied.
 
     Args:
+        master: the node that loads them. A switchover or a failover may have replaced it since.
         needed: the number of replicas for a write.
     """
     linked = sum(replica.link == "up" or replica.is_syncing for replica in snapshot.replicas)
     is_loading = any(
         server.name == master and server.info.get("loading") for server in snapshot.nodes
     )
-    return is_loading or (snapshot.master == master and linked >= needed)
+    return is_loading or (snapshot.master is not None and linked >= needed)
 
 
 def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> str:

@@ -90,10 +90,15 @@ def place_flags(node: Node) -> tuple[str, ...]:
     return adopted.flags if adopted else node.provision_flags()
 
 
-def save_data(run: ScriptRun, node: Node) -> None:
-    """Add the date to the names of a stopped Redis's data files."""
+def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
+    """Add the date to the names of a stopped Redis's data files.
+
+    Args:
+        is_required: fail if the disk has no room for them and a copy. Otherwise they stay in place.
+    """
+    flags = (*(("--without-room", "fail") if is_required else ()), *place_flags(node))
     with node.upload(scripts(KEEP_SCRIPT)) as folder:
-        result = node.run("bash", f"{folder}/{KEEP_SCRIPT}", *place_flags(node), sudo=True)
+        result = node.run("bash", f"{folder}/{KEEP_SCRIPT}", *flags, sudo=True)
     run.log(f"{node.name}: {result.stdout.strip()}")
     run.has_changed = True
 

@@ -50,6 +50,8 @@ script() {
 	script keep-data
 	[ "$status" -eq 0 ]
 	[[ $output == "its old data are not saved: $data has no room"* ]]
+	script keep-data --without-room fail
+	[ "$status" -ne 0 ]
 	[ -e "$data/dump.rdb" ]
 }
 

@@ -45,3 +45,8 @@ def test_new_data_stay_while_they_are_loaded_or_copied(master, replicas, stays) 
     first, *others = (healthy := builders.snapshot()).nodes
     nodes = (replace(first, **master), *(replace(other, **replicas) for other in others))
     assert restore._is_under_way(replace(healthy, nodes=nodes), first.name, 1) is stays
+
+
+def test_new_data_stay_after_a_change_of_master() -> None:
+    healthy = builders.snapshot()
+    assert restore._is_under_way(healthy, healthy.replicas[0].name, 1)
