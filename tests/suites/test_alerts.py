@@ -8,7 +8,7 @@ import re
 import shutil
 import sys
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 import pytest
@@ -79,7 +79,7 @@ def watched(request, tmp_path_factory):
         with (
             serving(inv, "--credentials", str(file), "--listen", MONITOR) as monitor,
             opened(str(INVENTORY), "local") as environment,
-            periods.quick(environment),
+            nullcontext() if is_night else periods.quick(environment),
             prometheus.running(folder, PROMETHEUS, MONITOR, "15s" if is_night else "500ms") as real,
         ):
             yield Watched(inv, environment, file, monitor, real)
