@@ -201,6 +201,7 @@ CALM = {
 @pytest.mark.night
 @pytest.mark.parametrize("work", CALM)
 def test_daily_work_raises_no_alert(watched, work):
+    watched.until('absent(ALERTS{alertname!="RedisHaDiskLow"})')
     start_s = time.time()
     CALM[work](watched)
     watched.environment.reload_secrets()
