@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from redis_ha import inventory
 from redis_ha.inventory import Inventory
 from redis_ha.providers import ExistingNode, InventoryChange, plan_change
-from redis_ha.provision import inventory_changes
+from redis_ha.provision import capacity
 from redis_ha.roles.redis import Redis
 from tests.inventory_changes import change_inventory, start_inventory
 
@@ -66,7 +66,7 @@ def is_accepted(before: Inventory, after: Inventory, used: int, keeps_names: boo
     """Apply a change to fake disks; return False if it is refused."""
     database = min(used, before.redis.databases - 1)
     change = plan_change(created_nodes(before), created_nodes(after), keeps_names=keeps_names)
-    too_few = inventory_changes.database_refusal(after.redis.databases, {0, database})
+    too_few = capacity.database_refusal(after.redis.databases, {0, database})
     reasons = [*change.refusals, *filter(None, [too_few])]
     if reasons:
         assert all(reason.isprintable() and len(reason) < 500 for reason in reasons)
