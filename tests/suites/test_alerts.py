@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from redis_ha import proc
+from redis_ha.cluster import acl
 from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.environment import opened
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
@@ -101,6 +102,15 @@ def test_systemd_accepts_the_units(watched):
     assert "redis-ha-alerts" not in report.stderr
 
 
+def test_monitor_sends_no_command_that_it_may_not(watched):
+    """Before `--sentinels`, which cannot know the rights of its user."""
+    watched.until("redis_ha_healthy == 1")
+    for node in watched.environment.redis_nodes:
+        log = acl.log_entries(watched.send(node, "ACL", "LOG"))
+        denied = [one for one in log if one["reason"] != "auth" and one["username"] == "monitor"]
+        assert [one["object"] for one in denied] == []
+
+
 def test_single_check_and_text_file(watched, tmp_path):
     watched.until("redis_ha_healthy == 1")
     environment, file = watched.environment, tmp_path / "redis-ha.prom"
@@ -122,12 +132,6 @@ def test_every_alert_has_a_case():
     (group,) = yaml.safe_load(read_source("monitor/alerts.yml"))["groups"]
     names = {rule["alert"].removeprefix("RedisHa") for rule in group["rules"] if "alert" in rule}
     assert names == set().union(*CASES.values())
-
-
-def test_monitor_sends_no_command_that_it_may_not(watched):
-    watched.until("redis_ha_healthy == 1")
-    for node in watched.environment.redis_nodes:
-        assert "'monitor'" not in str(watched.send(node, "ACL", "LOG"))
 
 
 def test_guards_report_the_disk(watched):
