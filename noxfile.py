@@ -151,6 +151,18 @@ def servers(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def undo(session: nox.Session) -> None:
+    """Undo a FLUSHDB after a rewrite and a failover, while a client writes."""
+    _pytest(session, "tests/suites/test_undo.py", "--provider=local", "-k", "not every_server")
+
+
+@nox.session(tags=[NIGHTLY])
+def undo_servers(session: nox.Session) -> None:
+    """The same on every supported server, and back to a time. Nightly."""
+    _pytest(session, "tests/suites/test_undo.py", "--provider=local", "-k", "every_server")
+
+
+@nox.session(tags=[REST])
 def tutorial(session: nox.Session) -> None:
     """Run the commands of the tutorial as written, in a copy of this checkout."""
     _pytest(session, "tests/manual", "-k", "checkout and not readme")

@@ -1,16 +1,18 @@
 """Replace the data of all nodes by those of a backup, or of another Redis."""
 
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 
 from redis_ha.backup import source
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.source import Source
 from redis_ha.cluster import persist, query, wait
+from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.guard.history import FOLDER as HISTORY
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -27,6 +29,11 @@ FOLDER = "restore"
 PUT_BACK_SCRIPT = "provision/redis/put-data-back.sh"
 COMES_UP_S = 10.0
 """After a failed step, the time in which servers that have started may still find each other."""
+MIN_REPLICAS = "min-replicas-to-write"
+TOO_MANY = "100"
+"""A master refuses all writes with it. A pause would also stop the messages of Sentinels."""
+Load = Callable[[], None]
+"""Lets the stopped Redis of the next master load the new data at its start."""
 Saved = dict[str, set[str]]
 """For each node, the names of its old data in the data folder."""
 
@@ -38,9 +45,16 @@ def planned_steps(environment: Environment, file: Source) -> list[str]:
     master = _master(environment, query.read_snapshot(environment))
     return [
         f"copy the data to {master.name}, and load them into a temporary server there",
+        *replacing_steps(master.name, "the data of the backup"),
+    ]
+
+
+def replacing_steps(master: str, new_data: str) -> list[str]:
+    """Return what `replace_data` will do."""
+    return [
         "stop all servers, the Sentinels first: clients get no answer until the end",
         "add `.replaced-DATE` to the names of the present data on all nodes",
-        f"start {master.name} as master with the data of the backup",
+        f"start {master} as master with {new_data}",
         "start the replicas, which copy these data, and the Sentinels",
         "if the set does not come up, put the present data back",
     ]
@@ -55,7 +69,7 @@ def check(environment: Environment, file: Source, log: Log) -> None:
     master = _master(environment, query.read_snapshot(environment))
     with master.upload({}) as folder:
         source.upload(environment, master, file, folder, log)
-    for_each(environment.redis_nodes, lambda node: _require_room(node, file))
+    for_each(environment.redis_nodes, lambda node: require_room(node, _size(file)))
 
 
 def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -> Snapshot:
@@ -72,12 +86,22 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
     master = _master(environment, query.read_snapshot(environment))
     run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
     _prepare(run, master, file)
+    if isinstance(file, AppendOnlyFiles):
+        load = partial(data.load_append_only, run, master, FOLDER, file.manifest)
+    else:
+        load = partial(data.load_snapshot, run, master, f"{FOLDER}/{file.path.name}")
+    return replace_data(run, master, load)
+
+
+def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
+    """Stop the set, and start it with the data in the `FOLDER` of a node."""
+    environment, log = run.environment, run.log
     persist.persist_all(environment, log)
     before = query.read_snapshot(environment)  # a failover may have happened meanwhile
     _stop_all(run)
     saved: Saved = {}
     try:
-        return _start_with(run, master, file, saved, can_start=_all_follow(before, master))
+        return _start_with(run, master, load, saved, can_start=all_follow(before, master))
     except RedisHaError as error:
         if _comes_up(environment, master):
             raise CheckFailed(
@@ -88,12 +112,28 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
         raise RedisHaError(f"the set has not come up with the data: {error}", fix=outcome) from None
 
 
+@contextmanager
+def refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
+    """Let a master refuse writes until the end of the block, or until it restarts."""
+
+    def change(value: str) -> None:
+        with redis_client(environment, node) as client:
+            send(client, "CONFIG", "SET", MIN_REPLICAS, value)
+
+    with redis_client(environment, node) as client:
+        before = str(client.config_get(MIN_REPLICAS)[MIN_REPLICAS])
+    undo = partial(change, before)
+    with environment.journal.reverting(undo, "min-replicas", (node.name, TOO_MANY)):
+        change(TOO_MANY)
+        yield
+
+
 def _stop_all(run: ScriptRun) -> None:
     for_each(run.environment.server_nodes, lambda node: data.stop_servers(run, node))
 
 
 def _start_with(
-    run: ScriptRun, master: Node, file: Source, saved: Saved, *, can_start: bool
+    run: ScriptRun, master: Node, load: Load, saved: Saved, *, can_start: bool
 ) -> Snapshot:
     """Start the stopped set with the uploaded data. The replicas save theirs while they load.
 
@@ -111,14 +151,11 @@ def _start_with(
     environment = run.environment
     # The master first: until it has the backup, `up` finds the old data on the others.
     saved[master.name] = _save_data(run, master)
-    if isinstance(file, AppendOnlyFiles):
-        data.load_append_only(run, master, FOLDER, file.manifest)
-    else:
-        data.load_snapshot(run, master, f"{FOLDER}/{file.path.name}")
+    load()
     first_master.select(run, master)
     if all(for_each(environment.redis_nodes, first).values()):
         _start_all(environment)
-    _delete_upload(master)
+    delete_upload(master)
     return apply.provision_required(environment, run.on_step, run.log, master.name)
 
 
@@ -168,13 +205,13 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
         _stop_all(run)
         for_each([*map(environment.node, saved)], lambda node: _put_back_on(run, node, saved))
         master.run("rm", "-f", master.path(CHOSEN), sudo=True)
-        _delete_upload(master)
+        delete_upload(master)
     except RedisHaError as error:
         return f"the old data are in {DATA}/*.replaced-DATE, and could not be put back: {error}"
     try:
         if before.master:
             first_master.select(run, environment.node(before.master))
-        if _all_follow(before, master):
+        if all_follow(before, master):
             _start_all(environment)
         apply.provision_required(environment, run.on_step, run.log, before.master)
     except RedisHaError as error:
@@ -198,7 +235,7 @@ def _master(environment: Environment, snapshot: Snapshot) -> Node:
     return environment.node(snapshot.master or environment.topology.first_master.name)
 
 
-def _all_follow(snapshot: Snapshot, master: Node) -> bool:
+def all_follow(snapshot: Snapshot, master: Node) -> bool:
     """Say whether all servers name this master. It may refuse writes."""
     others = (node for node in snapshot.nodes if node.name != master.name)
     return (
@@ -224,27 +261,27 @@ def _start(node: Node, names: Iterable[str]) -> bool:
 
 def _prepare(run: ScriptRun, master: Node, file: Source) -> None:
     """Do all that may be refused, while clients still get answers."""
-    folder = f"{master.path(DATA)}/{FOLDER}"
 
     def prepare(node: Node) -> None:
         if node is master:
-            _delete_upload(node)
-            node.run("mkdir", "-m", "700", folder, sudo=True)
-            source.upload(run.environment, node, file, folder, run.log)
-        _require_room(node, file)
+            source.upload(run.environment, node, file, new_upload(node), run.log)
+        require_room(node, _size(file))
 
     try:
         for_each(run.environment.redis_nodes, prepare)
     except RedisHaError:
-        _delete_upload(master)
+        delete_upload(master)
         raise
 
 
-def _require_room(node: Node, file: Source) -> None:
+def _size(file: Source) -> int:
+    return sum(path.stat().st_size for path in source.files_of(file))
+
+
+def require_room(node: Node, size: int) -> None:
     """Check that a node has room for the new data, and that `save_data` keeps the old."""
-    size = sum(path.stat().st_size for path in source.files_of(file))
     folder = node.path(DATA)
-    unused = (f"--exclude={name}" for name in (FOLDER, "*.replaced-*", "vendor-*"))
+    unused = (f"--exclude={name}" for name in (FOLDER, HISTORY, "*.replaced-*", "vendor-*"))
     # `du` fails if Redis removes a file meanwhile, and still prints the sum.
     used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()
     free = node.run("df", "-m", "--output=avail", folder, sudo=True).stdout.split()[-1]
@@ -258,5 +295,14 @@ def _require_room(node: Node, file: Source) -> None:
         )
 
 
-def _delete_upload(node: Node) -> None:
+def new_upload(node: Node) -> str:
+    """Return the empty `FOLDER` of a node."""
+    folder = f"{node.path(DATA)}/{FOLDER}"
+    delete_upload(node)
+    node.run("mkdir", "-m", "700", folder, sudo=True)
+    return folder
+
+
+def delete_upload(node: Node) -> None:
+    """Remove the `FOLDER` of a node."""
     node.run("rm", "-rf", f"{node.path(DATA)}/{FOLDER}", sudo=True)

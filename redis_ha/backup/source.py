@@ -101,10 +101,15 @@ def upload(environment: Environment, node: Node, source: Source, folder: str, lo
     """
     files = trial.copy(files_of(source), node, folder, sudo=True)
     manifest = source.manifest if isinstance(source, AppendOnlyFiles) else ""
-    databases = environment.topology.redis.databases
-    loaded = trial.load_on(node, files, databases, manifest)
+    loaded = trial.load_on(node, files, environment.topology.redis.databases, manifest)
     if loaded.obstacle or (loaded.error and manifest):
         _run_checker(node, source, folder)  # it names the position of a damage
+    judge(environment, node, loaded, log)
+
+
+def judge(environment: Environment, node: Node, loaded: trial.Trial, log: Log) -> None:
+    """Log what a temporary server has loaded, or raise the errors of `upload`."""
+    databases = environment.topology.redis.databases
     if loaded.error:
         raise RedisHaError(f"cannot load the data: {loaded.error}", server=node.name, fix=UNCHANGED)
     if reason := database_refusal(databases, loaded.counts):
@@ -112,6 +117,8 @@ def upload(environment: Environment, node: Node, source: Source, folder: str, lo
     limits = (loaded.maxmemory, environment.topology.redis.maxmemory_bytes)
     if (limit := min(filter(None, limits), default=0)) and loaded.used_memory > limit:
         raise RedisHaError(_too_large(loaded, limit))
+    for failure in loaded.failures:
+        log(f"warning: some writes fail and are lost, the first with {printable(failure)}")
     if loaded.obstacle:
         log(f"{node.name}: the data are checked, but not loaded: {printable(loaded.obstacle)}")
     else:

@@ -39,6 +39,7 @@ STARTED = "Server initialized"
 LOG_WARNING = re.compile(r"^\d+:\w .*? # (?!WARNING|Warning)(.+)", re.MULTILINE)
 WRONG_DATABASE = "DB index is out of range"
 """The server only logs this, and applies the next commands of the file to another database."""
+FAILED_COMMAND = re.compile(r"== CRITICAL == .*?: ('.*)")
 MEMORY_SHARE = 0.75
 """The share of the machine's available memory that the server may take."""
 REPLY_S, INTERVAL_S = 600, 0.02
@@ -144,7 +145,7 @@ def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
     if info.get("loading") == "0" and int(sizes["used_memory"]) <= memory:
         databases = (name for name in info if re.fullmatch(r"db\d+", name))
         counts = {name[2:]: re.findall(r"\d+", info[name])[0] for name in databases}
-        return {**sizes, "counts": counts}
+        return {**sizes, "counts": counts, "failures": FAILED_COMMAND.findall(log)[:1]}
     if server.returncode in (None, -signal.SIGKILL):
         return {**sizes, "obstacle": "the machine has too little free memory"}
     if warning := LOG_WARNING.search(log.partition(STARTED)[2]):

@@ -34,6 +34,7 @@ class Trial:
     Args:
         error: why it refuses them.
         obstacle: why it could not try, or not to the end. This says nothing about the data.
+        failures: the first command of append-only files that has failed, with its error.
         used_memory: the bytes that it has taken so far.
         maxmemory: the limit in the configuration of the node, 0 for none.
     """
@@ -43,6 +44,7 @@ class Trial:
     counts: Counts = field(default_factory=dict)
     used_memory: int = 0
     maxmemory: int = 0
+    failures: tuple[str, ...] = ()
 
 
 def load_here(snapshot: Path, databases: int) -> Trial:
@@ -71,10 +73,15 @@ def load_on(node: Node, files: Sequence[str], databases: int, manifest: str = ""
         f"--manifest={manifest}",
         f"--account={account if node.is_machine else ''}",
     )
+    return _read(run_program(node, PROGRAM, *options, *files))
+
+
+def run_program(node: Node, program: Path, *words: str) -> Result:
+    """Run a Python file of this package as root on a node, whatever its exit status."""
     python = NODE_PYTHON if node.is_machine else sys.executable
-    with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
-        command = (python, "-I", f"{folder}/{PROGRAM.name}", *options, *files)
-        return _read(node.run(*command, sudo=True, check=False, timeout_s=TRANSFER_S))
+    with node.upload({program.name: program.read_bytes()}) as folder:
+        command = (python, "-I", f"{folder}/{program.name}", *words)
+        return node.run(*command, sudo=True, check=False, timeout_s=TRANSFER_S)
 
 
 def _server_of(node: Node) -> str:

@@ -44,7 +44,8 @@ def _single_tasks() -> Iterator[Task[Any]]:
     yield from (connect.connect, environment.switchover, environment.restart, environment.upgrade)
     yield from (environment.heal, environment.reset_master, environment.hosts)
     yield maintenance.maintenance
-    yield from (backup.backup, backup.restore, logs.audit, adoption.adopt, adoption.leave)
+    yield from (backup.backup, backup.restore, backup.history)
+    yield from (logs.audit, adoption.adopt, adoption.leave)
     yield from (logs.events, memory.memory, provision.diff, provision.render, ports.ports)
     yield from (environment.shell, environment.run, drill.failover, drill.drill)
     yield from (drill.sentinel, drill.write_and_read, drill.benchmark, report.judge)

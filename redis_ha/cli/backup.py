@@ -1,7 +1,8 @@
-"""The tasks `backup` and `restore`."""
+"""The tasks `backup`, `history` and `restore`."""
 
 from __future__ import annotations
 
+from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -54,6 +55,17 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
             default="none, name one",
             value="FILE",
         ),
+        "until": Option(
+            "instead of a file, the data of a time in the history: `14:05`, `2026-03-01 14:05 "
+            "+0100`, `10 minutes ago`",
+            default="none",
+            value="TIME",
+        ),
+        "without": Option(
+            "instead of a file, all writes but these deletions of `history`, with commas between",
+            default="none",
+            value="ID",
+        ),
         "key": Option(
             "the file with the private key of an encrypted backup", default="none", value="FILE"
         ),
@@ -68,13 +80,15 @@ def restore(
     environment: Environment,
     file: str = "",
     *,
+    until: str = "",
+    without: str = "",
     key: str = "",
     key_command: str = "",
     check: bool = False,
     yes: bool = False,
     confirm: str = "",
 ) -> None:
-    """Replace the data of all nodes by those of a backup.
+    """Replace all data by a backup, or undo a mistake.
 
     The present data stay on the nodes, with the date in their names.
     They come back if the set does not come up.
@@ -83,11 +97,16 @@ def restore(
     from redis_ha.backup.source import opened
     from redis_ha.encryption import Key
 
-    if not file:
+    if sum(map(bool, (file, until, without))) > 1:
+        raise RedisHaError("name only one of a file, `--until` and `--without`")
+    if not (file or until or without):
         raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
     name = environment.topology.name
     is_confirmed = check or _is_confirmed(environment, confirm, yes=yes)
     environment.require_up()
+    if not file:
+        _undo(environment, until, without, check=check, is_confirmed=is_confirmed)
+        return
     with opened(Path(file).expanduser(), Key(key, key_command)) as source:
         for number, step in enumerate(restore_module.planned_steps(environment, source), 1):
             note(f"{number}. {step}")
@@ -99,6 +118,64 @@ def restore(
         with environment.changing(), output.Steps() as steps:
             snapshot = restore_module.restore(environment, source, steps.add, progress)
     verdict(f"{name} has the data of {file}", good=True)
+    status.show_cluster(snapshot)
+
+
+@environment_task(TaskGroup.RECOVER, help={"json": "print the periods and the deletions as JSON"})
+def history(environment: Environment, json: bool = False) -> None:
+    """List flushes and large deletions that can be undone.
+
+    The nodes keep their writes for `backup.history_hours`.
+    A large deletion is one command with 99 keys or more.
+    """
+    from redis_ha.backup import history as kept
+    from redis_ha.cluster import living
+
+    environment = living.without_dead_nodes(environment, note)
+    with output.spinner("reading the history"):
+        chains = kept.read(environment, lists=True)
+    deletions, continued = kept.deletions(chains), kept.continued(chains)
+    if json:
+        records = [{**one.as_json(), "without": one.id in continued} for one in deletions]
+        print_json({"history": kept.reach_as_json(chains), "deletions": records})
+        return
+    say(f"{kept.reach(chains)}{'' if deletions else ', and has no flush and no large deletion'}")
+    rows = [(*one.row, "--without" if one.id in continued else "--until") for one in deletions]
+    if rows:
+        columns = ("=id", "=time", "command", ">database", ">keys", "=undo")
+        output.show(output.table("", columns, rows))
+        say(f"`{CMD} restore --without ID` keeps the later writes, and `--until TIME` drops them")
+
+
+def _undo(
+    environment: Environment, until: str, without: str, *, check: bool, is_confirmed: bool
+) -> None:
+    """Show the keys of the data from the history, and restore them."""
+    from redis_ha.backup import undo
+    from redis_ha.backup.history import parse_time
+
+    name = environment.topology.name
+    with environment.changing():
+        with output.spinner("building the data from the history"):
+            if until:
+                wanted = undo.until(environment, parse_time(until, datetime.now().astimezone()))
+            else:
+                wanted = undo.without(environment, [word.strip() for word in without.split(",")])
+            before, after = undo.preview(environment, wanted, note)
+        rows = (
+            (number, before.get(number, 0), None if after is None else after.get(number, 0))
+            for number in sorted({*before, *(after or ())})
+        )
+        output.show(output.table("", (">database", ">keys now", ">keys afterwards"), rows))
+        for number, step in enumerate(undo.planned_steps(wanted), 1):
+            note(f"{number}. {step}")
+        if check:
+            return
+        if not output.confirm(yes=is_confirmed)(f"this replaces all data of {name}"):
+            raise RedisHaError("nothing was changed; with `--yes` the command does not ask")
+        with output.Steps() as steps:
+            snapshot = undo.apply(environment, wanted, steps.add, progress)
+    verdict(f"{name} has the data {wanted.description}", good=True)
     status.show_cluster(snapshot)
 
 

@@ -59,6 +59,8 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
 
 def _show(current: EnvironmentStatus) -> None:
+    from redis_ha.backup import history
+
     output.verdict(current.verdict, good=not current.problems)
     for line in (*explain_two_masters(current.snapshot), *explain_stopped(current.processes)):
         output.say(line)
@@ -69,6 +71,8 @@ def _show(current: EnvironmentStatus) -> None:
     replaced = [data for data in current.replaced if not data.is_alarm]
     for item in (*current.warnings, *current.differences, *replaced):
         output.say(str(item))
+    if current.chains is not None:
+        output.say(history.reach(current.chains))
     show_cluster(current.snapshot)
     if current.processes:
         output.show(process_table(current.processes))

@@ -8,16 +8,13 @@ import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from redis_ha.cluster import query, restart, switchover, wait
-from redis_ha.cluster.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.inventory.model import Backup
-from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import no_log
 from redis_ha.roles.redis import Redis
@@ -81,9 +78,6 @@ def sentinel_failover(target: Target) -> Iterator[float]:
     yield at_s
 
 
-MIN_REPLICAS = "min-replicas-to-write"
-TOO_MANY = "100"
-"""A master refuses all writes with it. A pause would also stop the messages of Sentinels."""
 CATCH_UP_S = 30.0
 
 
@@ -99,29 +93,13 @@ def restore_now(target: Target) -> Iterator[float]:
     master = environment.node(target.master)
     with (
         tempfile.TemporaryDirectory(prefix="redis-ha-") as folder,
-        _refusing_writes(environment, master),
+        restore.refusing_writes(environment, master),
     ):
         wait.wait_for(environment, _has_equal_data, CATCH_UP_S)
         file = rdb.take(environment.with_tables(Backup()), Path(folder))
         at_s = now_s()
         restore.restore(environment, file, lambda _: None, no_log)
     yield at_s
-
-
-@contextmanager
-def _refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
-    """Let a master refuse writes until the end of the block, or until it restarts."""
-
-    def change(value: str) -> None:
-        with redis_client(environment, node) as client:
-            send(client, "CONFIG", "SET", MIN_REPLICAS, value)
-
-    with redis_client(environment, node) as client:
-        before = str(client.config_get(MIN_REPLICAS)[MIN_REPLICAS])
-    undo = partial(change, before)
-    with environment.journal.reverting(undo, "min-replicas", (node.name, TOO_MANY)):
-        change(TOO_MANY)
-        yield
 
 
 def _has_equal_data(snapshot: Snapshot) -> bool:

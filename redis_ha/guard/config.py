@@ -24,6 +24,7 @@ class Config(NamedTuple):
         may_be_plain: servers may lack TLS, because it is being turned on or off.
         state: the guard's folder.
         hands_over: `sentinel.handover`.
+        history_hours: `backup.history_hours`.
         path: the file with these settings.
     """
 
@@ -42,6 +43,7 @@ class Config(NamedTuple):
     may_be_plain: bool
     state: Path
     hands_over: bool = False
+    history_hours: int = 0
     path: Path = Path()
 
     @classmethod
@@ -65,5 +67,6 @@ class Config(NamedTuple):
             may_be_plain=values.get("tls") != "only",
             state=Path(values["state"]),
             hands_over=values.get("handover") == "yes",
+            history_hours=int(values.get("history_hours", 0)),
             path=path,
         )

@@ -14,6 +14,7 @@ from . import watchdog
 from .config import Config
 from .handover import Handover, turn
 from .heir import Declined
+from .history import History
 from .mark import Mark
 from .priority import Priority
 from .reporter import Reporter
@@ -65,6 +66,7 @@ class Guard:
         self.reporter = Reporter(self.own, config.state)
         self.priority = Priority(self.own, config.state)
         self.handover = Handover(config, self.own, self.survey)
+        self.history = History(config.history_hours)
         self.led_s: float | None = None
         """When it last saw its server as a master that takes writes; None if it has been none."""
         self.action = Action(Step.WAIT, target="it starts")
@@ -141,11 +143,15 @@ class Guard:
         self.priority.read_maintenance(server.address)
         self.priority.observe(server.author)
         self.reporter.observe(server, now_s)
+        with suppress(OSError):
+            self.history.follow(self.own, server)
         if now_s - self.saved_s >= SLOW_S or now_s == self.since_s:
             self.saved_s = now_s
             with suppress(OSError):  # a full disk must not stop the guard
                 for path in self.reporter.replaced.prune():
                     log(f"removes {path}")
+            with suppress(OSError):
+                self.history.prune(self.own.settings)
             with suppress(OSError):
                 self.reporter.save()
 
@@ -210,6 +216,7 @@ class Guard:
             self.reporter.observe(server._replace(loaded=mark), self.marked_s)
 
     def _join(self, action: Action, server: Server, report: Report) -> None:
+        self.history.interrupt()
         if action.keeps and self.kept != (server.author, server.loaded, report.tail):
             self._keep(alarms=action.alarms)
             self.kept = server.author, server.loaded, report.tail

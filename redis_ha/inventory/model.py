@@ -63,6 +63,9 @@ class Backup:
     after: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
     """A shell command that runs after each backup and gets its path as `$1`, such as
     `rclone copy "$1" remote:backups`."""
+    history_hours: Annotated[int, Field(ge=0, le=8760)] = 0
+    """The hours for which nodes keep all writes, so that `restore` can undo a mistake. Deleted
+    data stay on their disks at least that long."""
 
 
 @table

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from redis_ha import recover
+from redis_ha.backup import history
 from redis_ha.cluster import (
     existing,
     guards,
@@ -45,6 +46,7 @@ class EnvironmentStatus:
         is_up: whether all nodes run.
         replaced: data that copies have replaced.
         warnings: what an operator should know, although the set is healthy.
+        chains: the history of the nodes, None if they keep none.
     """
 
     snapshot: Snapshot
@@ -56,6 +58,7 @@ class EnvironmentStatus:
     is_up: bool = True
     replaced: Sequence[ReplacedData] = ()
     warnings: Sequence[Diagnosis] = ()
+    chains: Sequence[history.Chain] | None = None
 
     @property
     def problems(self) -> list[str]:
@@ -83,6 +86,7 @@ class EnvironmentStatus:
             "differences": [str(difference) for difference in self.differences],
             "warnings": [str(warning) for warning in self.warnings],
             "replaced": [data.as_json() for data in self.replaced],
+            **({} if self.chains is None else {"history": history.reach_as_json(self.chains)}),
         }
 
 
@@ -118,6 +122,7 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
         unfinished = pool.submit(recover.find_unfinished, environment)
         unwritable = pool.submit(processes.diagnose_files, environment)
         replaced = pool.submit(guards.read_replaced, environment)
+        chains = pool.submit(history.read_available, environment)
         snapshot = read_snapshot()
         guarded = pool.submit(guards.read_guarded, environment, snapshot)
         process_states = pool.submit(processes.read_processes, environment, snapshot)
@@ -142,6 +147,7 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
             node_differences(snapshot, {setting.name for setting in drift}),
             is_up=not environment.dead,
             replaced=replaced.result(),
+            chains=chains.result(),
             warnings=found.warnings,
         )
 

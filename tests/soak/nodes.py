@@ -54,6 +54,7 @@ class Setup:
     min_replicas: int = 1
     users: bool = True
     tls: bool = False
+    history: bool = False
     handover: bool = False
 
     @property
@@ -76,6 +77,7 @@ class Setup:
                 "failover_timeout_ms": 3000,
                 **({"handover": True} if self.handover else {}),  # older versions lack the key
             },
+            "backup": {"history_hours": 1} if self.history else {},
         }
         nodes = [
             {"name": name, "host": host, "sentinels": [SENTINEL_PORT]}

@@ -79,6 +79,18 @@ def backup_and_restore(trial: Trial, _: list[str]) -> None:
             trial.excused |= trial.writer.sent_since(since_s)
 
 
+def undo(trial: Trial, _: list[str]) -> None:
+    """Flush a database that has no writes, and undo that. It excuses no loss."""
+    if not trial.nodes.setup.history:
+        change("history")(trial, [])
+    if master := trial.nodes.master():
+        trial.nodes.ask(master, "EVAL", "redis.call('SELECT', 9) redis.call('FLUSHDB')", "0")
+    trial.writer.write(timeout_s=REACTS_S)
+    listing = trial.run("history", "--json")
+    if listing.status == 0 and (deletions := listing.record["deletions"]):
+        trial.run("restore", "--without", deletions[-1]["id"], "--yes")
+
+
 def write(trial: Trial, _: list[str]) -> None:
     trial.remember_disks()
     trial.writer.write(timeout_s=REACTS_S)
@@ -294,10 +306,12 @@ COMMANDS = {
     "heal": Step(command("heal")),
     "failover": Step(command("failover", "--load", "0.02")),
     "backup-restore": Step(backup_and_restore),
+    "undo": Step(undo),
     "rotate": Step(command("secrets.rotate")),
     "renew": Step(command("certificates.renew", "--yes")),
     "change-users": Step(change("users")),
     "change-tls": Step(change("tls")),
+    "change-history": Step(change("history")),
 }
 PROCESSES = {
     "write": Step(write, weight=12),

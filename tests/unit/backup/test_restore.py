@@ -28,7 +28,7 @@ def test_all_servers_have_to_name_the_master(replica, sentinel, can_start) -> No
         sentinels=(*healthy.sentinels[:-1], replace(healthy.sentinels[-1], **sentinel)),
     )
     master = SimpleNamespace(name=healthy.master, address=healthy.masters[0].address)
-    assert restore._all_follow(changed, master) is can_start
+    assert restore.all_follow(changed, master) is can_start
 
 
 @pytest.mark.parametrize(

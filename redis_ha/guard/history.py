@@ -1,0 +1,110 @@
+"""The history of a node: second names for the append-only files that a rewrite deletes.
+
+A chain is a folder. `N.incr` has the commands that follow those of the number before it, and
+`N.base` has the data before them. A full copy begins a new chain.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from . import disk
+from .server import OwnServer
+from .view import Server
+
+FOLDER = "redis-ha-history"
+"""Its name in the data folder."""
+FREE_PERCENT = 10
+"""A disk with less free space keeps no history."""
+ENTRY = re.compile(r"^file (\S+) seq (\d+) type ([bi])", re.MULTILINE)
+
+
+class History:
+    """Keeps the files of a server for some hours; with 0 it keeps none."""
+
+    def __init__(self, hours: int) -> None:
+        self._kept_s = hours * 3600
+        self._source: object = None
+        self._may_have_copied = True
+
+    def interrupt(self) -> None:
+        """Note that the next files may be those of a full copy."""
+        self._may_have_copied = True
+
+    def follow(self, own: OwnServer, server: Server) -> None:
+        """Give new files their second name."""
+        if not self._kept_s:
+            return
+        source = server.author, own.info.get("master_replid")
+        appends = own.info["aof_enabled"] == "1"
+        is_steady = appends and (server.is_master or server.is_linked) and not server.is_loading
+        if not is_steady or source != self._source:
+            self.interrupt()
+        self._source = source
+        if appends:
+            self._link(own.settings)
+        if is_steady and not own.is_rewriting:  # a copy ends with a rewrite
+            self._may_have_copied = False
+
+    def _link(self, settings: disk.Settings) -> None:
+        files = _loaded_files(settings)
+        folder = Path(settings["dir"], FOLDER)
+        last = max(folder.glob("*/*.incr"), default=None)
+        if not files:
+            return
+        if last is None or not self._continues(last, files):
+            last = folder / f"{time.time_ns():020}" / "new"
+            folder.mkdir(mode=0o700, exist_ok=True)
+            last.parent.mkdir(mode=0o700)
+        for name, file in files.items():
+            with suppress(FileExistsError):
+                os.link(file, last.with_name(name))
+
+    def _continues(self, last: Path, files: dict[str, Path]) -> bool:
+        if last.name in files:
+            return last.samefile(files[last.name])
+        return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
+
+    def prune(self, settings: disk.Settings) -> None:
+        """Remove the oldest base with its commands, if they are too old or take too much space."""
+        folder = Path(settings["dir"], FOLDER)
+        if not folder.exists():
+            return
+        if not self._kept_s or settings["appendonly"] != "yes":
+            shutil.rmtree(folder)
+            return
+        files = sorted(folder.glob("*/*"))
+        newer = [index for index, file in enumerate(files) if index and file.suffix == ".base"]
+        if not newer:
+            return
+        oldest = files[: newer[0]]
+        is_old = time.time() - max(file.stat().st_mtime for file in oldest) > self._kept_s
+        if is_old or not _has_room(folder, files[: newer[-1]], files[newer[-1] :]):
+            for file in oldest:
+                file.unlink()
+            with suppress(OSError):  # its chain has more files
+                oldest[0].parent.rmdir()
+
+
+def _loaded_files(settings: disk.Settings) -> dict[str, Path]:
+    """Return the files that Redis would load, by their names in a chain."""
+    folder = Path(settings["dir"], settings["appenddirname"])
+    entries = ENTRY.findall(disk.read(folder / f"{settings['appendfilename']}.manifest") or "")
+    commands = {f"{int(n):010}.incr": folder / name for name, n, kind in entries if kind == "i"}
+    bases = [folder / name for name, _, kind in entries if kind == "b"]
+    if not commands or not bases:
+        return {}
+    return {min(commands).replace("incr", "base"): bases[0], **commands}
+
+
+def _has_room(folder: Path, old: list[Path], present: list[Path]) -> bool:
+    """Say whether the free space exceeds the old files, besides two copies of the present ones."""
+    space = os.statvfs(folder)
+    needed = sum(file.stat().st_size for file in (*old, *present, *present))
+    is_free = disk.free_percent(str(folder)) >= FREE_PERCENT
+    return is_free and needed < space.f_bavail * space.f_frsize

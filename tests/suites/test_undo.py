@@ -1,0 +1,154 @@
+"""A mistaken FLUSHDB is undone after a rewrite and a failover, while a client writes."""
+
+import itertools
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+import redis
+
+from redis_ha.backup import history
+from redis_ha.cluster import wait
+from redis_ha.cluster.client import redis_client
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes.environment import Environment
+from redis_ha.wait import wait_until
+from tests.servers import SERVERS, Server
+from tests.suites.bare_sets import provided
+from tests.suites.local_set import LocalSet, started
+
+NETWORK, DATABASE = 202, 3
+OLD = {f"old:{number}": "value" for number in range(2000)}
+
+
+@contextmanager
+def master(environment: Environment) -> Iterator[redis.Redis]:
+    node = environment.node(str(wait.wait_healthy(environment).master))
+    with redis_client(environment, node, database=DATABASE) as client:
+        yield client
+
+
+@contextmanager
+def writing(environment: Environment) -> Iterator[list[str]]:
+    """Write to whichever server accepts it; yield the keys that a replica has confirmed."""
+    confirmed: list[str] = []
+    ends, numbers = threading.Event(), itertools.count()
+
+    def write() -> None:
+        for node in itertools.cycle(environment.redis_nodes):
+            with suppress(redis.RedisError, RedisHaError), redis_client(environment, node) as one:
+                while not ends.wait(0.01):
+                    key = f"new:{next(numbers)}"
+                    commands = one.pipeline(transaction=False).select(DATABASE).set(key, "value")
+                    if commands.wait(1, 500).execute()[-1]:
+                        confirmed.append(key)
+            if ends.is_set():
+                return
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield confirmed
+    finally:
+        ends.set()
+        writer.join()
+
+
+def wait_for_writes(confirmed: list[str]) -> None:
+    count = len(confirmed) + 20
+    wait_until(lambda: len(confirmed) > count, what="confirmed writes", timeout_s=60)
+
+
+def rewrite(environment: Environment) -> None:
+    for node in environment.redis_nodes:
+        with redis_client(environment, node) as client:
+            client.bgrewriteaof()
+            wait_until(
+                lambda: not client.info()["aof_rewrite_in_progress"], what="a rewrite", timeout_s=60
+            )
+
+
+def wait_for_history(environment: Environment) -> None:
+    """Wait until each guard has seen the files of its server."""
+    count = len(environment.redis_nodes)
+    wait_until(
+        lambda: sum(chain.is_current for chain in history.read(environment)) == count,
+        what="a history on each node",
+        timeout_s=60,
+    )
+
+
+def undo_a_flush(nodes: LocalSet) -> str:
+    """Return the time of the flush."""
+    environment = nodes.environment
+    wait_for_history(environment)
+    with writing(environment) as confirmed:
+        with master(environment) as client:
+            client.mset(OLD)
+            wait_for_writes(confirmed)
+            client.flushdb()
+            assert client.set("old:0", "new value", nx=True)
+        wait_for_writes(confirmed)
+        rewrite(environment)
+        nodes.fail_over()
+        wait_for_writes(confirmed)
+        (flush,) = (
+            deletion
+            for deletion in nodes.run("history", "--json").record["deletions"]
+            if deletion["database"] == DATABASE
+        )
+        assert flush["command"] == "FLUSHDB"
+        result = nodes.run("restore", "--without", flush["id"], "--yes")
+        assert "keys afterwards" in result.out
+        wait_for_writes(confirmed)
+    with master(environment) as client:
+        assert {*OLD, *confirmed} - {*client.keys()} == set()
+        assert client.mget("old:0", "old:1") == ["new value", "value"]
+    return str(flush["time"])
+
+
+@contextmanager
+def with_history(folder: Path, server: Server | None = None) -> Iterator[LocalSet]:
+    variables = provided(server) if server else None
+    tables = "[backup]\nhistory_hours = 1\n"
+    with started(folder / "undo.toml", NETWORK, tables, variables) as nodes:
+        yield nodes
+
+
+def test_without_brings_back_the_keys_from_before_and_after_a_flush(tmp_path: Path) -> None:
+    with with_history(tmp_path) as nodes:
+        undo_a_flush(nodes)
+        status = nodes.status()
+        assert (status["history"][-1]["to"], status["changed"], status["left"]) == (None, [], [])
+        early = nodes.inv("restore", "--until", "2 days ago", "--yes")
+        assert early.status == 2
+        assert "the history reaches from" in early.err
+
+
+@pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
+def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server) -> None:
+    with with_history(tmp_path, server) as nodes:
+        undo_a_flush(nodes)
+        environment = nodes.environment
+        wait_for_history(environment)
+        with writing(environment) as confirmed:
+            wait_for_writes(confirmed)
+            earlier = {*confirmed}
+            for _ in range(5):  # a mark follows them
+                wait_for_writes(confirmed)
+            moment = history.iso(time.time())
+            with master(environment) as client:
+                client.delete(*OLD)
+                client.set("later", "value")
+                client.rpush("old:1", "a list")
+        deletion = nodes.run("history", "--json").record["deletions"][-1]
+        assert (deletion["command"], deletion["keys"]) == ("DEL", len(OLD))
+        checked = nodes.run("restore", "--without", deletion["id"], "--check")
+        assert "WRONGTYPE" in checked.err
+        nodes.run("restore", "--until", moment, "--yes")
+        with master(environment) as client:
+            assert {*OLD, *earlier} <= {*client.keys()}
+            assert not client.exists("later")

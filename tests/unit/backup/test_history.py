@@ -1,0 +1,207 @@
+"""The history: what the guard keeps, what is found in it, and the data that are built from it."""
+
+import os
+import random
+import time
+from datetime import datetime
+from types import SimpleNamespace
+
+import pytest
+
+from redis_ha.backup import history, history_files
+from redis_ha.errors import RedisHaError
+from redis_ha.guard import disk
+from redis_ha.guard.history import FOLDER, History
+from redis_ha.guard.mark import Mark
+
+
+def command(*words):
+    texts = [str(word).encode() for word in words]
+    return b"*%d\r\n" % len(texts) + b"".join(b"$%d\r\n%s\r\n" % (len(t), t) for t in texts)
+
+
+def mark(at_s):
+    return command(*Mark("abc", 1, 1, at_s * 1000, "def").command)
+
+
+class Data:
+    """The files of a Redis, and the history that its guard keeps."""
+
+    def __init__(self, folder):
+        self.folder, self.number, self.kept = folder, 0, History(1)
+        self.manifest = folder / "aof" / "a.manifest"
+        self.manifest.parent.mkdir()
+        names = {"appenddirname": "aof", "appendfilename": "a", "appendonly": "yes"}
+        self.settings = {"dir": str(folder), **names}
+        self.rewrite()
+        self.look()
+
+    def rewrite(self):
+        for file in self.manifest.parent.iterdir():
+            file.unlink()
+        self.number = n = self.number + 1
+        self.manifest.write_text(f"file b{n} seq {n} type b\nfile i{n} seq {n} type i\n")
+        self.manifest.with_name(f"b{n}").write_text(f"base {n}")
+        os.utime(self.manifest.with_name(f"b{n}"), (100 * n, 100 * n))
+        self.write()
+
+    def write(self, *commands):
+        with self.manifest.with_name(f"i{self.number}").open("ab") as file:
+            file.writelines(commands)
+
+    def look(self, *, is_linked=True, is_rewriting=False):
+        info = {"aof_enabled": "1"}
+        own = SimpleNamespace(info=info, settings=self.settings, is_rewriting=is_rewriting)
+        server = SimpleNamespace(author="a", is_master=False, is_linked=is_linked, is_loading=False)
+        self.kept.follow(own, server)
+
+    @property
+    def chains(self):
+        return history_files.main("list", str(self.folder / FOLDER), str(self.manifest))
+
+    def build(self, action, *words):
+        target = self.folder / "restore"
+        target.mkdir(exist_ok=True)
+        chain = self.folder / FOLDER / self.chains[-1]["name"]
+        history_files.main(action, str(chain), str(target), *words)
+        names = history_files.BASE, history_files.COMMANDS
+        return tuple((target / name).read_bytes() for name in names)
+
+
+@pytest.fixture
+def data(tmp_path, monkeypatch):
+    monkeypatch.setattr(disk, "free_percent", lambda _: 50)
+    return Data(tmp_path)
+
+
+def test_a_chain_goes_on_after_a_rewrite_and_a_short_loss_of_the_link(data):
+    data.look(is_linked=False)
+    data.look()
+    data.rewrite()
+    assert not data.chains[0]["is_current"]
+    data.look()
+    assert [(chain["since_s"], chain["is_current"]) for chain in data.chains] == [(100, True)]
+
+
+@pytest.mark.parametrize("gap", ["copy", "join", "new guard", "two rewrites"])
+def test_a_possible_gap_begins_a_new_chain(data, gap):
+    {
+        "copy": lambda: data.look(is_linked=False),
+        "join": data.kept.interrupt,
+        "new guard": lambda: setattr(data, "kept", History(1)),
+        "two rewrites": data.rewrite,
+    }[gap]()
+    if gap != "two rewrites":
+        data.look(is_rewriting=True)
+    data.rewrite()
+    data.look()
+    assert [chain["is_current"] for chain in data.chains] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("age_s", "free", "since_s"), [(3000, 50, 100), (4000, 50, 200), (0, 9, 200)]
+)
+def test_files_go_when_they_are_old_or_the_disk_is_full(data, monkeypatch, age_s, free, since_s):
+    os.utime(data.manifest.with_name("i1"), (0, time.time() - age_s))
+    data.rewrite()
+    data.look()
+    monkeypatch.setattr(disk, "free_percent", lambda _: free)
+    for _ in range(3):
+        data.kept.prune(data.settings)
+    assert [chain["since_s"] for chain in data.chains] == [since_s]
+
+
+def test_the_history_takes_less_than_the_free_space(data, monkeypatch):
+    data.write(bytes(1000))
+    data.rewrite()
+    data.look()
+    monkeypatch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_bavail=999, f_frsize=1))
+    data.kept.prune(data.settings)
+    assert data.chains[0]["since_s"] == 200
+
+
+def test_without_hours_there_is_no_history(data):
+    data.kept = History(0)
+    data.kept.prune(data.settings)
+    data.look()
+    assert not (data.folder / FOLDER).exists()
+
+
+def test_deletions_are_found_with_their_database_and_never_in_values(data):
+    chance, expected = random.Random(1), []
+    bait = (command("SELECT", 99) + command("FLUSHALL") + mark(1)).decode() * 20
+    for number in range(1, 300):
+        database = chance.randrange(16)
+        data.write(command("SELECT", database), b"#TS:1\r\n")
+        data.write(*(command("SET", "k", bait[: chance.randrange(2000)]) for _ in range(9)))
+        data.write(command("DEL", *range(98)), command("MSET", *range(200)))
+        words, found = chance.choice(
+            [
+                (["flushdb", "async"], ("FLUSHDB", database, None)),
+                (["FLUSHALL"], ("FLUSHALL", None, None)),
+                (["UNLINK", *range(99)], ("UNLINK", database, 99)),
+            ]
+        )
+        data.write(command(*words), mark(number))
+        expected.append((number, *found))
+    data.write(command("FLUSHDB", "SYNC")[:-3])
+    listed = data.chains[0]["deletions"]
+    assert [(d["at_s"], d["command"], d["database"], d["keys"]) for d in listed] == expected
+    assert len({deletion["id"] for deletion in listed}) == len(listed)
+
+
+def test_without_removes_one_command_and_lets_later_writes_succeed(data):
+    first = command("SET", "a", 1), command("FLUSHDB"), mark(110)
+    data.write(*first, command("FLUSHDB"), mark(120))
+    data.rewrite()
+    data.look()
+    kept = command("SET", "a", "NX") + command("SET", "a", 4, "XX")
+    data.write(command("setnx", "a", 2), command("SET", "a", 3, "nx"), kept)
+    deletion = data.chains[0]["deletions"][1]
+    later = command("SET", "a", 2), command("SET", "a", 3), kept
+    built = data.build("without", deletion["file"], deletion["id"])
+    assert built == (b"base 1", b"".join([*first, mark(120), *later]))
+    with pytest.raises(SystemExit, match="no longer"):
+        data.build("without", deletion["file"], "another")
+
+
+def test_until_ends_at_the_last_mark_before_the_time(data):
+    first = command("SET", "a", 1) + mark(110)
+    data.write(first, command("FLUSHDB"), mark(120))
+    data.rewrite()
+    data.look()
+    data.write(command("SET", "a", 2), mark(210))
+    assert data.build("until", "120") == (b"base 1", first)
+    assert data.build("until", "205") == (b"base 2", b"")
+
+
+def test_the_periods_of_all_nodes_are_joined():
+    times = (10, 20, False), (15, 30, False), (50, 60, True), (40, 55, False)
+    chains = [history.Chain("", *fields, ()) for fields in times]
+    assert [*history.ranges(chains)] == [(10, 30), (40, None)]
+
+
+NOW = datetime.fromisoformat("2026-03-01 15:00").astimezone()
+
+
+@pytest.mark.parametrize(
+    ("text", "meant"),
+    [
+        ("9:05", "2026-03-01 09:05"),
+        ("Yesterday  14:05:30", "2026-02-28 14:05:30"),
+        ("14:05 UTC", "2026-03-01 14:05Z"),
+        ("2026-03-01T14:05:00.250Z", "2026-03-01 14:05:00.250Z"),
+        ("2026-03-01 14:05 +0100", "2026-03-01 13:05Z"),
+        ("10 minutes ago", "2026-03-01 14:50"),
+        ("1.5h", "2026-03-01 13:30"),
+        (history.shown(NOW.timestamp()), "2026-03-01 15:00"),
+    ],
+)
+def test_times_are_taken_as_people_type_them(text, meant):
+    assert history.parse_time(text, NOW) == datetime.fromisoformat(meant).timestamp()
+
+
+@pytest.mark.parametrize("text", ["soon", "25:00", "3 months ago", "14", "2026-13-01"])
+def test_other_texts_are_no_times(text):
+    with pytest.raises(RedisHaError, match="is no time"):
+        history.parse_time(text, NOW)
