@@ -49,7 +49,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: database {{ $labels.db }} has lost more than half of its keys"
-          description: It was flushed, or many keys were deleted. `redis-ha restore` brings them back.
+          description: It was flushed, or many keys were deleted. `redis-ha history` lists that, and `redis-ha restore` brings them back.
 
       - alert: RedisHaMonitorBlind
         expr: >-
