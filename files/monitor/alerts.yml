@@ -4,11 +4,12 @@ groups:
     interval: 5s
     rules:
       # A rolling restart causes problems that end by themselves. RedisHaRestarting finds endless ones.
+      # Maintenance silences alerts for four hours, in case an operator forgets to end it.
       - record: redis_ha:planned
         expr: >-
           count by (instance, set) (
             redis_ha_uptime_seconds < 15 or redis_ha_problem{kind="loading"}
-            or redis_ha_warning{kind="maintenance"}
+            or (redis_ha_warning{kind="maintenance"} unless redis_ha_warning{kind="maintenance"} offset 4h)
           )
 
       - alert: RedisHaNoWrites
