@@ -1,6 +1,6 @@
 """Settings that may leave no room for the keys: fewer databases, and a lower `maxmemory`."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -14,6 +14,7 @@ from redis_ha.errors import NotApplicable
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.provision import data
+from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
@@ -25,6 +26,7 @@ LOADING_S = 60.0
 DATABASE_SCRIPT = "provision/redis/highest-database.sh"
 REWRITE_STEP = "append-only file"
 DEFAULTS = {"databases": "16", "maxmemory": "0"}
+OLD_VALUES_FIRST = f"first `{CMD} up` with the old `redis.databases` and `redis.maxmemory`"
 
 
 @dataclass(frozen=True)
@@ -39,28 +41,60 @@ def _reductions(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Reducti
     """Compare the inventory with each running Redis, and with the file of a stopped one."""
     running = {server.name: server.settings for server in snapshot.nodes}
     present = {
-        run.environment.node(name): {**_configured(file.current or ""), **running.get(name, {})}
-        for name in files
-        for file in files[name]
-        if file.is_managed and file.target.process and file.target.process.role == REDIS
-    }.items()
-    databases = run.environment.topology.redis.databases
-    limit = run.environment.topology.redis.maxmemory_bytes
+        name: {**_configured(file), **running.get(name, {})}
+        for name, file in _configs(files).items()
+    }
+
+    def reduced(setting: str, is_lower: Callable[[int], bool]) -> list[Node]:
+        """A node whose file has lost the setting counts like the others."""
+        known = {
+            name: is_lower(int(old[setting])) for name, old in present.items() if setting in old
+        }
+        names = (name for name in present if known.get(name, any(known.values())))
+        return [*map(run.environment.node, names)]
+
+    table = run.environment.topology.redis
+    limit = table.maxmemory_bytes
     return Reductions(
-        [node for node, old in present if int(old["databases"]) > databases],
-        [node for node, old in present if limit and not 0 < int(old["maxmemory"]) <= limit],
+        reduced("databases", lambda old: old > table.databases),
+        reduced("maxmemory", lambda old: bool(limit) and not 0 < old <= limit),
     )
 
 
-def _configured(text: str) -> dict[str, str]:
-    settings = config_file.parse_config(text)
-    return {name: settings.get((name,), ((value,),))[-1][0] for name, value in DEFAULTS.items()}
+def _configs(files: LiveFiles) -> dict[str, NodeFile]:
+    """Return the configuration of each Redis, by node."""
+    return {
+        name: file
+        for name in files
+        for file in files[name]
+        if file.is_managed and file.target.process and file.target.process.role == REDIS
+    }
+
+
+def _configured(file: NodeFile) -> dict[str, str]:
+    """Return the limits that can be read. Only an adopted file leaves one at its default."""
+    settings = config_file.parse_config(file.current or "")
+    defaults = DEFAULTS if file.is_adopted else {}
+    found = {name: " ".join(settings[name,][-1]) for name in DEFAULTS if (name,) in settings}
+    return {name: value for name, value in (defaults | found).items() if value.isdecimal()}
+
+
+def _is_sound(file: NodeFile) -> bool:
+    """Say whether Redis may start with a file. With a part of it, it may miss its data."""
+    text = file.current or ""
+    is_cut = not (file.is_adopted or text.endswith("\n"))
+    added = config_file.from_inventory(file.text) - config_file.from_inventory(text)
+    lacks = any(
+        one.current is None and not added & {one.key[0], " ".join(one.key[:2])}
+        for one in config_file.setting_differences(file.text, text)
+    )
+    return not (file.damaged or is_cut or lacks) and _configured(file).keys() == DEFAULTS.keys()
 
 
 def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapshot:
     """Check that all keys survive the new settings; return the state of the cluster.
 
-    If no Redis is running, all are started with their old configuration to find out. After a
+    If no Redis is running, those with a sound file are started with it to find out. After a
     refusal they are stopped again.
 
     Raises:
@@ -70,7 +104,14 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
     memory = () if run.may_evict else reductions.memory
     if not (nodes := [*dict.fromkeys((*reductions.databases, *memory))]):
         return snapshot
-    started = [] if any(server.info for server in snapshot.nodes) else nodes
+    is_stopped, configs = not any(server.info for server in snapshot.nodes), _configs(files)
+    started = [node for node in nodes if is_stopped and _is_sound(configs[node.name])]
+    if is_stopped and not started:
+        raise NotApplicable(
+            f"the configuration of Redis on {', '.join(node.name for node in nodes)} is damaged "
+            "or incomplete, so it cannot start to show whether its keys fit the new settings",
+            fix=OLD_VALUES_FIRST,
+        )
     if started and run.is_check:
         run.log(f"no Redis is running: `{CMD} up` first checks that the keys fit the new settings")
         return snapshot
@@ -106,7 +147,7 @@ def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snap
     if not any(server.info.get("loading") == 0 for server in snapshot.nodes):
         raise NotApplicable(
             "no Redis has loaded its data, so they may not fit the new settings",
-            fix=f"first `{CMD} up` with the old `redis.databases` and `redis.maxmemory`",
+            fix=OLD_VALUES_FIRST,
         )
     return snapshot
 
