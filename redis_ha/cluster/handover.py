@@ -12,6 +12,7 @@ from redis_ha.guard.handover import STAY, Result
 from redis_ha.guard.heir import is_drilled
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted
 
@@ -29,6 +30,7 @@ def request(environment: Environment, master: Node, successor: str) -> Result:
         NotApplicable: the guard leaves that to Sentinel.
         RedisHaError: its program cannot be run.
     """
+    _require_installed(master)
     owner = environment.topology.table(Adopted)
     as_guard = ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups")
     program = as_guard if master.is_machine else guard.LOCAL_PYTHON
@@ -37,6 +39,15 @@ def request(environment: Environment, master: Node, successor: str) -> Result:
     if "declined" in reply:
         raise NotApplicable(reply["declined"])
     return Result(**reply)
+
+
+def _require_installed(node: Node) -> None:
+    """Check that the node has the hand-over: the inventory may be ahead of it."""
+    paths = (node.processes.named(guard.NAME).config, guard.PROGRAM, f"{guard.PACKAGE}/handover.py")
+    texts = node.read(*map(node.path, paths))
+    config = texts[node.path(paths[0])] or ""
+    if not all(texts.values()) or "handover yes" not in config.splitlines():
+        raise NotApplicable(f"{node.name} gets the hand-over with `{CMD} provision`")
 
 
 def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
