@@ -6,6 +6,7 @@ of the folder from before such a change does not know the name on the nodes.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,7 +17,7 @@ from redis_ha import secrets, state
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
@@ -30,6 +31,7 @@ FILE = "identity"
 ON_NODE = "/var/lib/redis-ha/identity"
 SIGNS = ("# Managed by redis-ha", "\nrequirepass ")
 """A file with both shows that a node without an identity belongs to an environment."""
+USER_LINE = re.compile(r"^user (\S+) (.*)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -78,7 +80,9 @@ def require_own(environment: Environment, *, is_reading: bool = False) -> dict[s
     def is_own(node: Ownership) -> bool:
         if node.is_free or node.identity in known:
             return True
-        return (is_reading or not (known and node.identity)) and _fits(environment, node)
+        if is_reading or not node.identity:
+            return _fits(environment, node)
+        return not known and _fits(environment, node) and _is_current(environment, node)
 
     if others := [name for name, node in nodes.items() if not is_own(node)]:
         raise _refusal(environment.folder, others)
@@ -100,6 +104,24 @@ def _fits(environment: Environment, node: Ownership) -> bool:
         return False
     is_open = not environment.secrets.redis  # an adopted Redis may have no password
     return is_open or environment.secrets.appear_in(text)
+
+
+def _is_current(environment: Environment, node: Ownership) -> bool:
+    """Say whether the folder has every password of its users on a node, also in a rotation.
+
+    A password from a variable may differ: that is the way to change it.
+    """
+    passwords = environment.secrets
+    stored = {**passwords.unsaved, **secrets.read_passwords(environment.folder / secrets.FILE)}
+    hashes = {*map(hashed, stored.values()), *secrets.HASHES.findall(" ".join(stored.values()))}
+    text = "\n".join(one for one in node.configs.values() if SIGNS[0] in one)
+    for user, rules in USER_LINE.findall(text):
+        names = ("redis", "sentinel") if user == users.DEFAULT else (users.secret(user),)
+        is_used = user == users.DEFAULT or environment.phase is not Phase.ONE_PASSWORD
+        is_stored = all(name in passwords and passwords[name] == stored.get(name) for name in names)
+        if is_used and is_stored and not hashes.issuperset(secrets.HASHES.findall(rules)):
+            return False
+    return True
 
 
 def _refusal(folder: Path, names: list[str]) -> RedisHaError:
@@ -142,6 +164,13 @@ def renew(folder: Path, earlier: Iterable[str]) -> None:
         earlier: the identities that the nodes have now.
     """
     _save(folder, [*_known(folder), *filter(None, earlier), token_hex(16)])
+
+
+def save_passwords(environment: Environment, earlier: Iterable[str]) -> None:
+    """Save the generated passwords, if there are any, with a new identity."""
+    if environment.secrets.unsaved:
+        environment.secrets.save(environment.folder)
+        renew(environment.folder, earlier)
 
 
 def _save(folder: Path, identities: Iterable[str]) -> None:

@@ -15,6 +15,7 @@ The saved passwords show how far a rotation is, so an interrupted one continues 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain
 
 import redis
@@ -112,9 +113,10 @@ def rotate(
         log(f"continues the rotation of {', '.join(_users_of(environment, started))}")
     selected = [only] if only else [] if started else user_names(environment)
     names = [name for user in selected for name in _secrets_of(user) if name not in started]
-    environment.secrets.save(environment.folder)
-    identity.renew(environment.folder, identity.require_own(environment).values())
+    identities = identity.require_own(environment).values()
+    identity.save_passwords(environment, identities)
     prepared = secrets.prepare_rotation(environment.folder, names)
+    identity.renew(environment.folder, identities)
     if environment.phase is Phase.ONE_PASSWORD:
         _set_default(environment, lambda server: _also_accept(environment, server, prepared))
     secrets.begin_rotation(environment.folder, names)
@@ -135,12 +137,21 @@ def rotate(
 
 
 def _of_services(environment: Environment, changing: Iterable[str]) -> dict[str, list[str]]:
-    """Return the users whose old password services have. These log in too rarely for a trial."""
+    """Return the users whose old password services have. These log in too rarely for a trial.
+
+    The record of their credentials was lost with a lost password, so they may have that one.
+    """
+    passwords, is_issued = environment.secrets, partial(credentials.is_issued, environment)
+
+    def may_have_lost(user: str, name: str) -> bool:
+        is_lost = user in (users.BACKUP, users.MONITOR) and bool(passwords.lost(name))
+        return is_lost and not is_issued(passwords[name])
+
     return {
         user: [f"the services of {credentials.WRITE}"]
         for user in changing
         for name in _secrets_of(user)
-        if credentials.is_issued(environment, environment.secrets.old(name))
+        if is_issued(passwords.old(name)) or may_have_lost(user, name)
     }
 
 

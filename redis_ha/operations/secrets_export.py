@@ -10,6 +10,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from redis_ha import encryption, input_files, journal, secrets, state
 from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 
@@ -65,6 +66,8 @@ def take_over(environment: Environment, source: Path, key: encryption.Key) -> li
         )
     files: Files = record["files"]
     _require_same(environment.folder, files[secrets.FILE])
+    # An export of an earlier release has no identity, and the one here would vouch for it.
+    (environment.folder / identity.FILE).unlink(missing_ok=True)
     for name, text in files.items():
         path = environment.folder / name
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

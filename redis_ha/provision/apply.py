@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 
 from redis_ha.cluster import (
     health,
@@ -110,12 +110,19 @@ def provision(
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
         tls.confirm_clients(run.environment, snapshot, _logged(log) if is_check else confirm_tls)
+    if not is_check:
+        identity.save_passwords(run.environment, identities.values())
+    phases = environment.phase, environment.tls.phase
     snapshot = _prepare(run, snapshot)
+    if phases != (environment.phase, environment.tls.phase):  # at once if no server runs
+        identity.renew(environment.folder, identities.values())
     change = _check_change(run, snapshot)
 
     # Above are the steps that may refuse, below are those that change data and servers.
 
     if identities and not is_check:
+        if environment.phase is not users.next_phase(environment):
+            identity.renew(environment.folder, identities.values())
         identity.claim(environment, identities)
     _make_change(run, change)
     if run.has_servers and not is_check:
@@ -139,18 +146,9 @@ def _check_request(
 
 
 def _own_nodes(run: ScriptRun) -> dict[str, str]:
-    """Refuse servers of another state folder, and save new passwords; return the identities."""
-    environment = run.environment
-    has_new_passwords = bool(environment.secrets.unsaved)
-    if not (run.has_servers or has_new_passwords):
-        return {}
-    identities = identity.require_own(environment)
-    phases = environment.phase, environment.tls.phase
-    is_changing = phases != (users.next_phase(environment), environment.next_tls)
-    if (has_new_passwords or is_changing) and not run.is_check:
-        environment.secrets.save(environment.folder)
-        identity.renew(environment.folder, identities.values())
-    return identities
+    """Refuse servers of another state folder if the run concerns them; return the identities."""
+    is_concerned = run.has_servers or run.environment.secrets.unsaved
+    return identity.require_own(run.environment) if is_concerned else {}
 
 
 def _read_cluster(run: ScriptRun, snapshot: Snapshot | None) -> Snapshot:
@@ -284,7 +282,14 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
 def _change_tls(run: ScriptRun) -> None:
     """Change the servers to TLS or back, if the inventory wants that."""
 
+    @cache
+    def renew_identity() -> None:
+        identities = identity.require_own(run.environment)
+        identity.renew(run.environment.folder, identities.values())
+        identity.claim(run.environment, identities)
+
     def apply(selected: Sequence[Role]) -> None:
+        renew_identity()  # only now the change can no longer be refused
         snapshot = query.read_snapshot(run.environment)
         part = replace(run, roles=selected)
         master = observed.current_master(run.environment, snapshot)
