@@ -33,7 +33,7 @@ from redis_ha.provision.access.certificates import store_of
 from redis_ha.provision.access.users import SAVE
 from redis_ha.provision.scripts import OnStep
 from redis_ha.roles import guard, users
-from redis_ha.roles.adopted import is_adopted
+from redis_ha.roles.adopted import Adopted, is_adopted
 from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -111,15 +111,16 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
 
 
 def _own_files(environment: Environment, nodes: Mapping[str, identity.Ownership]) -> _Files:
-    """Return the files that this tool has written."""
+    """Return the files that this tool has written or adopted."""
+    is_foreign = is_adopted(environment.topology)
     servers = [
         (process.role, text)
         for node in environment.server_nodes
         for process in node.servers
-        if config_file.MANAGED in (text := nodes[node.name].configs[process.name])
+        if config_file.MANAGED in (text := nodes[node.name].configs[process.name]) or is_foreign
     ]
     of_guard = max(node.configs.get(guard.NAME, "") for node in nodes.values())
-    if not (of_guard if is_adopted(environment.topology) else servers):
+    if not (of_guard if is_foreign else servers):
         raise NotApplicable(
             "the nodes have no configuration of redis-ha, so there is nothing to recover",
             fix=f"`{CMD} up` installs new servers, `{CMD} adopt` takes over those of another tool",
@@ -190,12 +191,25 @@ def _recover_passwords(environment: Environment, files: _Files) -> tuple[str, ..
     others = (name for role in used for name in role.secrets if name not in _logins(environment))
     replaced = tuple(name for name in others if name in present.unsaved)
     if is_adopted(environment.topology):
-        found = {role: files.guard.get(key, "") for role, key in GUARD_KEYS.items()}
+        found = {role: _adopted_password(environment, files, role) for role in GUARD_KEYS}
     else:
         found = dict(_server_passwords(environment, files))
     secrets.restore(environment.folder, present, found)
     environment.reload_secrets()
     return replaced
+
+
+def _adopted_password(environment: Environment, files: _Files, role: str) -> str:
+    """Return the password for a role. The guard of an earlier release has none for Sentinel."""
+    if GUARD_KEYS[role] in files.guard:
+        return files.guard[GUARD_KEYS[role]]
+    configs = (config_file.parse_config(text) for one, text in files.servers if one == role)
+    required = (" ".join(one[("requirepass",)][-1]) for one in configs if ("requirepass",) in one)
+    present = environment.secrets[role]
+    if present == environment.secrets.unsaved.get(role):  # just generated
+        present = ""
+    has_user = environment.topology.table(Adopted).users.get(role)
+    return present if has_user else next(required, present)
 
 
 def _server_passwords(environment: Environment, files: _Files) -> Iterator[tuple[str, str]]:
