@@ -154,11 +154,11 @@ def test_rotation_removes_the_lost_passwords(fake):
     lost = fake.environment.secrets["user_app"]
     lose_folder(fake)
     recover(fake)
-    assert rotation.rotate(fake.environment, "backup", fake.on_step, fake.log).done == ("backup",)
+    assert rotation.rotate(fake.environment, "console", fake.on_step, fake.log).done == ("console",)
     assert fake.master.users["app"].accepts(lost)
     assert "app" in rotation.rotate(fake.environment, "", fake.on_step, fake.log).done
     assert not any(server.users["app"].accepts(lost) for server in fake.world.servers())
-    assert fake.environment.secrets.rotating == ()
+    assert fake.environment.secrets.rotating == ("user_monitor", "user_backup")
 
 
 @pytest.mark.parametrize(
