@@ -29,6 +29,7 @@ from redis_ha.provision.scripts import run_script
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.redis import as_size
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import REBOOT
 from redis_ha.roles.users import DEFAULT
@@ -164,7 +165,7 @@ def _settings(found: ExistingSet, snapshot: Snapshot) -> Tables:
     """Return the tables `redis` and `sentinel`."""
     redis = {
         **{name.replace("-", "_"): int(_setting(snapshot, name)) for name in NUMBERS},
-        "maxmemory": _as_size(int(_setting(snapshot, "maxmemory"))),
+        "maxmemory": as_size(int(_setting(snapshot, "maxmemory"))),
         "maxmemory_policy": _setting(snapshot, "maxmemory-policy"),
     }
     sentinel = {
@@ -172,12 +173,6 @@ def _settings(found: ExistingSet, snapshot: Snapshot) -> Tables:
         for key, name in SENTINEL_NUMBERS.items()
     }
     return {REDIS: redis, SENTINEL: {"master_name": found.topology.name, **sentinel}}
-
-
-def _as_size(size: int) -> str:
-    units = {"gb": 1 << 30, "mb": 1 << 20}
-    exact = (f"{size // unit}{name}" for name, unit in units.items() if size and not size % unit)
-    return next(exact, str(size))
 
 
 def _directives(snapshot: Snapshot) -> dict[str, str]:

@@ -99,7 +99,7 @@ def _as_text(value: bool | int | str) -> str:
     return str(value) or '""'
 
 
-def _as_size(size: int) -> str:
+def as_size(size: int) -> str:
     """Return bytes in the largest unit that divides them."""
     unit = next(unit for unit in reversed(SIZE_UNITS) if not size % SIZE_UNITS[unit])
     return f"{size // SIZE_UNITS[unit]}{unit}" if size else "0"
@@ -179,7 +179,7 @@ class Redis:
 
     @property
     def backlog_size(self) -> str:
-        return _as_size(self.backlog_bytes)
+        return as_size(self.backlog_bytes)
 
     @property
     def is_append_only(self) -> bool:
@@ -194,7 +194,7 @@ class Redis:
     @property
     def lines(self) -> tuple[str, ...]:
         """Return the lines for `directives`, and defaults that they may replace."""
-        clients = {"maxmemory-clients": _as_size(self.maxmemory_bytes // CLIENT_PARTS)}
+        clients = {"maxmemory-clients": as_size(self.maxmemory_bytes // CLIENT_PARTS)}
         return directive_lines({**DEFAULT_DIRECTIVES, **clients, **self.directives})
 
 
