@@ -50,7 +50,7 @@ def test_next_words_are_offered(typed: str, offered: set[str]) -> None:
 def test_empty_line_offers_all_tasks() -> None:
     offered = set(parser.candidates([""], TASKS, "default"))
     assert {*TASKS, "logs", "help"} <= offered
-    assert {word for word in offered - {"help"} if word.startswith("h")} == {"heal", "hosts"}
+    assert {word for word in offered if word[0] == "h"} == {"heal", "help", "history", "hosts"}
     assert parser.candidates([], TASKS, "default")
 
 
