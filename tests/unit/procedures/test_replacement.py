@@ -1,0 +1,99 @@
+"""An existing machine is replaced by a change of the inventory."""
+
+from dataclasses import replace
+
+import pytest
+
+from redis_ha.errors import NotApplicable
+from redis_ha.nodes.environment import Environment
+from redis_ha.operations import lifecycle, maintenance, rotation
+from redis_ha.provision import replacement
+from tests.unit.procedures import sets
+from tests.unit.procedures.fake.fake_set import FakeProvider
+from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.test_dead_node import lose
+
+
+@pytest.fixture(autouse=True)
+def existing_machines(monkeypatch, empty):
+    monkeypatch.setattr(replacement, "ExistingMachines", FakeProvider)
+    monkeypatch.setattr(Environment, "with_inventory", lambda old, to: empty.open(to, old.folder))
+
+
+def up(fake):
+    return lifecycle.up(fake.environment, fake.on_step, fake.log)
+
+
+def swap(fake, *names):
+    """Give the places of these nodes to others with a name such as `newredis1`."""
+    nodes = (
+        replace(spec, name=f"new{spec.name}", host=spec.host + 10) if spec.name in names else spec
+        for spec in fake.topology.nodes
+    )
+    fake.topology = replace(fake.topology, nodes=tuple(nodes))
+    fake.forget_events()
+
+
+@pytest.mark.parametrize(
+    ("install", "names"),
+    [(sets.with_tls, ["redis1"]), (sets.with_users, ["redis2", "redis3"])],
+)
+def test_living_machines_stop_and_are_forgotten(empty, install, names):
+    fake = install(empty)
+    up(fake)
+    swap(fake, *names)
+    up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+    stop, start = f"{names[0]} stop redis", f"new{names[0]} start redis"
+    is_needed_for_writes = len(names) > 1
+    assert (fake.events.index(start) < fake.events.index(stop)) == is_needed_for_writes
+
+
+def test_dead_master_is_forgotten_and_the_log_says_how_to_keep_it_out(fake):
+    up(fake)
+    lose(fake, "redis1")
+    swap(fake, "redis1")
+    up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+    assert fake.lines[0].startswith("redis1 at 192.0.2.11 has left the inventory and cannot be")
+    assert "secrets.rotate" in fake.lines[0]
+    rotation.rotate(fake.environment, "", fake.on_step, fake.log)
+    old = fake.machine("redis1")
+    old.is_reachable = True
+    for process in ("redis", "guard"):
+        old.start(process)
+    fake.sleep(30)
+    assert (fake.problems(), fake.redis("redis1").is_linked) == ([], False)
+
+
+def test_master_stays_if_no_node_can_take_over(fake):
+    up(fake)
+    maintenance.begin(fake.environment, "all", fake.log)
+    swap(fake, "redis1")
+    with pytest.raises(NotApplicable, match="redis1 cannot be removed"):
+        up(fake)
+    assert fake.events == []
+
+
+def test_machine_that_is_needed_for_writes_cannot_pass_its_name_on(fake):
+    up(fake)
+    swap(fake, "redis2", "redis3")
+    first, second, third = fake.topology.nodes
+    moved = replace(second, name="redis2")
+    fake.topology = replace(fake.topology, nodes=(first, moved, third))
+    environment = fake.environment
+    environment.node("redis2").address = "192.0.2.22"
+    with pytest.raises(NotApplicable, match="give the new machine another name"):
+        replacement.begin(environment, fake.log)
+    assert fake.events == []
+
+
+def test_machine_returns_in_place_of_its_replacement(fake):
+    up(fake)
+    first = fake.topology
+    swap(fake, "redis1")
+    up(fake)
+    fake.topology = first
+    up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+    assert not fake.machine("newredis1").running
