@@ -490,6 +490,14 @@ SUITES = {
         NIGHTLY_DOCKER,
         _own("hosts"),
     ),
+    "replaced_nodes": Suite(
+        "Replace a living and a dead master by new nodes. Nightly.", NIGHTLY_LOCAL | NIGHTLY_DOCKER
+    ),
+    "replacement": Suite(
+        "The same on existing machines, with TLS and the firewall. Nightly.",
+        NIGHTLY_DOCKER,
+        _own("replacement"),
+    ),
     "by_hand": Suite(
         "Install machines with the steps that `render --to` writes. Nightly.",
         NIGHTLY_DOCKER,

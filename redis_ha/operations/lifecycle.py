@@ -13,7 +13,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
-from redis_ha.provision import apply, inventory_changes, machines
+from redis_ha.provision import apply, inventory_changes, machines, replacement
 from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.scripts import OnStep
 
@@ -86,10 +86,12 @@ def up(
         _require_sources(environment)
     with environment.changing(), display:
         unusable = _check_machines(environment, on_step, log)
+        removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
         snapshot = apply.provision_required(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )
+        snapshot = replacement.finish(environment, removal, snapshot, log)
         environment.journal.forget()
         inventory_changes.save_applied(environment)
         if only_required:
@@ -116,13 +118,12 @@ def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list
         return []
     login_problems, provider.problems = provider.problems, {}  # `up` reports them itself
     problems = machines.check_machines(environment, login_problems, on_step, log)
-    machines.require_master(environment)
     return list(problems.values())
 
 
 def _start_nodes(environment: Environment, log: Log) -> None:
     """Start the nodes, and revert what killed commands have left on them."""
-    inventory_changes.hand_over_master(environment, log)  # the provider deletes removed nodes
+    inventory_changes.hand_over_master(environment, log)
     if isinstance(environment.provider, Restarting) and environment.provider.needs_restart():
         identity.require_own(environment)
         persist.persist_all(environment, log)

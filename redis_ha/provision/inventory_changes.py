@@ -15,7 +15,7 @@ from ipaddress import IPv4Address
 import redis
 
 from redis_ha import providers, state
-from redis_ha.cluster import query, switchover, wait
+from redis_ha.cluster import living, query, wait
 from redis_ha.cluster.client import send, sentinel_connection
 from redis_ha.cluster.health import all_servers_up
 from redis_ha.cluster.sentinel import pairs
@@ -54,9 +54,17 @@ def save_applied(environment: Environment) -> None:
 
 
 def last_applied(environment: Environment) -> Inventory | None:
-    """Return the inventory that was applied last, None if no reachable node has one."""
-    for text in run_each(environment.redis_nodes, _read_applied).values():
-        if isinstance(text, str) and (inventory := restore_inventory(environment.topology, text)):
+    """Return the inventory that was applied last, None if no reachable node has one.
+
+    A machine that returns to the inventory has an old one. So the most frequent one counts, and
+    then the one of this state folder.
+    """
+    results = run_each(environment.redis_nodes, _read_applied).values()
+    texts = [result for result in results if isinstance(result, str)]
+    file = environment.folder / state.APPLIED
+    own = file.read_text(encoding="utf-8") if file.exists() else None
+    for text in sorted(texts, key=lambda text: (texts.count(text), text == own), reverse=True):
+        if inventory := restore_inventory(environment.topology, text):
             return inventory
     return None
 
@@ -99,27 +107,37 @@ def hand_over_master(environment: Environment, log: Log) -> None:
         return
     previous = previous_environment(environment)
     try:
-        snapshot = query.read_snapshot(previous)
-        if snapshot.master not in removed:
-            return
-        log(f"{snapshot.master} is master and will be removed: another node takes over")
-        successor = _choose_successor(snapshot, removed)
-        log(str(switchover.switch_over(previous, successor, snapshot=snapshot)))
+        move_master(previous, query.read_snapshot(previous), removed, log)
+    finally:
+        for node in previous.nodes.values():
+            node.close()
+
+
+def move_master(
+    previous: Environment, snapshot: Snapshot, removed: Collection[str], log: Log
+) -> None:
+    """Make a remaining node master if the master is one of the removed nodes.
+
+    Raises:
+        NotApplicable: none can become master; nothing was changed.
+    """
+    if snapshot.master not in removed:
+        return
+    log(f"{snapshot.master} is master and will be removed: another node takes over")
+    try:
+        log(str(living.switch_over(previous, _choose_successor(snapshot, removed), log)))
     except RedisHaError as error:
         raise NotApplicable(
             f"{', '.join(sorted(removed))} cannot be removed: {error}; put it back into the "
             f"inventory, then `{CMD} up`"
         ) from None
-    finally:
-        for node in previous.nodes.values():
-            node.close()
 
 
 def _choose_successor(snapshot: Snapshot, removed: Collection[str]) -> str:
     candidates = [
         replica
         for replica in snapshot.replicas
-        if replica.priority > 0 and replica.name not in removed
+        if replica.priority > 0 and not replica.is_in_maintenance and replica.name not in removed
     ]
     if not candidates:
         raise NotApplicable("it is the master, and no remaining replica can replace it")

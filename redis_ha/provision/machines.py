@@ -2,19 +2,18 @@
 
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Literal
 
 from redis_ha import state
-from redis_ha.cluster import query
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaError, Unwritable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
-from redis_ha.provision import inventory_changes, plan
+from redis_ha.provision import plan
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import timeout_drop_in
@@ -75,25 +74,6 @@ def require_checked(environment: Environment) -> None:
     is_checked = state.last_used(environment.topology.name) == environment.choice.name
     if isinstance(environment.provider, ExistingMachines) and not is_checked:
         raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
-
-
-def require_master(environment: Environment) -> None:
-    """Check that the master is still in the inventory. A machine that left it keeps running.
-
-    Raises:
-        NotApplicable: it is not; nothing was changed.
-    """
-    applied = inventory_changes.last_applied(environment)
-    names = {node.name for node in environment.topology.redis_nodes}
-    if not applied or names >= {node.name for node in applied.redis_nodes}:
-        return
-    previous = environment.with_inventory(applied)
-    master = query.read_snapshot(previous, requires_password=False).master
-    if master and master not in names:
-        raise NotApplicable(
-            f"{master} is master and no longer in the inventory: put it back, then "
-            f"`{CMD} switchover`, and remove it after that"
-        )
 
 
 class OtherRedis(RedisHaError):
@@ -178,7 +158,11 @@ def take_down(environment: Environment, how: Down, log: Log) -> None:
     Raises:
         RedisHaError: it failed on a machine; the others are done.
     """
-    nodes = list(environment.nodes.values())
+    stop_services(list(environment.nodes.values()), how, log)
+
+
+def stop_services(nodes: Sequence[Node], how: Down, log: Log) -> None:
+    """Do the same on some machines."""
 
     def run(node: Node, word: str, names: tuple[str, ...]) -> None:
         if not names:
