@@ -54,6 +54,8 @@ def test_up_starts_stopped_servers_with_damaged_files(nodes: LocalSet) -> None:
     config(nodes, "redis2", "sentinel").unlink()
     cut = config(nodes, "redis3", "sentinel")
     cut.write_text(cut.read_text().partition("sentinel myid ")[0] + "sentinel myid 4b8")
+    cut = config(nodes, "redis3", "redis")
+    cut.write_text(cut.read_text().partition("\nrequirepass ")[0] + "\n")
 
     nodes.run("up")
     nodes.run("diff")
