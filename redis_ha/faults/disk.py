@@ -79,7 +79,7 @@ def heal(environment: Environment, node: Node) -> bool:
 
 
 def _restore_disk(environment: Environment, node: Node) -> bool:
-    if node.units.is_active(REDIS):
+    if is_mounted(node):
         _wait(environment, node, WRITES)  # pending writes go to the small disk
     if not _run(node, "unmount"):
         return False
