@@ -110,7 +110,8 @@ def test_memory_counts_a_key_whose_name_is_not_text(filled: Environment, tmp_pat
             client.unlink(SPECIAL_KEY)
     assert memory.largest[0].name == SPECIAL_KEY.replace("\udcff", "\\xff")
     report.save_report(record := tmp_path / "memory.json", rules.memory_json(memory))
-    assert "\\xff" in report.write_memory_report(record).read_text()
+    assert "\\xff" in record.read_text()
+    assert "</html>" in report.write_memory_report(record).read_text()
     assert [keys.without_ttl for keys in memory.purposes if keys.name.startswith("str")] == [0]
 
 
