@@ -79,7 +79,7 @@ def heal(environment: Environment, node: Node) -> bool:
 
 
 def _restore_disk(environment: Environment, node: Node) -> bool:
-    if is_mounted(node):
+    if node.units.is_active(REDIS) and is_mounted(node):
         _wait(environment, node, WRITES)  # pending writes go to the small disk
     if not _run(node, "unmount"):
         return False

@@ -343,7 +343,7 @@ def test_a_drill_with_a_master_without_memory_fails_before_the_fault(
     environment: Environment, nearly_full: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(wait, "STUCK_S", 0.5)
-    monkeypatch.setattr(drill_load, "STEADY_S", 5)
+    monkeypatch.setattr(drill_load, "STEADY_S", 12)  # the load has to start within it
     with pytest.raises(CheckFailed) as error:
         run.run_drill(environment, DrillPlan("kill", report.HISTORIES), print_round)
     assert error.value.exit_status == 1
