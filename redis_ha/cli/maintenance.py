@@ -20,16 +20,17 @@ TARGETS = Choices(lambda inventory: (*options.REDIS_NODES.names(inventory), "all
 @environment_task(
     TaskGroup.CHANGE,
     help={
-        "node": Option("the node; `all` pauses automatic failover", TARGETS),
-        "state": Option("whether the maintenance begins or ends", Choices(lambda _: STATES)),
+        "node": Option("the node; `all` pauses automatic failover", TARGETS, "none"),
+        "state": Option("whether it begins or ends", Choices(lambda _: STATES), "none"),
     },
     words=("node", "state"),
 )
 def maintenance(environment: Environment, node: str = "", state: str = "") -> None:
     """Prepare a node for a stop, or pause automatic failover.
 
-    `on` checks that the other nodes take writes without this one, moves the master away, and
-    excludes the node from promotion, also after a reboot. `off` waits until it is in sync.
+    `on` checks that the other nodes take writes without this one.
+    It moves the master away, and no failover promotes the node, also
+    after a reboot. `off` waits until the node is in sync.
     """
     from redis_ha.cluster import living
     from redis_ha.operations.maintenance import begin, end
