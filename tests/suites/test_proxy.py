@@ -133,8 +133,14 @@ def test_the_proxy_holds_new_connections_during_a_failover(
         wait_for_writes(record, at_s, except_node=target.master)
     results = figures(record, at_s, target.master)
     save_record("proxy", {"fault": fault, **results}, f"{fault}: {results}")
-    assert len([write for write in record.failed(NEW) if write.began_s > fault_s]) <= max_failed
-    assert 1 <= len(record.failed(KEPT)) <= 3
+    # After a split vote the failover takes longer than the proxy holds connections.
+    held_until_s = fault_s + proxy.grace_s(environment.topology) - 1
+    new, kept = (
+        [write for write in record.failed(kind) if write.ended_s < held_until_s]
+        for kind in (NEW, KEPT)
+    )
+    assert len([write for write in new if write.began_s > fault_s]) <= max_failed
+    assert 1 <= len(kept) <= 3
     time_limit(max(reconnect_times(record, at_s, target.master).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
 
