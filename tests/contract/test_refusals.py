@@ -74,7 +74,7 @@ ARGUMENTS = {
         "`logs` needs a second word: redis or sentinel or guard or commander or proxy or web "
         "or typo3",
     ),
-    "judge without a folder": (("judge",), "name a folder: `./inv judge docs/evidence`"),
+    "judge without a folder": (("judge",), "name a folder: `./inv judge reports`"),
     "judge without records": (("judge", "files"), "files: no recorded drills"),
     "unknown option": (("status", "--nope"), "`status` has no option `--nope`"),
     "unknown option before a task": (("--nope",), "no option `--nope` before a task"),
