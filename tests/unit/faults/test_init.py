@@ -42,7 +42,7 @@ STEPS: dict[str, tuple[list[str], list[str]]] = {
     "loss": (["network.sh arm", f"{CUT} --percent 10"], ["network.sh heal"]),
     "disk-full": (
         ["hold redis", "disk.sh mount", "disk.sh fill"],
-        ["disk.sh empty", "start redis", "disk.sh unmount"],
+        ["disk.sh empty", "start redis", "disk.sh look", "disk.sh unmount"],
     ),
 }
 STEPS["partition-groups"] = STEPS["partition-web"] = STEPS["partition"]

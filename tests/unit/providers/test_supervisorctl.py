@@ -61,5 +61,8 @@ def test_start_and_status(control):
 def test_process_that_ends_with_an_error_on_sigterm_stops_without_a_wait(control):
     supervisor = Supervisor(Path("s"))
     supervisor.start("node:good")
+    program = Path("/proc", control("pid", "node:good").stdout.strip(), "comm")
+    # Until then the process is a copy of supervisord, which catches the signal.
+    wait_until(lambda: program.read_text() == "sleep\n", what="it runs its program", timeout_s=60)
     was_killed = supervisor.stop("node:good")
     assert (was_killed, supervisor.processes()["node:good"]) == (False, "STOPPED")
