@@ -154,7 +154,9 @@ def next_mark(view: View, master: Server) -> Mark:
     if old and old.author == master.author and not master.note:
         mark = old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
         return mark.with_doubt(NO_DOUBT) if master.replicas >= view.size - 1 else mark
-    base = old or master.note or Mark(master.author, 0, 0, 0, "")
+    # After FUNCTION FLUSH, another guard may report the last mark before that of the master does.
+    flushed = next(filter(None, ((one.report or NO_REPORT).had for one in view.servers)), None)
+    base = old or master.note or flushed or Mark(master.author, 0, 0, 0, "")
     known = [base, *(mark for mark in _marks(view) if mark.set_id == base.set_id)]
     report = master.report or NO_REPORT
     mark = Mark(
@@ -198,8 +200,8 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
     is_lacking |= is_hiding and 0 <= report.tail < mark.parent_tail
     # While a running server rewrites its file, that shows nothing.
     is_lacking |= is_hiding and report.tail < 0 and server.is_running and view.is_durable
-    # Each replica that joins may write the first mark of a reign, also after a later one.
-    is_first = own.time_ms == own.parent_ms + 1 and report.tail > 0
+    # It may also hide that a first mark has replaced a later one.
+    is_first = own.is_first and not report.is_exact
     is_lacking |= is_first and own.reign == mark.parent_reign and position < start
     is_earlier = own.reign < mark.parent_reign
     if is_earlier and confirms and NO_DOUBT < mark.doubt < (*position, report.tail):

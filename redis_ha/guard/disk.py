@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from .mark import Mark
+from .mark import CODE, Mark, Tail, tail_after
 
 NOTE, CHOSEN, NEVER, REPLACED = "note", "chosen", "never", "replaced"
 """The names in the guard's folder."""
@@ -19,8 +19,12 @@ ALARM = ".alarm"
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that tell where the data are."""
 KEPT_COUNT, KEPT_S = 3, 7 * 24 * 3600
-SELECT = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n")
-"""Each server adds this command to its file at other places."""
+NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
+"""Each server adds these lines to its file at other places."""
+MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
+MARK = re.compile(
+    re.escape(MARK_BEGIN) + rb"\$\d+\r\n" + re.escape(f"{CODE}\r\n".encode()) % rb"([\w.-]+)"
+)
 Settings = Mapping[str, str]
 
 
@@ -53,36 +57,43 @@ def free_percent(folder: str) -> int:
     return 100 * space.f_bavail // size if size else -1
 
 
-def measure_tail(settings: Settings, mark: Mark | None) -> tuple[int, bool]:
-    """Return the bytes of writes after a mark, and whether the append-only file has the mark.
+def measure_tail(settings: Settings, mark: Mark | None) -> Tail:
+    """Return the writes after a mark in the append-only file.
 
     A rewrite moves the mark to the base file. Then there are at least the bytes since the rewrite.
     """
     if mark is None or settings["appendonly"] != "yes":
-        return -1, False
+        return Tail()
     folder = Path(settings["dir"], settings["appenddirname"])
     manifest = read(folder / f"{settings['appendfilename']}.manifest") or ""
     names = re.findall(r"^file (\S+) seq \d+ type i", manifest, re.MULTILINE)
-    end, tail = f"{mark.command[-1]}\r\n".encode(), 0
     try:
-        for name in reversed(names):
-            size, has_mark = _bytes_after(folder / name, end)
-            tail += size
-            if has_mark:
-                return tail, True
+        return tail_after(mark, _marks([folder / name for name in names]))
     except OSError:
-        return -1, False
-    return tail, False
+        return Tail()
 
 
-def _bytes_after(path: Path, text: bytes) -> tuple[int, bool]:
-    with path.open("rb") as file:
-        if not path.stat().st_size:
-            return 0, False
-        with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            found = data.rfind(text)
-            start = found + len(text) if found >= 0 else 0
-            return len(data) - start - sum(map(len, SELECT.findall(data, start))), found >= 0
+def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
+    """Yield the marks in these files as `tail_after` takes them."""
+    size = 0
+    for path in reversed(paths):
+        if not (end := path.stat().st_size):
+            continue
+        with (
+            path.open("rb") as file,
+            mmap.mmap(file.fileno(), end, access=mmap.ACCESS_READ) as data,
+        ):
+            begin = end
+            while (begin := data.rfind(MARK_BEGIN, 0, begin)) >= 0:
+                if (found := MARK.match(data, begin)) and (mark := Mark.parse(found[1].decode())):
+                    size, end = size + _count_writes(data, found.end(), end), begin
+                    yield mark, size
+            size += _count_writes(data, 0, end)
+    yield None, size
+
+
+def _count_writes(data: mmap.mmap, begin: int, end: int) -> int:
+    return end - begin - sum(map(len, NO_WRITE.findall(data, begin, end)))
 
 
 class Replaced:

@@ -6,6 +6,7 @@ have it, and commands for keys do not see it.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 LIBRARY = "redis_ha"
@@ -71,6 +72,11 @@ class Mark(NamedTuple):
         return self.epoch, self.reign, self.time_ms
 
     @property
+    def is_first(self) -> bool:
+        """Say whether it begins a reign. Each replica that joins may write that mark, also late."""
+        return self.time_ms == self.parent_ms + 1
+
+    @property
     def doubt(self) -> tuple[int, int, int]:
         """Return the position after which an absent server may have confirmed writes."""
         return self.doubt_reign, self.doubt_ms, self.doubt_tail
@@ -88,3 +94,37 @@ class Mark(NamedTuple):
 def reaches(mark: Mark | None, other: Mark) -> bool:
     """Say whether a mark is of the same set as another one, and not older."""
     return mark is not None and mark.set_id == other.set_id and mark.order >= other.order
+
+
+class Tail(NamedTuple):
+    """The writes after a mark in an append-only file.
+
+    Args:
+        size: their bytes, -1 if unknown.
+        is_exact: a rewrite has moved none of them to the base file.
+        mark: the mark that they follow, if the file has it.
+    """
+
+    size: int = -1
+    is_exact: bool = False
+    mark: Mark | None = None
+
+
+def tail_after(mark: Mark, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
+    """Return the tail of a mark. If it is a first mark that came late, an earlier one counts.
+
+    Args:
+        marks: those in the file with the bytes of writes after each, the last one first. The
+            beginning of the file follows as None.
+    """
+    tail, size = None, 0
+    for found, size in marks:
+        if found is None:
+            break
+        if tail and found.author != mark.author:
+            return tail._replace(is_exact=True)
+        if tail or found == mark:
+            tail = Tail(size, not found.is_first, found)
+            if tail.is_exact:
+                break
+    return tail or Tail(size)

@@ -6,12 +6,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from . import disk
-from .mark import Mark
+from .mark import Mark, Tail, reaches
 from .memory import Memory
 from .server import OwnServer
 from .view import CHANGES, LOADING, Report, Server
 
-UNKNOWN = (-1, False)
+UNKNOWN = Tail()
 
 
 class Reporter:
@@ -50,21 +50,23 @@ class Reporter:
         tail = UNKNOWN if is_moving else self._measure_tail(*origin)
         if server.is_linked or self._measured[:2] != origin:
             self._measured, self._tail = (), UNKNOWN
+        shown = self._tail.mark
         return Report(
             state,
             self.memory.lost(server),
-            had,
-            *tail,
+            shown if shown and not reaches(origin[1], shown) else had,
+            tail.size,
+            tail.is_exact,
             is_eligible=is_eligible,
             is_chosen=self._is_chosen(server.author, has_joined=has_joined),
             kept=self._counts[0],
             alarms=self._counts[1],
             changes=LOADING if server.is_loading else changes,
-            least=max(0, self._tail[0]),
+            least=max(0, self._tail.size),
             free=self._free,
         )
 
-    def _measure_tail(self, author: str, mark: Mark | None) -> tuple[int, bool]:
+    def _measure_tail(self, author: str, mark: Mark | None) -> Tail:
         info, is_rewriting = self._own.info, self._own.is_rewriting
         if int(info.get("aof_buffer_length", 0)):
             return UNKNOWN
@@ -72,7 +74,7 @@ class Reporter:
         if files != self._measured:
             self._measured, self._tail = files, disk.measure_tail(self._own.settings, mark)
         # The file that follows a full copy is not in the manifest before its rewrite has ended.
-        return UNKNOWN if is_rewriting and not self._tail[1] else self._tail
+        return UNKNOWN if is_rewriting and not self._tail.is_exact else self._tail
 
     def _is_chosen(self, author: str, *, has_joined: bool) -> bool:
         """An operator's choice holds for one Redis process, until it is master or replica."""

@@ -32,7 +32,7 @@ class Report(NamedTuple):
     Args:
         state: what it does, for display.
         note: the mark that its server had before, if it has lost data.
-        had: the mark of a running server, if a client has removed or replaced it.
+        had: the mark of its data, if a client or a late first mark has removed or replaced it.
         tail: the bytes of writes after the mark, -1 while the server takes writes.
         is_exact: the append-only file has the mark. Otherwise there may be more than `tail`.
         is_eligible: the server may become master.

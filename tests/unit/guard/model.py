@@ -8,7 +8,7 @@ from collections import deque
 from typing import NamedTuple
 
 from redis_ha.guard import heir, rules
-from redis_ha.guard.mark import Mark
+from redis_ha.guard.mark import Mark, Tail, reaches, tail_after
 from redis_ha.guard.memory import NOTE_LAG_S, Memory
 from redis_ha.guard.rules import Step
 from redis_ha.guard.view import LOADING, Report, Sentinel, Server, View
@@ -22,7 +22,9 @@ class Data(NamedTuple):
     writes: int = 0
     mark: Mark | None = None
     marked: int = 0
-    """The writes before the mark."""
+    """The writes before the mark. A first mark that comes late does not change them."""
+    marks: tuple[tuple[Mark, int], ...] = ()
+    """All marks, with the writes before each."""
 
     @property
     def unmarked(self):
@@ -88,11 +90,9 @@ class Redis:
         return sum(replica.receive() for replica in list(self.acks))
 
     def write_mark(self, mark):
-        self.world.marked[mark], old = self.data.writes, self.data.mark
-        is_first = mark.time_ms == mark.parent_ms + 1
-        if is_first and old and old.author == mark.author and old.order > mark.order:
-            self.world.late_marks.add(mark)
-        self.append(Data(self.data.writes, mark, self.data.writes))
+        writes, old, marked, marks = self.data
+        is_late = mark.is_first and old and old.author == mark.author
+        self.append(Data(writes, mark, marked if is_late else writes, (*marks, (mark, writes))))
 
     def receive(self):
         master = self.link
@@ -164,12 +164,10 @@ class Redis:
     def tail(self, mark):
         """Return what the guard would measure in the append-only file."""
         if mark is None or self.rewritten_s is not None:
-            return -1, False
-        if mark != self.data.mark and mark in self.world.marked:
-            return (self.data.writes & ~self.world.marked[mark]).bit_count(), mark != self.base.mark
-        if mark == self.base.mark:
-            return (self.data.writes & ~self.base.writes).bit_count(), False
-        return self.data.unmarked.bit_count(), True
+            return Tail()
+        marks = (None, self.base.writes), *self.data.marks[len(self.base.marks) :]
+        sizes = ((one, (self.data.writes & ~before).bit_count()) for one, before in reversed(marks))
+        return tail_after(mark, sizes)
 
     def info(self, report):
         if self.is_loading:
@@ -268,15 +266,15 @@ class Guard:
             self.watch()
         self.is_chosen &= not (own.is_linked or (takes_writes and own.replicas > 0))
         had, lost = memory.had(own), memory.lost(own)
-        tail = (-1, False) if is_moving or own.is_loading else redis.tail(had or own.loaded)
+        mark = had or own.loaded
+        size, is_exact, shown = Tail() if is_moving or own.is_loading else redis.tail(mark)
+        had = shown if shown and not reaches(mark, shown) else had
         changes = LOADING if own.is_loading else redis.data.writes
-        self.report = Report("", lost, had, *tail, True, self.is_chosen, 0, 0, changes)
+        self.report = Report("", lost, had, size, is_exact, True, self.is_chosen, 0, 0, changes)
         if not (own.is_running or own.is_loading or lost) and own.loaded:
             self.world.excuse(redis, redis.missing & ~self.watched)
-        if tail[0] >= 0 and not tail[1] and redis.data.unmarked & redis.base.writes:
+        if size >= 0 and not is_exact and (redis.data.unmarked & redis.base.writes or shown):
             self.world.excuse(redis, redis.data.unmarked, "rewritten")
-        if own.mark and own.mark == own.loaded and own.mark in self.world.late_marks:
-            self.world.excuse(redis, redis.data.unmarked, "late mark")
         return Server(*own[:-1], self.report)
 
     def observe(self, own):
@@ -604,9 +602,6 @@ class World:
         self.actors = [*self.guards, *self.sentinels, *self.servers]
         self.cut = frozenset()
         self.next_write, self.confirmed = 1, 0
-        self.marked = {}
-        self.late_marks = set()
-        """The first marks of reigns that have replaced a later mark."""
         self.excused = {}
         """By reason: the confirmed writes that may be lost."""
         self.kept = self.reported = 0
@@ -637,7 +632,7 @@ class World:
             if server.is_master and not server.is_hung:
                 bit, data = self.next_write, server.data
                 self.next_write <<= 1
-                copies = server.append(Data(data.writes | bit, data.mark, data.marked))
+                copies = server.append(data._replace(writes=data.writes | bit))
                 if copies is not None and copies >= self.min_replicas:
                     self.confirmed |= bit
                     self.log(f"  {server.address} confirms write {bit.bit_length()}")

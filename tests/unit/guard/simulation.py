@@ -7,7 +7,6 @@ A confirmed write may be lost within the limits in docs/design.md, if its files 
 - chosen: `up --data-from` has selected other data.
 - unnoticed: a server has lost it, and its note does not show that.
 - rewritten: it follows the last mark, and a rewritten file hides writes after that mark.
-- late mark: it follows a first mark that has replaced a later one. This one needs the alarm too.
 """
 
 import sys
@@ -342,8 +341,7 @@ def check_writes(world, outcomes):
     lost = world.confirmed & ~world.sentinels[0].master.data.writes
     lost &= ~world.excused.get("destroyed", 0)
     replaced = lost
-    world.excused["late mark"] = world.excused.get("late mark", 0) & world.reported
-    for reason in ("chosen", "unnoticed", "rewritten", "late mark"):
+    for reason in ("chosen", "unnoticed", "rewritten"):
         if lost & world.excused.get(reason, 0):
             outcomes[f"lost: {reason}"] += 1
             lost &= ~world.excused[reason]

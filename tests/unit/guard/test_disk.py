@@ -7,7 +7,7 @@ import pytest
 
 from redis_ha.guard import disk
 from redis_ha.guard.disk import Replaced
-from redis_ha.guard.mark import Mark
+from redis_ha.guard.mark import Mark, Tail
 from tests.unit import resp
 
 MARK = Mark("set", 1, 2, 3, "author")
@@ -46,19 +46,39 @@ def append_only(folder, *files):
         ([WRITE + command(*MARK.command)], (0, True)),
         ([command(*MARK.command) + SELECT + WRITE], (len(WRITE), True)),
         ([command(*MARK.command) + WRITE, SELECT + WRITE], (2 * len(WRITE), True)),
+        ([command(*MARK.command) + b"#TS:1798000000\r\n" + WRITE], (len(WRITE), True)),
         ([SELECT + WRITE], (len(WRITE), False)),
         ([b""], (0, False)),
     ],
-    ids=["idle", "a write", "during a rewrite", "after a rewrite", "empty"],
+    ids=["idle", "a write", "during a rewrite", "with history", "after a rewrite", "empty"],
 )
 def test_tail_is_the_writes_after_the_mark(files, tail, settings, tmp_path):
     append_only(tmp_path, *files)
-    assert disk.measure_tail(settings, MARK) == tail
+    assert disk.measure_tail(settings, MARK)[:2] == tail
+
+
+FIRST = Mark("set", 2, 3, 4, "next", parent_reign=2, parent_ms=3, parent_tail=-1)
+LATER = FIRST._replace(time_ms=9)
+
+
+@pytest.mark.parametrize(
+    ("marks", "tail"),
+    [
+        ([MARK, FIRST], Tail(len(WRITE), True, FIRST)),
+        ([MARK, FIRST, FIRST], Tail(2 * len(WRITE), True, FIRST)),
+        ([FIRST, LATER, FIRST], Tail(2 * len(WRITE), True, LATER)),
+        ([FIRST], Tail(len(WRITE), False, FIRST)),
+    ],
+    ids=["once", "twice", "after a later mark", "after a rewrite"],
+)
+def test_late_first_mark_hides_no_write(marks, tail, settings, tmp_path):
+    append_only(tmp_path, b"".join(command(*mark.command) + WRITE for mark in marks))
+    assert disk.measure_tail(settings, FIRST) == tail
 
 
 def test_tail_is_unknown_without_an_append_only_file(settings, tmp_path):
     append_only(tmp_path, command(*MARK.command))
-    assert disk.measure_tail({**settings, "appendonly": "no"}, MARK) == (-1, False)
+    assert disk.measure_tail({**settings, "appendonly": "no"}, MARK) == Tail()
 
 
 @pytest.fixture

@@ -48,6 +48,7 @@ def test_simulation_finds_a_handover_to_a_replica_that_lags(monkeypatch):
         pytest.param(1765, id="a replica still rewrites its copy of another master"),
         pytest.param(7926, id="a copy of the former master ends during a decision"),
         pytest.param(1514, id="Sentinel promotes older data than a successor has"),
+        pytest.param(36217, id="the first mark of a reign follows a later one"),
     ],
 )
 def test_hard_sequence_loses_nothing(seed):
@@ -62,7 +63,6 @@ def test_hard_sequence_loses_nothing(seed):
         pytest.param(4250, id="a rewritten file hides writes"),
         pytest.param(1569, id="the data have no mark"),
         pytest.param(1924, id="two reigns have the same number"),
-        pytest.param(12558, id="the first mark of a reign follows a later one"),
     ],
 )
 def test_loss_within_the_limits_raises_the_alarm(seed):
@@ -72,11 +72,21 @@ def test_loss_within_the_limits_raises_the_alarm(seed):
     assert not outcomes["lost without an alarm"]
 
 
-@pytest.mark.parametrize(("seed", "reason"), [(33466, "rewritten"), (36217, "late mark")])
-def test_loss_by_a_wrong_comparison_raises_the_alarm(seed, reason):
+def test_loss_by_a_wrong_comparison_raises_the_alarm():
     outcomes = Counter()
-    simulation.run(seed, outcomes)
-    assert outcomes == {f"lost: {reason}": 1}
+    simulation.run(33466, outcomes)
+    assert outcomes == {"lost: rewritten": 1}
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(28692, id="two replicas write the same first mark"),
+        pytest.param(32411, id="a hand-over follows FUNCTION FLUSH"),
+    ],
+)
+def test_hard_sequence_with_handover_violates_no_check(seed):
+    simulation.run(seed, Counter(), simulation.HANDOVER_FAULTS, hands_over=True)
 
 
 def newer_server_deposes_the_master(monkeypatch):
