@@ -14,6 +14,9 @@ from redis_ha.providers import Log
 from redis_ha.wait import wait_until
 
 APPEND_ONLY = "appendonly"
+SNAPSHOT, REWRITE = "BGSAVE", "BGREWRITEAOF"
+STATUS = {SNAPSHOT: "rdb_last_bgsave_status", REWRITE: "aof_last_bgrewrite_status"}
+"""The field of INFO with the result of each command that writes a data file."""
 WRITE_S = 3600
 """The longest wait for a snapshot, or for the first append-only file."""
 SAVE_POINT = "3600 1"
@@ -29,33 +32,21 @@ def begin_append_only(client: redis.Redis, node: Node) -> None:
     with suppress(redis.ResponseError):
         send(client, "CONFIG", "SET", APPEND_ONLY, "yes")
         # Redis repeats a first rewrite that fails.
-        if _wait_written(client, node, "aof_last_bgrewrite_status"):
+        if _wait_written(client, node, REWRITE):
             return
         send(client, "CONFIG", "SET", APPEND_ONLY, "no")
     raise _not_written(node)
 
 
-def write_snapshot(client: redis.Redis, node: Node) -> None:
-    """Write a snapshot, and wait until it is complete.
+def write(client: redis.Redis, node: Node, command: str) -> None:
+    """Write a data file by one of `STATUS`, and wait until it is complete.
 
     Raises:
         CheckFailed: Redis cannot write it.
     """
-    _wait_written(client, node, "rdb_last_bgsave_status")
-    send(client, "BGSAVE")
-    if not _wait_written(client, node, "rdb_last_bgsave_status"):
-        raise _not_written(node)
-
-
-def rewrite_append_only(client: redis.Redis, node: Node) -> None:
-    """Replace the append-only file by one without the history of the keys, and wait for it.
-
-    Raises:
-        CheckFailed: Redis cannot write it.
-    """
-    _wait_written(client, node, "aof_last_bgrewrite_status")
-    send(client, "BGREWRITEAOF")
-    if not _wait_written(client, node, "aof_last_bgrewrite_status"):
+    _wait_written(client, node, command)
+    send(client, command)
+    if not _wait_written(client, node, command):
         raise _not_written(node)
 
 
@@ -74,7 +65,7 @@ def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
             restore_append_only(client, node, log)
         elif not client.config_get("save")["save"]:
             log(f"{node.name}: Redis has no save point, and gets one until it stops")
-            write_snapshot(client, node)
+            write(client, node, SNAPSHOT)
             send(client, "CONFIG", "SET", "save", SAVE_POINT)
 
 
@@ -88,8 +79,9 @@ def restore_append_only(client: redis.Redis, node: Node, log: Log) -> None:
     begin_append_only(client, node)
 
 
-def _wait_written(client: redis.Redis, node: Node, status: str) -> bool:
-    """Wait until a Redis has written its data; say whether this field of INFO shows success."""
+def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
+    """Wait until a Redis has written its data; say whether the last such command succeeded."""
+    status = STATUS[command]
 
     def has_ended(info: Any) -> bool:
         is_writing = info["aof_rewrite_in_progress"] or info["rdb_bgsave_in_progress"]

@@ -80,15 +80,7 @@ def _configured(file: NodeFile) -> dict[str, str]:
 
 
 def _is_sound(file: NodeFile) -> bool:
-    """Say whether Redis may start with a file. With a part of it, it may miss its data."""
-    text = file.current or ""
-    is_cut = not (file.is_adopted or text.endswith("\n"))
-    added = config_file.from_inventory(file.text) - config_file.from_inventory(text)
-    lacks = any(
-        one.current is None and not added & {one.key[0], " ".join(one.key[:2])}
-        for one in config_file.setting_differences(file.text, text)
-    )
-    return not (file.damaged or is_cut or lacks) and _configured(file).keys() == DEFAULTS.keys()
+    return file.is_whole and _configured(file).keys() == DEFAULTS.keys()
 
 
 def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapshot:
@@ -201,7 +193,7 @@ def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:
 
     def rewrite(node: Node) -> None:
         with redis_client(run.environment, node) as client:
-            data_files.rewrite_append_only(client, node)
+            data_files.write(client, node, data_files.REWRITE)
 
     appending = {server.name for server in snapshot.nodes if _appends(server)}
     for node in _reductions(run, snapshot, files).databases:

@@ -149,6 +149,18 @@ class NodeFile:
         return self.new_text != self.current or bool(self.damaged)
 
     @property
+    def is_whole(self) -> bool:
+        """Say whether a server may start with it. With a part of it, Redis may miss its data."""
+        text = self.current or ""
+        is_cut = not (self.is_adopted or text.endswith("\n"))
+        added = config_file.from_inventory(self.text) - config_file.from_inventory(text)
+        lacks = any(
+            one.current is None and not added & {one.key[0], " ".join(one.key[:2])}
+            for one in config_file.setting_differences(self.text, text)
+        )
+        return not (self.damaged or is_cut or lacks)
+
+    @property
     def needs_persist(self) -> bool:
         """Say whether a server that uses this file may restart or rewrite it."""
         return self.is_managed and (self.differs or self.restart_pending)

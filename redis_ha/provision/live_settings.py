@@ -172,7 +172,7 @@ def _write_data(run: ScriptRun, node: Node) -> None:
         if run.environment.topology.redis.is_append_only:
             data_files.begin_append_only(client, node)
         else:
-            data_files.write_snapshot(client, node)
+            data_files.write(client, node, data_files.SNAPSHOT)
 
 
 def _live_change(

@@ -16,7 +16,7 @@ from functools import partial
 
 import redis
 
-from redis_ha import proc
+from redis_ha import proc, roles
 from redis_ha.cluster import persist, query, wait
 from redis_ha.cluster.client import client_address, is_client, redis_client, send
 from redis_ha.cluster.config_file import TLS_DEFAULTS
@@ -36,6 +36,7 @@ from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard, proxy, typo3, web
+from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
 from redis_ha.wait import now_s, pause_until
@@ -109,14 +110,28 @@ def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     environment, stopped = run.environment, observed.stopped_servers(snapshot)
     if not (environment.tls.is_changing and run.has_servers and stopped and _answering(snapshot)):
         return snapshot
+    master = observed.current_master(environment, snapshot)
     try:
         for node in environment.server_nodes:
             for process in node.servers:
                 if (node.name, process.port) in stopped:
-                    run.step(node, process.name, partial(node.units.start, process.name))
+                    _start(run, node, process, master)
     except NotStarted:  # it may need the files that this run installs
         return query.read_snapshot(environment)
     return wait.wait_for(environment, _all_answer)
+
+
+def _start(run: ScriptRun, node: Node, process: Process, master: str) -> None:
+    """Start a server with its file. If that is not whole, it gets the one for after the change."""
+    role = roles.registry()[process.role]
+    kinds = (run.environment.with_tls(phase) for phase in (TlsPhase.PLAIN, TlsPhase.TLS))
+    files = (
+        one for kind in kinds for one in provision_files.read_files(kind, node, master, [role])
+    )
+    if any(file.is_config_of(process.port or 0) and file.is_whole for file in files):
+        run.step(node, process.name, partial(node.units.start, process.name))
+    else:
+        _install(run, node, role, master)
 
 
 def _answering(snapshot: Snapshot) -> list[str]:
@@ -213,7 +228,7 @@ def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
         run.step(node, STEP, partial(_change_redis, environment, node, phase))
     for node in environment.sentinel_nodes:
         begun_s = now_s()
-        _change_sentinels(run, node, master, phase.end)
+        _install(run, node, SENTINEL_ROLE, master)
         if snapshot.master == master:  # or else only all Sentinels together find one
             # The first one does not reach the others until they have changed.
             certificates.wait_for_sentinels(environment, node, needs_quorum=False)
@@ -251,12 +266,12 @@ def _settings(environment: Environment, node: Node, phase: TlsPhase) -> Iterator
         yield ("tls-cert-file", "", "tls-key-file", "")
 
 
-def _change_sentinels(run: ScriptRun, node: Node, master: str, end: TlsPhase) -> None:
-    """Install the configuration of a node's Sentinels, which restarts them."""
-    planned = run.environment.with_tls(end)
-    files = provision_files.read_files(planned, node, master, [SENTINEL_ROLE])
-    names = node.processes.of(SENTINEL_ROLE.name).names
-    run.configure(Stage((Task(node.name, (SENTINEL_ROLE,), names, tuple(files)),)))
+def _install(run: ScriptRun, node: Node, role: Role, master: str) -> None:
+    """Install the files that a node's servers have after the change, which restarts them."""
+    planned = run.environment.with_tls(run.environment.tls.phase.end)
+    files = provision_files.read_files(planned, node, master, [role])
+    names = node.processes.of(role.name).names
+    run.configure(Stage((Task(node.name, (role,), names, tuple(files)),)))
 
 
 def _close_older(environment: Environment, node: Node, begun_s: float) -> None:

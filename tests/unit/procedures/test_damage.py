@@ -110,3 +110,18 @@ def test_up_ends_an_interrupted_change_after_the_master_and_two_sentinels_stop(e
     up(empty)
     assert (empty.problems(), empty.keys()) == ([], [KEYS] * 3)
     assert drift.examine(empty.environment).drifted == []
+
+
+@pytest.mark.parametrize("name", ["TLS on", "TLS off"])
+def test_interrupted_change_of_tls_starts_no_server_with_a_part_of_its_file(empty, name):
+    PROCEDURES[name].prepare(empty)
+    empty.after("redis1 install sentinel.conf", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        empty.provision()
+    empty.machine("redis3").stop("redis")
+    damage(empty, ["redis3"], "redis", lambda text: text[: text.index(b"\nappendonly") + 1])
+    empty.forget_events()
+    up(empty)
+    events = empty.events
+    assert events.index("redis3 install redis.conf") < events.index("redis3 start redis")
+    assert (empty.problems(), empty.keys()) == ([], [KEYS] * 3)
