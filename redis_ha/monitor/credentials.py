@@ -4,7 +4,7 @@ They have no SSH and no other password. So a machine for monitoring gets only th
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Self
@@ -86,8 +86,7 @@ class Credentials:
     def issue(self, path: Path, environment: Environment) -> None:
         """Write the file, and record its passwords for `secrets.rotate`."""
         state.write_private(path, _FILE.dump_json(self, indent=2).decode() + "\n")
-        hashes = sorted({hashed(first.password) for first, *_ in self.logins.values()})
-        state.write_private(environment.folder / ISSUED, json.dumps(hashes) + "\n")
+        _record(environment, (first.password for first, *_ in self.logins.values()))
 
     def open(self, user: str) -> "WatchedSet":
         """Return the set as `monitor` or `backup` reaches it."""
@@ -142,6 +141,17 @@ def is_issued(environment: Environment, password: str | None) -> bool:
     """Say whether the last credentials file has this password."""
     path = environment.folder / ISSUED
     return bool(password and path.exists() and hashed(password) in path.read_text("utf-8"))
+
+
+def assume_issued(environment: Environment) -> None:
+    """Replace a lost record. Without ACL users, services may have the passwords of the servers."""
+    if environment.phase is Phase.ONE_PASSWORD and not (environment.folder / ISSUED).exists():
+        _record(environment, (environment.secrets[role] for role in (REDIS, SENTINEL)))
+
+
+def _record(environment: Environment, passwords: Iterable[str]) -> None:
+    hashes = sorted(set(map(hashed, passwords)))
+    state.write_private(environment.folder / ISSUED, json.dumps(hashes) + "\n")
 
 
 def _logins(environment: Environment, role: str, user: str) -> tuple[Account, ...]:

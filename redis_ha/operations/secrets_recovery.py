@@ -21,6 +21,7 @@ from redis_ha.cluster.wait import SETTLE_S, wait_healthy
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.monitor import credentials
 from redis_ha.nodes import Node, accounts, identity, tls
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.certificates import join_authorities
@@ -99,6 +100,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
         accounts.save_phase(environment.folder, _phase(files))
         _recover_tls(environment, files)
     replaced = _recover_passwords(environment, files)
+    credentials.assume_issued(environment)
     state.remember(environment.topology.name, environment.choice.name)
     _admit_operator(environment, log)
     identity.renew(environment.folder, (node.identity for node in nodes.values()))

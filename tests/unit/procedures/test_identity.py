@@ -161,6 +161,17 @@ def test_rotation_removes_the_lost_passwords(fake):
     assert fake.environment.secrets.rotating == ("user_monitor", "user_backup")
 
 
+def test_rotation_after_a_recovery_keeps_the_one_password_for_services(empty):
+    fake = sets.with_one_password(empty)
+    old = fake.environment.secrets.redis
+    lose_folder(fake)
+    recover(fake)
+    assert rotation.rotate(fake.environment, "", fake.on_step, fake.log).waiting.keys() == {
+        "default"
+    }
+    assert fake.master.users["default"].accepts(old)
+
+
 @pytest.mark.parametrize(
     ("begin", "loss"),
     [
