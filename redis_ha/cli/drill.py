@@ -1,4 +1,4 @@
-"""Tasks that test a cluster: with faults under load, and without a fault."""
+"""Tasks that test a set: with faults under load, and without a fault."""
 
 from __future__ import annotations
 
@@ -152,7 +152,7 @@ def failover(
 ) -> None:
     """Inject a fault under load and check every write.
 
-    Exit status 1 if a write is lost or the cluster does not recover.
+    Exit status 1 if a write is lost or the set does not recover.
     """
     from redis_ha.drill import run as drill_run
     from redis_ha.drill.plan import DrillPlan

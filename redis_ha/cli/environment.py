@@ -204,7 +204,7 @@ def down(
 def heal(environment: Environment, json: bool = False, acknowledge: bool = False) -> None:
     """Revert the changes of an interrupted drill.
 
-    Restores power, network, disks and services until the cluster is healthy.
+    Restores power, network, disks and services until the set is healthy.
     Sentinels forget servers that neither run nor are in the inventory.
     """
     from redis_ha import recover

@@ -176,5 +176,5 @@ def _wait_for_goal(
         [*problems, *guards.wait_reasons(guards.read_guarded(environment, snapshot))]
     )
     if goal.is_stuck(snapshot):
-        raise CheckFailed(f"the cluster does not get {goal.name} by itself: {missing}")
-    raise timed_out(f"the cluster is {goal.name}", timeout_s, missing)
+        raise CheckFailed(f"the set does not get {goal.name} by itself: {missing}")
+    raise timed_out(f"the set is {goal.name}", timeout_s, missing)

@@ -219,7 +219,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         monitor = RoundMonitor(f"{plan.fault} {plan.spec}", injection.master, timeline, load)
         on_begin(monitor)
         times = _inject(plan, target, load, timeline, monitor)
-        monitor.set_stage("healed, waiting for a healthy cluster")
+        monitor.set_stage("healed, waiting for a healthy set")
         after, converged_s = _wait_recovered(environment, load, times.healed_s)
     monitor.set_stage("reading the keys of every node")
     remaining = find_remaining(environment, after, load)

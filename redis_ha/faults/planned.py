@@ -155,7 +155,7 @@ def restore_setting(environment: Environment, setting: str) -> Iterator[None]:
 def _provision(environment: Environment) -> None:
     from redis_ha.provision import apply, plan  # slow to import, and `status` needs none
 
-    # A full cache gives back what a round has added, but no more.
+    # A drill raises `maxmemory` by a few MiB. Only the return from such a value may evict keys.
     highest = environment.topology.redis.maxmemory_bytes + VALUES * MEBIBYTE
     limits = (one.info.get("maxmemory", 0) for one in query.read_snapshot(environment).masters)
     may_evict = all(0 < limit <= highest for limit in limits)

@@ -27,7 +27,7 @@ UNSETTLED = snapshot(
 def test_timeout_has_the_last_problems(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(query, "read_snapshot", lambda environment: INCOMPLETE)
     with pytest.raises(
-        TimedOut, match=r"the cluster is healthy; last seen: .*redis3:26379 does not know redis2"
+        TimedOut, match=r"the set is healthy; last seen: .*redis3:26379 does not know redis2"
     ):
         wait_healthy(folders(tmp_path), timeout_s=0)
 
