@@ -190,9 +190,10 @@ def soak(session: nox.Session) -> None:
 
 @nox.session(tags=[NIGHTLY])
 def long_soak(session: nox.Session) -> None:
-    """The same for half an hour, with other steps every day. Nightly."""
+    """The same with other steps every day, with and without the hand-over. Nightly."""
     seed = f"--seed={datetime.now(UTC).toordinal()}"
-    session.run(PYTHON, "-m", "tests.soak", seed, "--minutes=30")
+    for flags in (["--handover"], []):
+        session.run(PYTHON, "-m", "tests.soak", seed, "--minutes=15", *flags)
 
 
 @nox.session(tags=[REST])

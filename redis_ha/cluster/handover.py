@@ -6,21 +6,36 @@ from contextlib import contextmanager, suppress
 
 from redis_ha.cluster.client import redis_client
 from redis_ha.cluster.state import RedisState
-from redis_ha.concurrency import for_each
+from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.guard.handover import STAY, Result
 from redis_ha.guard.heir import is_drilled
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.roles import guard
-from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.adopted import Adopted, is_own
 
 
 def is_active(environment: Environment, master: RedisState) -> bool:
     """Say whether the inventory turns the hand-over on, and the guard does it with this server."""
     is_on = bool(environment.topology.sentinel.handover)
     return is_on and is_drilled(master.server or "", master.version or "")
+
+
+def as_on_nodes(environment: Environment) -> Environment:
+    """Replace an assumed `sentinel.handover`: a folder without a record may have old servers."""
+    if not environment.assumes_handover:
+        return environment
+    results = run_each(environment.redis_nodes, identity.read).values()
+    nodes = [one for one in results if isinstance(one, identity.Ownership)]
+    is_new = is_own(environment.topology) and not any(one.has_servers for one in nodes)
+    is_on = is_new or any(_has_it(one.configs.get(guard.NAME)) for one in nodes)
+    return environment.with_handover(is_on=is_on)
+
+
+def _has_it(guard_config: str | None) -> bool:
+    return "handover yes" in (guard_config or "").splitlines()
 
 
 def request(environment: Environment, master: Node, successor: str) -> Result:
@@ -45,8 +60,7 @@ def _require_installed(node: Node) -> None:
     """Check that the node has the hand-over: the inventory may be ahead of it."""
     paths = (node.processes.named(guard.NAME).config, guard.PROGRAM, f"{guard.PACKAGE}/handover.py")
     texts = node.read(*map(node.path, paths))
-    config = texts[node.path(paths[0])] or ""
-    if not all(texts.values()) or "handover yes" not in config.splitlines():
+    if not all(texts.values()) or not _has_it(texts[node.path(paths[0])]):
         raise NotApplicable(f"{node.name} gets the hand-over with `{CMD} provision`")
 
 

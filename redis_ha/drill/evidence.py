@@ -135,7 +135,7 @@ class Evidence:
     healed_s: float
     """When the fault was undone."""
     converged_s: float | None
-    """When the cluster was healthy again; null if it was not in time."""
+    """When the set was healthy again; null if it was not in time."""
     events: tuple[Event, ...]
     """Events of the Sentinels and role changes of the nodes."""
     survivors: dict[str, Keys] = field(repr=False)

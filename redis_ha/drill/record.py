@@ -84,7 +84,7 @@ class Round:
     healed_s: Seconds = None
     """When the fault was undone."""
     converged_s: Seconds = None
-    """When the cluster was healthy again; null: not within 90 s."""
+    """When the set was healthy again; null: not within 90 s."""
     problems: tuple[str, ...] = ()
     """Problems, in words."""
     events: tuple[Event, ...] = ()

@@ -151,7 +151,9 @@ def next_mark(view: View, master: Server) -> Mark:
     """Return the mark that follows a master's, without a new time. A new master begins a reign."""
     old = master.mark
     epoch = view.epoch if view.named == master.address else 0
-    if old and old.author == master.author and not master.note:
+    # Two failovers may get the same epoch. Without a guarantee, the master that is named stays.
+    is_outranked = bool(epoch) and not view.min_replicas and has_newer(view, master)
+    if old and old.author == master.author and not (master.note or is_outranked):
         mark = old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
         return mark.with_doubt(NO_DOUBT) if master.replicas >= view.size - 1 else mark
     # After FUNCTION FLUSH, another guard may report the last mark before that of the master does.

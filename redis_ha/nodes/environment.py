@@ -20,7 +20,6 @@ from redis_ha.places import CMD
 from redis_ha.providers import Choice, Host, LocalHost, Provider
 from redis_ha.roles import users
 from redis_ha.roles.adopted import Adopted, is_own
-from redis_ha.roles.sentinel import STARTS_WITH_HANDOVER
 
 Connect = Callable[..., Any]
 """Connects to a server, as `cluster.client.connect` does."""
@@ -37,6 +36,7 @@ class Environment:
         planned_phase: the phase for which files are rendered, if it is not the present one.
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
+        assumes_handover: neither the inventory nor the folder has `sentinel.handover`.
         dead: the nodes that a command goes on without, by name. They are not in `nodes`.
         at_end: what to do before the connections are closed, by name.
     """
@@ -51,6 +51,7 @@ class Environment:
     planned_phase: Phase | None = field(default=None, kw_only=True)
     planned_tls: TlsPhase | None = field(default=None, kw_only=True)
     accepts_expired: bool = field(default=False, kw_only=True)
+    assumes_handover: bool = field(default=False, kw_only=True)
     dead: Mapping[str, Node] = field(default_factory=dict, kw_only=True, compare=False)
     at_end: dict[str, Callable[[], object]] = field(
         default_factory=dict, kw_only=True, compare=False
@@ -69,6 +70,17 @@ class Environment:
     def with_tables(self, *tables: object) -> "Environment":
         """Return this environment, with the same nodes, and other tables of the inventory."""
         return self._with(topology=self.topology.with_tables(*tables))
+
+    def with_handover(self, *, is_on: bool, is_assumed: bool = False) -> "Environment":
+        """Return this environment with a value for the missing key `sentinel.handover`."""
+        sentinel = replace(self.topology.sentinel, handover=is_on or None)
+        return replace(
+            self,
+            topology=self.topology.with_tables(sentinel),
+            assumes_handover=is_assumed,
+            given_nodes=self._nodes.value,
+            given_secrets=self._secrets.value,
+        )
 
     def with_inventory(self, topology: inventory.Inventory) -> "Environment":
         """Return this environment with another inventory, and with the nodes of that one."""
@@ -304,17 +316,17 @@ def opened(inventory_name: str, provider: str) -> Iterator[Environment]:
     selected = providers.make_provider(choice.name, topology)
     folder = state.folder(topology.name, choice.name)
     state.claim(topology.name, topology.path)
-    topology = _with_handover(topology, folder)
-    with closing(Environment(topology, choice, selected, folder)) as environment:
+    with closing(_with_handover(Environment(topology, choice, selected, folder))) as environment:
         yield environment
 
 
-def _with_handover(topology: inventory.Inventory, folder: Path) -> inventory.Inventory:
-    """Without `sentinel.handover`, take what was applied last, or the default for new nodes."""
+def _with_handover(environment: Environment) -> Environment:
+    """Without `sentinel.handover`, take what was applied last. New nodes get the hand-over."""
+    topology, folder = environment.topology, environment.folder
     if topology.sentinel.handover is not None:
-        return topology
-    is_new = is_own(topology) and not (folder / secrets_module.FILE).exists()
-    is_on = STARTS_WITH_HANDOVER and is_new
+        return environment
     with suppress(OSError, ValueError, KeyError):
-        is_on = json.loads((folder / state.APPLIED).read_bytes())["sentinel"]["handover"]
-    return topology.with_tables(replace(topology.sentinel, handover=True)) if is_on else topology
+        applied = json.loads((folder / state.APPLIED).read_bytes())["sentinel"]
+        return environment.with_handover(is_on=applied.get("handover", False))
+    is_new = is_own(topology) and not (folder / secrets_module.FILE).exists()
+    return environment.with_handover(is_on=is_new, is_assumed=True)

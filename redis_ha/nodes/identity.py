@@ -47,10 +47,14 @@ class Ownership:
     configs: Mapping[str, str]
 
     @property
+    def has_servers(self) -> bool:
+        """Say whether redis-ha has configured a server on it."""
+        return any(all(sign in text for sign in SIGNS) for text in self.configs.values())
+
+    @property
     def is_free(self) -> bool:
         """Say whether it belongs to no environment."""
-        texts = self.configs.values()
-        return not self.identity and not any(all(sign in one for sign in SIGNS) for one in texts)
+        return not self.identity and not self.has_servers
 
 
 def read(node: Node) -> Ownership:

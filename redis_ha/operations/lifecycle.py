@@ -88,6 +88,7 @@ def up(
         unusable = _check_machines(environment, on_step, log)
         removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
+        environment = handover.as_on_nodes(environment)
         snapshot = apply.provision_required(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha import roles, secrets, state
-from redis_ha.cluster import acl, config_file, persist
+from redis_ha.cluster import acl, config_file, handover, persist
 from redis_ha.cluster.client import Server, all_servers, connection, send, server_connection
 from redis_ha.cluster.wait import SETTLE_S, wait_healthy
 from redis_ha.concurrency import for_each
@@ -29,7 +29,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, observed, plan
+from redis_ha.provision import apply, inventory_changes, observed, plan
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.provision.access.users import SAVE
 from redis_ha.provision.scripts import OnStep
@@ -104,7 +104,9 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     state.remember(environment.topology.name, environment.choice.name)
     _admit_operator(environment, log)
     identity.renew(environment.folder, (node.identity for node in nodes.values()))
+    environment = handover.as_on_nodes(environment)
     apply.provision(environment, plan.available_roles(environment), on_step, log)
+    inventory_changes.save_applied(environment)
     wait_healthy(environment)
     logins = _logins(environment)
     kept = (logins[name][0] for name in logins if name in environment.secrets.rotating)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 
 from redis_ha.cluster import (
+    handover,
     health,
     persist,
     processes,
@@ -95,6 +96,7 @@ def provision(
         TimedOut: a node was not in sync again after its change.
     """
     _check_request(environment, roles, confirm, is_check=is_check)
+    environment = handover.as_on_nodes(environment)
     run = ScriptRun(
         environment=environment.accepting_expired(),  # this run replaces them
         roles=roles,

@@ -75,8 +75,6 @@ def _script_path(topology: Any, key: str) -> Path | None:
 
 
 NAME = "sentinel"
-STARTS_WITH_HANDOVER = False
-"""Whether new environments get `handover`. Running and adopted ones keep what they have."""
 REBOOT = "sentinel master-reboot-down-after-period"
 """With this directive a Sentinel treats a restarted master as down while it loads its data."""
 REBOOT_NAMES = (REBOOT, "sentinel primary-reboot-down-after-period")
@@ -102,7 +100,7 @@ class Sentinel:
     """The number of replicas that copy the data of a new master at the same time."""
     handover: bool | None = None
     """Whether the guard of a master that crashes or stops collects the votes and promotes a replica
-    at once. Without this key nodes keep what they have; new ones leave it to the Sentinels."""
+    at once. Without this key nodes keep what they have; new ones have it, adopted ones do not."""
     notification_script: ScriptPath = ""
     """A script that each Sentinel runs for every warning, with the event and its description. The
     path starts at the folder of the inventory."""

@@ -75,7 +75,7 @@ class Setup:
                 "quorum": len(self.machines) // 2 + 1,
                 "down_after_ms": DOWN_AFTER_S * 1000,
                 "failover_timeout_ms": 3000,
-                **({"handover": True} if self.handover else {}),  # older versions lack the key
+                "handover": self.handover,
             },
             "backup": {"history_hours": 1} if self.history else {},
         }
@@ -128,7 +128,10 @@ class Nodes:
 
     def run(self, task: str, *words: str) -> Result:
         """Run a command with the inventory of the present setup."""
-        self.inventory.write_text(self.setup.inventory(self.network))
+        text = self.setup.inventory(self.network)
+        if not (self.checkout / "redis_ha/guard/handover.py").exists():  # it lacks the key
+            text = text.replace("handover = false\n", "")
+        self.inventory.write_text(text)
         options = ("--provider", "local", "--inventory", str(self.inventory))
         process = subprocess.run(
             [self.checkout / "inv", task, *options, *words],

@@ -292,6 +292,7 @@ def without_writer(action: Action) -> Action:
 COMMANDS = {
     "up": Step(up, weight=2),
     "status": Step(lambda trial, _: trial.check_healthy(), weight=3),
+    "monitor": Step(lambda trial, _: trial.check_monitor(), weight=2),
     "follow-status": Step(lambda trial, _: trial.check_advice("status"), weight=3),
     "follow-doctor": Step(lambda trial, _: trial.check_advice("doctor")),
     "lose-state": Step(lose_state),

@@ -84,10 +84,10 @@ class Trial:
                 needed = self.nodes.setup.min_replicas + 1
                 self.excused |= {number for number in lost if copies[number] < needed}
 
-    def run(self, *words: str) -> Result:
+    def run(self, *words: str, statuses: int = 3) -> Result:
         """Run a command. It may refuse or fail, but not crash."""
         result = self.nodes.run(*words)
-        if "Traceback" in result.err or result.status not in (0, 1, 2):
+        if "Traceback" in result.err or result.status not in range(statuses):
             raise Violation("a command crashes", f"{words[0]}: {result.err}")
         return result
 
@@ -136,10 +136,16 @@ class Trial:
 
     def check_healthy(self, timeout_s: float = RETURNS_S) -> None:
         """Check that a set that `status` calls healthy replaces its master."""
-        nodes, result = self.nodes, self.run("status", "--json")
-        if result.status:
-            return
-        old = result.record["master"]
+        if not (result := self.run("status", "--json")).status:
+            self._check_failover(result.record["master"], timeout_s)
+
+    def check_monitor(self) -> None:
+        """Check the same for a set that `monitor` calls OK."""
+        if not self.run("monitor", "--once", statuses=4).status and (master := self.nodes.master()):
+            self._check_failover(master, RETURNS_S)
+
+    def _check_failover(self, old: str, timeout_s: float) -> None:
+        nodes = self.nodes
         self.damaged.clear()
         with self.destroying():
             nodes.kill([old], REDIS)

@@ -49,10 +49,16 @@ MEASURED = "kill"
 
 
 def run_round(
-    environment: Environment, save_record: SaveRecord, fault: str, load: float | None = None
+    environment: Environment,
+    save_record: SaveRecord,
+    fault: str,
+    load: float | None = None,
+    *,
+    handover: bool = False,
 ) -> Drill:
     """Run a drill with one round and save its record."""
-    drill = run.run_drill(environment, DrillPlan(fault, report.HISTORIES, load=load), print_round)
+    plan = DrillPlan(fault, report.HISTORIES, load=load, handover=handover)
+    drill = run.run_drill(environment, plan, print_round)
     save_record("failover", drill.as_json(), f"{fault}: {round_line(drill.rounds[0])}")
     return drill
 
@@ -355,7 +361,7 @@ def test_a_drill_with_a_master_without_memory_fails_before_the_fault(
 
 @pytest.fixture(scope="module")
 def with_handover(environment: Environment) -> Iterator[Environment]:
-    """Turn `sentinel.handover` on for the last tests of this suite."""
+    """Turn `sentinel.handover` on, because an older environment does not have it."""
     changed = environment.with_tables(replace(environment.topology.sentinel, handover=True))
     apply.provision(changed, required_roles(), lambda _: None)
     yield changed
@@ -367,7 +373,7 @@ def with_handover(environment: Environment) -> Iterator[Environment]:
 def test_the_guard_hands_over_and_no_write_is_lost(
     with_handover: Environment, save_record: SaveRecord, fault: str, limit_s: float, time_limit
 ) -> None:
-    drill = run_round(with_handover, save_record, fault, LIGHT_LOAD)
+    drill = run_round(with_handover, save_record, fault, LIGHT_LOAD, handover=True)
     (round_,) = drill.rounds
     assert (round_.problems, drill.verdict) == ((), "valid")
     if fault == "switchover":

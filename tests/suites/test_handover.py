@@ -29,9 +29,11 @@ night = pytest.mark.night
 class WithHandover(Setup):
     """The guard's time limits grow with `down_after_ms`, and a busy machine must meet them."""
 
+    handover: bool = True
+
     def inventory(self, network: str) -> str:
         line = f"down_after_ms = {DOWN_AFTER_S * 1000}\n"
-        return super().inventory(network).replace(line, "down_after_ms = 4000\nhandover = true\n")
+        return super().inventory(network).replace(line, "down_after_ms = 4000\n")
 
 
 @pytest.fixture(scope="module")

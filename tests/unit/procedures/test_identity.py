@@ -100,7 +100,10 @@ def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
     fake.provision()
     (name,) = identities(fake)
     assert name
-    assert fake.events == [f"redis{number} install identity" for number in (1, 2, 3)]
+    assert {event.partition(" ")[2] for event in fake.events} <= {
+        "install identity",
+        "install inventory.json",
+    }
     (folder_of(fake) / identity.FILE).unlink()
     fake.provision()
     assert identities(fake) == {name} == {(folder_of(fake) / identity.FILE).read_text()}

@@ -1,4 +1,4 @@
-"""A Sentinel does the switchover while only the inventory has `sentinel.handover`."""
+"""The inventory, the state folder and the nodes may differ in `sentinel.handover`."""
 
 from dataclasses import replace
 
@@ -19,3 +19,15 @@ def test_node_without_the_handover_leaves_it_to_sentinel(fake, monkeypatch, has_
     result = switchover.switch_over(fake.environment)
     assert (result.new_master, fake.keys()) == ("redis2", [KEYS] * 3)
     assert "redis1 gets the hand-over with" in result.timing.declined
+
+
+@pytest.mark.parametrize("has_it", [False, True])
+def test_folder_without_a_record_keeps_what_the_nodes_have(fake, has_it):
+    fake.machine("redis1").files[guard.CONFIG] += b"handover yes\n" * has_it
+    assumed = fake.environment.with_handover(is_on=not has_it, is_assumed=True)
+    assert bool(handover.as_on_nodes(assumed).topology.sentinel.handover) is has_it
+
+
+def test_new_nodes_get_the_handover_also_after_an_interruption(empty):
+    assumed = empty.environment.with_handover(is_on=False, is_assumed=True)
+    assert handover.as_on_nodes(assumed).topology.sentinel.handover

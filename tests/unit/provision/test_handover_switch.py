@@ -1,4 +1,4 @@
-"""Without `sentinel.handover` an environment keeps what it has, and a new one gets the default."""
+"""Without `sentinel.handover` an environment keeps what it has, and a new one gets it."""
 
 from dataclasses import replace
 
@@ -6,7 +6,7 @@ import pytest
 
 from redis_ha import inventory, secrets, state
 from redis_ha.inventory.load import applied_text
-from redis_ha.nodes import environment
+from redis_ha.nodes.environment import Environment, _with_handover
 
 
 def with_key(value):
@@ -15,21 +15,19 @@ def with_key(value):
 
 
 @pytest.mark.parametrize(
-    ("key", "applied", "default", "expected"),
+    ("key", "applied", "expected"),
     [
-        (None, "new", False, False),
-        (None, "new", True, True),
-        (False, "new", True, False),
-        (None, None, True, False),
-        (None, True, False, True),
-        (False, True, True, False),
-        (True, False, False, True),
+        (None, "new", True),
+        (False, "new", False),
+        (None, None, False),
+        (None, True, True),
+        (False, True, False),
+        (True, False, True),
     ],
 )
-def test_key_then_last_state_then_default(key, applied, default, expected, tmp_path, monkeypatch):
-    monkeypatch.setattr(environment, "STARTS_WITH_HANDOVER", default)
+def test_key_then_last_state_then_default(key, applied, expected, tmp_path):
     if applied != "new":
         (tmp_path / secrets.FILE).write_text("{}")
         (tmp_path / state.APPLIED).write_text(applied_text(with_key(applied)))
-    resolved = environment._with_handover(with_key(key), tmp_path)
-    assert bool(resolved.sentinel.handover) is expected
+    resolved = _with_handover(Environment(with_key(key), None, None, tmp_path))
+    assert bool(resolved.topology.sentinel.handover) is expected
