@@ -1,5 +1,6 @@
 """Passwords appear only in private files of this user."""
 
+import re
 import shutil
 import stat
 from pathlib import Path
@@ -66,7 +67,9 @@ def test_only_private_files_have_passwords(inv: Inv) -> None:
     files = [path for path in inv.folder.rglob("*") if path.is_file()]
     reports = [path for path in (PROJECT / "reports").iterdir() if path.is_file()]
     private_files = [path for path in files + reports if contains_secret(path, secrets)]
-    assert {path.name for path in private_files} == FILES_WITH_PASSWORDS
+    # A server that is killed while it saves its configuration leaves a temporary file.
+    names = {re.sub(r"(?<=\.conf)\.\w{6}$", "", path.name) for path in private_files}
+    assert names == FILES_WITH_PASSWORDS
     assert {stat.S_IMODE(path.stat().st_mode) for path in private_files} == {0o600}
     assert stat.S_IMODE(inv.folder.stat().st_mode) == 0o700
 

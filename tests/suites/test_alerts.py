@@ -20,7 +20,7 @@ from redis_ha.cluster.client import redis_client
 from redis_ha.nodes.environment import opened
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.templates import read_source
-from redis_ha.wait import now_s, pause_until, wait_until
+from redis_ha.wait import now_s, pause_until, poll
 from tests import periods, prometheus
 from tests.contract.inv import Inv, run
 from tests.servers import SERVERS
@@ -238,5 +238,6 @@ def test_condition_raises_its_alert(watched, condition, time_limit):
     watched.until("absent(redis_ha:planned)")
     with condition(watched):
         start_s = now_s()
-        wait_until(watched.prometheus.fired, accept=alerts.issubset, what="alert", **PATIENCE)
+        fired = poll(watched.prometheus.fired, accept=alerts.issubset, **PATIENCE)
+        assert alerts <= fired, prometheus.get(f"http://{MONITOR}/metrics")
         time_limit(now_s() - start_s, 60)

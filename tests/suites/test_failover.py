@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -20,19 +19,19 @@ from redis_ha.drill.analysis import SPLIT_VOTE
 from redis_ha.drill.checks import SplitBrain
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
-from redis_ha.errors import CheckFailed, NotApplicable
+from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
 from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import loses_cache
+from redis_ha.providers import PowerControl, loses_cache
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
-from redis_ha.wait import now_s
+from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
 from tests.suites.visitor_drills import LIGHT_LOAD
-from tests.suites.writes_under_load import under_load
+from tests.suites.writes_under_load import longest_pause_s, under_load
 
 PHASES = ("sdown_s", "odown_s", "elected_s", "visible_s", "first_write_s")
 TOLERANCE_S = 0.5
@@ -44,6 +43,7 @@ machines_only = pytest.mark.only_on(
 )
 FAILOVER_FAULTS = ("kill", "crash", "hang", "host", "power", "partition", "partition-groups")
 """Faults that lead to a new master. This suite has one round of each."""
+SHUTDOWN_S = 8
 MEASURED = "kill"
 """The fault whose times are comparable with those of `./inv failover`."""
 
@@ -362,7 +362,7 @@ def test_a_drill_with_a_master_without_memory_fails_before_the_fault(
 @pytest.fixture(scope="module")
 def with_handover(environment: Environment) -> Iterator[Environment]:
     """Turn `sentinel.handover` on, because an older environment does not have it."""
-    changed = environment.with_tables(replace(environment.topology.sentinel, handover=True))
+    changed = environment.with_handover(is_on=True)
     apply.provision(changed, required_roles(), lambda _: None)
     yield changed
     apply.provision(environment, required_roles(), lambda _: None)
@@ -383,12 +383,24 @@ def test_the_guard_hands_over_and_no_write_is_lost(
 
 @machines_only
 @pytest.mark.night
-def test_a_master_that_systemd_stops_hands_over_first(with_handover: Environment) -> None:
+@pytest.mark.parametrize("command", ["restart redis-server", "reboot"])
+def test_a_master_that_systemd_stops_hands_over_first(
+    with_handover: Environment, save_record: SaveRecord, command: str, time_limit
+) -> None:
     master = with_handover.node(str(wait.wait_settled(with_handover).master))
-    writes = under_load(
-        with_handover, lambda: master.units.restart(REDIS), "handover-stop", confirmations=0
-    )
+    provider = with_handover.provider
+    assert isinstance(provider, PowerControl)
+
+    def stop() -> None:
+        with suppress(Unreachable):
+            master.run("systemctl", *command.split(), sudo=True, check=False)
+        pause_until(now_s() + SHUTDOWN_S)
+        provider.restore_power([master.name])  # a container does not start again by itself
+        master.close()
+
+    writes = under_load(with_handover, stop, "handover-stop", confirmations=0)
     assert (writes.lost, writes.acknowledged > 0) == (0, True)
     assert wait.wait_healthy(with_handover).master != master.name
-    log = master.run(*master.units.log_command(REDIS, 200, follow=False)).stdout
-    assert '"held_s"' in log
+    pause_s = longest_pause_s("handover-stop")
+    save_record("handover", {command: pause_s}, f"systemctl {command}: {pause_s:.2f} s")
+    time_limit(pause_s, 0.5)

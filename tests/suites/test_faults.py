@@ -131,7 +131,12 @@ def test_only_the_target_stops_answering_and_it_answers_again_afterwards(
     before_s = now_s()
     with faults.inject(fault, target) as at_s:
         assert before_s < at_s < now_s()
-        assert answering(environment) == all_services - services(target.nodes)
+        wait_until(  # a hand-over closes the connections of clients
+            lambda: answering(environment),
+            accept=(all_services - services(target.nodes)).__eq__,
+            what="the other services",
+            timeout_s=2,
+        )
     wait_until(
         lambda: answering(environment),
         accept=lambda services_: services_ == all_services,

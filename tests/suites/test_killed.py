@@ -5,6 +5,7 @@ from secrets import token_hex
 
 import pytest
 
+from redis_ha.cluster import handover
 from redis_ha.journal import SURVIVES_RESTART
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -50,6 +51,8 @@ def test_changes_of_a_killed_command_are_reported_and_up_reverts_them(
 ) -> None:
     kind = KINDS[words]
     with periods.quick(running), confirmed_writes(running, tmp_path / "history.csv"):
+        if kind == "switchover":  # a hand-over leaves nothing to revert
+            handover.keep_roles(running, running.redis_nodes)
         with inv.start(*words) as process:
             assert kill_when(process, lambda: is_changed(running, kind))
         changes = inv("status", "--json").record["left"]

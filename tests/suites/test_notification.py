@@ -14,6 +14,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply, plan
 from redis_ha.wait import wait_until
 from tests.suites.server_settings import file_differences
+from tests.suites.visitor_drills import LIGHT_LOAD
 
 SCRIPT = """#!/bin/sh
 printf '%s\\n' "$*" >>{file}
@@ -63,7 +64,14 @@ def test_sentinels_run_the_scripts_with_the_arguments_of_a_failover(
     with_scripts: Environment,
 ) -> None:
     assert file_differences(with_scripts) == []
-    (round_,) = run.run_drill(with_scripts, DrillPlan("kill", report.HISTORIES)).rounds
+    for handover in (False, True):
+        check_scripts(with_scripts, handover=handover)
+
+
+def check_scripts(with_scripts: Environment, *, handover: bool) -> None:
+    known = len(script_output(with_scripts, "reconfig"))
+    plan_ = DrillPlan("kill", report.HISTORIES, load=LIGHT_LOAD, handover=handover)
+    (round_,) = run.run_drill(with_scripts, plan_).rounds
     old, new = (
         with_scripts.node(str(name)).address for name in (round_.old_master, round_.new_master)
     )
@@ -71,18 +79,16 @@ def test_sentinels_run_the_scripts_with_the_arguments_of_a_failover(
     downs = [
         line for line in script_output(with_scripts, "notification") if line.startswith("+sdown ")
     ]
-    assert any(old in line for line in downs)
+    assert handover or any(old in line for line in downs)
     arguments = f"start {old} {port} {new} {port}"
     name = with_scripts.topology.sentinel.master_name
     reconfigs = wait_until(
         lambda: script_output(with_scripts, "reconfig"),
-        accept=lambda lines: len(lines) >= len(with_scripts.sentinel_nodes),
+        accept=lambda lines: len(lines) >= known + len(with_scripts.sentinel_nodes),
         what="the script of every Sentinel",
         timeout_s=TIMEOUT_S,
     )
-    assert {line for line in reconfigs if line.endswith(arguments)} >= {
-        f"{name} leader {arguments}"
-    }
+    assert f"{name} {'observer' if round_.by_handover else 'leader'} {arguments}" in reconfigs
     log = logs.merge_logs(logs.log_sources(with_scripts, "sentinel"), 1000)
     switches = [
         event for event in logs.read_events(with_scripts, log) if event.event == "+switch-master"

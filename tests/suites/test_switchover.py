@@ -107,8 +107,9 @@ def test_a_failed_switchover_restores_writes_and_priorities(
         raise CheckFailed("refused, in the middle of it")
 
     monkeypatch.setattr(switchover, "ask_sentinel", refuse)
+    by_sentinel = environment.with_handover(is_on=False)
     with pytest.raises(CheckFailed, match="in the middle"):
-        switchover.switch_over(environment, last.name)  # which had to be preferred first
+        switchover.switch_over(by_sentinel, last.name)  # which had to be preferred first
     with redis_client(environment, environment.node(str(before.master))) as client:
         started_s = now_s()
         client.set("redis-ha:switchover", "1", ex=60)

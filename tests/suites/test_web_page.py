@@ -11,7 +11,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from redis_ha import faults
-from redis_ha.cluster import switchover, wait
+from redis_ha.cluster import handover, switchover, wait
 from redis_ha.faults import target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -95,7 +95,8 @@ def test_the_status_page_shows_the_new_master_and_the_outage(
     with browser.page(url) as page:
         expect_master(page, master)
         observer = PageObserver(page)
-        with changed_master(environment, fault, master):
+        by_sentinel = handover.turned_off(environment, environment.node(master))  # a long outage
+        with by_sentinel, changed_master(environment, fault, master):
             new = wait_until(observer.new_master(master), what="a new master", timeout_s=TIMEOUT_S)
             outage_s = outage_of(page, master, str(new))
             wait_until(

@@ -2,11 +2,12 @@
 
 from collections.abc import Callable
 
-from redis_ha import report
+from redis_ha import archive, report
 from redis_ha.cluster import wait
 from redis_ha.drill import run as drill_run
-from redis_ha.drill.checks import Writes, account_for
+from redis_ha.drill.checks import Writes, account_for, availability
 from redis_ha.drill.clients import CONFIRMED
+from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload, load_share
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s
@@ -36,3 +37,10 @@ def under_load(
     snapshot = wait.wait_healthy(environment)
     remaining = drill_run.find_remaining(environment, snapshot, load)
     return account_for(load.history.writes(CONFIRMED), remaining.survivors[str(snapshot.master)])
+
+
+def longest_pause_s(name: str) -> float:
+    """Return the longest time without an acknowledged write in a history of `under_load`."""
+    history = History()
+    history.read(archive.read_packed(report.HISTORIES / f"{name}.csv.gz").decode().splitlines())
+    return availability(history.writes(CONFIRMED), 0).longest_gap_s or 0.0

@@ -50,7 +50,7 @@ def append_only(folder, *files):
         ([SELECT + WRITE], (len(WRITE), False)),
         ([b""], (0, False)),
     ],
-    ids=["idle", "a write", "during a rewrite", "with history", "after a rewrite", "empty"],
+    ids=["idle", "a write", "during a rewrite", "with a timestamp", "after a rewrite", "empty"],
 )
 def test_tail_is_the_writes_after_the_mark(files, tail, settings, tmp_path):
     append_only(tmp_path, *files)
