@@ -46,8 +46,8 @@ def _covers_tail(one: Server, other: Server) -> bool:
         return by_offsets or own.tail >= theirs.tail
     if by_offsets is False:
         return False
-    if theirs.tail < 0:
-        return not other.is_running or (one.is_running and not _are_unrelated(one, other))
+    if theirs.tail < 0:  # if it has followed another master, only its file can tell
+        return not other.is_running or (one.is_running and not (one.offsets and other.offsets))
     if own.is_exact:
         return own.tail > theirs.tail
     return max(0, own.tail) >= theirs.tail
