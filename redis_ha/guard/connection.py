@@ -64,6 +64,15 @@ class Connection:
             self.close()
             raise
 
+    def transaction(self, *commands: Command) -> None:
+        """Run commands without others in between, and only on the connection that is open.
+
+        Raises:
+            OSError: it is closed, as after a promotion, or the server refuses.
+        """
+        self.write((("MULTI",), *commands, ("EXEC",)))
+        checked(checked(self.receive(len(commands) + 2))[-1])
+
     def receive(self, count: int) -> list[Any]:
         """Return the next replies."""
         try:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from . import disk, heir
 from .config import Config
-from .connection import TIMEOUT_S, checked
+from .connection import TIMEOUT_S
 from .election import Election, exchange
 from .heir import Declined, NotYet
 from .server import DROP_REPLICAS, POLL_S, OwnServer
@@ -149,7 +149,7 @@ class Handover:
         own = self._own
         _soon(lambda: heir.before_stop(self._look(), own.read(), wanted))
         election = self._election()
-        own.transaction(("REPLICAOF", *NO_MASTER), DROP_REPLICAS)
+        own.connection.transaction(("REPLICAOF", *NO_MASTER), DROP_REPLICAS)
         master = heir.before_stop(self._view, own.read(), wanted)
         exchange({self._survey.connection(master): [UNPAUSE]})
         self._promote(master, election)
@@ -165,10 +165,7 @@ class Handover:
 
     def _make_master(self, master: str) -> None:
         self._check_age()
-        connection = self._survey.connection(master)
-        commands = ("MULTI",), ("REPLICAOF", "NO", "ONE"), *DROP_CLIENTS, ("EXEC",)
-        connection.write(commands)
-        checked(checked(connection.receive(len(commands)))[-1])
+        self._survey.connection(master).transaction(("REPLICAOF", "NO", "ONE"), *DROP_CLIENTS)
 
     def _wake(self, master: str) -> None:
         others = (one.address for one in self._view.servers if one.address != master)

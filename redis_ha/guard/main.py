@@ -227,7 +227,7 @@ class Guard:
             if action.step is Step.JOIN:
                 self.reporter.memory.join()
                 self.own.publish(report._replace(state=STATES[Step.JOIN], tail=-1, is_exact=False))
-                self.own.join(action.target)
+                self.own.join(action.target, server)
         finally:
             if action.mark:
                 master.receive(2)

@@ -73,13 +73,15 @@ class OwnServer:
         """Let it log in to a master."""
         user = released_user(self.settings["masteruser"], self._config.replica_user)
         password = ("masterauth", "") if self.settings["masterauth"] == HELD else ()
-        self.transaction(("CONFIG", "SET", "masteruser", user, *password), *then)
+        self.connection.transaction(("CONFIG", "SET", "masteruser", user, *password), *then)
 
-    def join(self, address: str) -> None:
-        """Release it for one handshake with a master.
+    def join(self, address: str, compared: Server) -> None:
+        """Release it for one handshake with a master, unless it has changed since the comparison.
 
         Only a change of master makes it connect at once. It keeps its replication history.
         """
+        if self.read().position != compared.position:
+            return
         self.release(("REPLICAOF", *NO_MASTER), ("REPLICAOF", address, self._config.port))
         deadline_s = time.monotonic() + HANDSHAKE_S
         while not self.connection.wait_closed(POLL_S) and time.monotonic() < deadline_s:
@@ -93,11 +95,11 @@ class OwnServer:
         """Make it a replica without a master, unless it has got its replicas meanwhile."""
         if self.read().replicas < max(1, self.min_replicas):
             never = ("CONFIG", "SET", "replica-priority", 0)
-            self.transaction(("REPLICAOF", *NO_MASTER), never, DROP_REPLICAS)
+            self.connection.transaction(("REPLICAOF", *NO_MASTER), never, DROP_REPLICAS)
 
     def forget_downtime(self) -> None:
         """Reset the time without a master: Sentinel does not promote a replica with a long one."""
-        self.transaction(("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER))
+        self.connection.transaction(("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER))
 
     @property
     def min_replicas(self) -> int:
@@ -120,7 +122,3 @@ class OwnServer:
         """Write a mark."""
         _, info = checked(self.connection.pipeline(new.command, ("INFO", "persistence")))
         self._marked = parse_info(info)[CHANGES], self._online
-
-    def transaction(self, *commands: Command) -> None:
-        """Run commands without others in between."""
-        checked(checked(self.connection.pipeline(("MULTI",), *commands, ("EXEC",)))[-1])

@@ -173,6 +173,11 @@ class Server(NamedTuple):
         return self.report.note if self.report else None
 
     @property
+    def position(self) -> tuple[object, ...]:
+        """Return what changes with a restart, a promotion or a write."""
+        return self.author, self.is_master, self.offsets
+
+    @property
     def is_empty(self) -> bool:
         return not self.has_keys and self.mark is None
 

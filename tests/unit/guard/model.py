@@ -224,8 +224,9 @@ class Guard:
     def tick(self):
         redis, world, self.led = self.redis, self.world, None
         if self.late:
-            (action, author), self.late = self.late, None
-            if author == redis.author:
+            (action, before), self.late = self.late, None
+            has_moved = action.step is Step.JOIN and before.position != redis.info(None).position
+            if before.author == redis.author and not has_moved:
                 self.act(action)
         own = self.look()
         if own.is_linked:
@@ -236,7 +237,7 @@ class Guard:
         if world.hands_over and action.step is Step.LEAD and redis.offsets:
             self.led = redis.offsets[0][0], world.now
         if action.step is not Step.WAIT and world.is_rough and world.random.random() < 0.2:
-            self.late = action, redis.author
+            self.late = action, own
             world.late.append(self)
         else:
             self.act(action)

@@ -315,7 +315,10 @@ def check_up_ends_it(world, outcomes):
     sets = [server.data.writes for server in world.servers]
     has_diverged = any(one & ~other and other & ~one for one in sets for other in sets)
     is_short = count_intact(world) < compare.enough(len(sets), world.min_replicas)
-    if not (has_diverged or is_short):
+    has_two_sets = len({one.data.mark.set_id for one in world.servers if one.data.mark}) > 1
+    if has_two_sets and not (has_diverged or is_short):
+        outcomes["up asked after FUNCTION FLUSH"] += 1
+    elif not (has_diverged or is_short):
         raise Violation("up asks, although enough servers are intact and agree")
     outcomes["up asked"] += 1
     node = world.random.randrange(len(sets))

@@ -85,6 +85,7 @@ def test_loss_by_a_wrong_comparison_raises_the_alarm():
         pytest.param(32411, id="a hand-over follows FUNCTION FLUSH"),
         pytest.param(52320, id="two masters of one epoch without a guarantee"),
         pytest.param(65911, id="replicas leave a rival master before their tails are known"),
+        pytest.param(75240, id="a server is promoted just before its guard lets it join"),
     ],
 )
 def test_hard_sequence_with_handover_violates_no_check(seed):
