@@ -95,6 +95,11 @@ class SingleFlight:
             self._run(future)
         (running or future).result()
 
+    def wait(self) -> None:
+        """Wait for the thread that runs the function, if there is one."""
+        if running := self._running:
+            running.exception()
+
     def _run(self, future: Future[object]) -> None:
         try:
             future.set_result(self._work())

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import getpass
 import re
-import signal
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -85,7 +85,8 @@ def serve(
         else:
             with suppress(KeyboardInterrupt), serving(exporter, address, port):
                 note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
-                signal.pause()
+                while True:  # another thread may get the signal, which would not end a pause
+                    time.sleep(1)
 
 
 def _check(options: EnvironmentOptions, sources: Mapping[str, Any]) -> int:

@@ -10,7 +10,6 @@ from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.wait import now_s
 
 FAILOVER, SWITCHOVER = "failover", "switchover"
-TRACE = "client|unpause"
 ANNOUNCED_S = 60.0
 """A switchover that has not happened after this time has failed."""
 
@@ -43,7 +42,11 @@ class MasterChanges:
         self._announced_s.clear()
 
     def _look_for_trace(self, node: RedisState) -> None:
-        trace = str(node.info["run_id"]), calls(node, TRACE)
-        if trace[1] and trace != self._traces.get(node.name, trace):
+        """The old master also gets the command, to end its pause. That one is no trace."""
+        run_id = str(node.info["run_id"])
+        traces = calls(node, "client|unpause") - calls(node, "client|pause")
+        known_id, known = self._traces.get(node.name, (run_id, traces))
+        known = known if known_id == run_id else 0
+        if traces > known:
             self._announced_s[node.name] = now_s()
-        self._traces[node.name] = trace
+        self._traces[node.name] = run_id, max(traces, known)

@@ -45,6 +45,10 @@ class Exporter:
         self._update()
         return self._metrics
 
+    def wait(self) -> None:
+        """Let a reading end. A thread that uses TLS while the program exits can crash it."""
+        self._update.wait()
+
     def text(self) -> str:
         """Return the metrics in the text format of Prometheus."""
         return prometheus_client.generate_latest(self).decode()
@@ -95,3 +99,4 @@ def serving(exporter: Exporter, address: str, port: int) -> Iterator[None]:
     finally:
         server.shutdown()
         server.server_close()
+        exporter.wait()

@@ -12,12 +12,17 @@ CASES = {
     "trace of an earlier switchover": (["A b1", "a B1"], 1, 0),
     "failed switchover": (["A b", *["A b1"] * 5, "a B1"], 1, 0),
     "failover back at once": (["A b", "a1 B1", "A1 b1"], 1, 1),
+    "the same after a late end of the pause": (["A b", "a0. B1", "a1. B1", "A1. b1"], 1, 1),
 }
-"""A snapshot every 15 s. A master has a capital letter; then the count, and + after a restart."""
+"""A snapshot every 15 s. A master has a capital letter.
+
+Then come the count of CLIENT UNPAUSE, a dot for each CLIENT PAUSE, and + after a restart.
+"""
 
 
 def server(word: str) -> RedisState:
     info = {"run_id": word.count("+"), "cmdstat_client|unpause": {"calls": word[1:2] or 0}}
+    info["cmdstat_client|pause"] = {"calls": word.count(".")}
     role = "master" if word[0].isupper() else "replica"
     return RedisState(word[0].lower(), "", role, 6379, 100, info=info)
 
