@@ -150,10 +150,8 @@ def is_patient(view: View) -> bool:
 def next_mark(view: View, master: Server) -> Mark:
     """Return the mark that follows a master's, without a new time. A new master begins a reign."""
     old = master.mark
-    epoch = view.epoch if view.named == master.address else 0
-    # Two failovers may get the same epoch. Without a guarantee, the master that is named stays.
-    is_outranked = bool(epoch) and not view.min_replicas and has_newer(view, master)
-    if old and old.author == master.author and not (master.note or is_outranked):
+    epoch = _epoch(view, master)
+    if old and _continues_reign(view, master, old):
         mark = old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
         return mark.with_doubt(NO_DOUBT) if master.replicas >= view.size - 1 else mark
     # After FUNCTION FLUSH, another guard may report the last mark before that of the master does.
@@ -161,6 +159,8 @@ def next_mark(view: View, master: Server) -> Mark:
     base = old or master.note or flushed or Mark(master.author, 0, 0, 0, "")
     known = [base, *(mark for mark in _marks(view) if mark.set_id == base.set_id)]
     report = master.report or NO_REPORT
+    if 0 < len(view.sentinels) < view.sentinel_count and epoch <= base.epoch:
+        epoch += 1  # an absent Sentinel may have promoted a server that is absent too
     mark = Mark(
         set_id=base.set_id,
         epoch=max(epoch, *(mark.epoch for mark in known)),
@@ -176,6 +176,19 @@ def next_mark(view: View, master: Server) -> Mark:
     if old and (old.doubt != NO_DOUBT or mark.is_sure):
         return mark.with_doubt(old.doubt)
     return mark.with_doubt((mark.parent_reign, mark.parent_ms, mark.parent_tail))
+
+
+def _epoch(view: View, master: Server) -> int:
+    return view.epoch if view.named == master.address else 0
+
+
+def _continues_reign(view: View, master: Server, mark: Mark) -> bool:
+    if mark.author != master.author or master.note:
+        return False
+    if view.min_replicas:  # one that is promoted again gets a first mark from its replicas
+        return _epoch(view, master) <= mark.epoch or master.replicas >= view.min_replicas
+    # Two failovers may get the same epoch. Without a guarantee, the master that is named stays.
+    return not (_epoch(view, master) and has_newer(view, master))
 
 
 def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, bool]:

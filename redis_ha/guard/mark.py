@@ -121,7 +121,7 @@ def tail_after(mark: Mark, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
     for found, size in marks:
         if found is None:
             break
-        if tail and found.author != mark.author:
+        if tail and (found.author != mark.author or found.reign < mark.reign):
             return tail._replace(is_exact=True)
         if tail or found == mark:
             tail = Tail(size, not found.is_first, found)

@@ -91,7 +91,7 @@ class Redis:
 
     def write_mark(self, mark):
         writes, old, marked, marks = self.data
-        is_late = mark.is_first and old and old.author == mark.author
+        is_late = mark.is_first and old and old.author == mark.author and old.reign >= mark.reign
         self.append(Data(writes, mark, marked if is_late else writes, (*marks, (mark, writes))))
 
     def receive(self):

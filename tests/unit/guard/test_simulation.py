@@ -49,6 +49,7 @@ def test_simulation_finds_a_handover_to_a_replica_that_lags(monkeypatch):
         pytest.param(7926, id="a copy of the former master ends during a decision"),
         pytest.param(1514, id="Sentinel promotes older data than a successor has"),
         pytest.param(36217, id="the first mark of a reign follows a later one"),
+        pytest.param(92207, id="the same for a master that is promoted again"),
     ],
 )
 def test_hard_sequence_loses_nothing(seed):
@@ -86,6 +87,7 @@ def test_loss_by_a_wrong_comparison_raises_the_alarm():
         pytest.param(52320, id="two masters of one epoch without a guarantee"),
         pytest.param(65911, id="replicas leave a rival master before their tails are known"),
         pytest.param(75240, id="a server is promoted just before its guard lets it join"),
+        pytest.param(42530, id="a master resumes after a failover that nobody present knows"),
     ],
 )
 def test_hard_sequence_with_handover_violates_no_check(seed):
