@@ -63,7 +63,8 @@ def running(folder: Path, name: str, network: int) -> Iterator[Callable[[], floa
         result = lifecycle.up(environment, id, confirm=bool, only_required=True)
         master = environment.node(str(result.snapshot.master))
         for node in environment.redis_nodes if name == WITHOUT else ():
-            node.units.stop(guard.NAME)
+            node.units.hold(guard.NAME)
+            node.units.kill(guard.NAME)
         login = stack.enter_context(benchmark.temporary_user(environment, master))
 
         def measure() -> float:

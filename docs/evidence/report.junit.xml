@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="utf-8"?>
-<testsuites name="redis-ha" tests="16" failures="0" errors="0" skipped="0" time="88.501">
-  <testsuite name="cold-start all on docker" timestamp="2026-11-26T16:03:40+00:00" tests="1" failures="0" errors="0" skipped="0" time="7.448">
+<testsuites name="redis-ha" tests="17" failures="0" errors="0" skipped="0" time="81.457">
+  <testsuite name="cold-start all on docker" timestamp="2026-12-26T06:25:20+00:00" tests="1" failures="0" errors="0" skipped="0" time="13.038">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -9,10 +9,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.cold-start.all" name="round 1" time="7.448" />
+    <testcase classname="docker.cold-start.all" name="round 1" time="13.038" />
   </testsuite>
-  <testsuite name="disk-full master on docker" timestamp="2026-11-26T16:03:52+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.614">
+  <testsuite name="disk-full master on docker" timestamp="2026-12-26T06:25:39+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.980">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -21,10 +22,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.disk-full.master" name="round 1" time="3.614" />
+    <testcase classname="docker.disk-full.master" name="round 1" time="3.980" />
   </testsuite>
-  <testsuite name="hang master on docker" timestamp="2026-11-26T16:00:56+00:00" tests="1" failures="0" errors="0" skipped="0" time="4.089">
+  <testsuite name="hang master on docker" timestamp="2026-12-26T06:23:33+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.692">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -33,10 +35,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.hang.master" name="round 1" time="4.089" />
+    <testcase classname="docker.hang.master" name="round 1" time="3.692" />
   </testsuite>
-  <testsuite name="host master on docker" timestamp="2026-11-26T16:01:25+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.291">
+  <testsuite name="host master on docker" timestamp="2026-12-26T06:23:54+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.137">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -45,10 +48,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.host.master" name="round 1" time="3.291" />
+    <testcase classname="docker.host.master" name="round 1" time="0.137" />
   </testsuite>
-  <testsuite name="kill master on docker" timestamp="2026-11-26T16:00:37+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.973">
+  <testsuite name="kill master on docker, handover False" timestamp="2026-12-26T06:28:04+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.217">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -57,10 +61,24 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="False" />
     </properties>
-    <testcase classname="docker.kill.master" name="round 1" time="2.973" />
+    <testcase classname="docker.kill.master" name="round 1" time="3.217" />
   </testsuite>
-  <testsuite name="kill master on docker, min_replicas_to_write 0" timestamp="2026-11-26T16:05:29+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.185">
+  <testsuite name="kill master on docker" timestamp="2026-12-26T06:23:24+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.178">
+    <properties>
+      <property name="down_after_ms" value="2000" />
+      <property name="failover_timeout_ms" value="10000" />
+      <property name="quorum" value="2" />
+      <property name="sentinels" value="3" />
+      <property name="nodes" value="3" />
+      <property name="min_replicas_to_write" value="1" />
+      <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
+    </properties>
+    <testcase classname="docker.kill.master" name="round 1" time="0.178" />
+  </testsuite>
+  <testsuite name="kill master on docker, min_replicas_to_write 0" timestamp="2026-12-26T06:27:07+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.168">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -69,12 +87,13 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="0" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.kill.master" name="round 1" time="3.185">
-      <system-out>for comparison only: valid; 0 of 2,740 acknowledged writes lost; recovery 3.19</system-out>
+    <testcase classname="docker.kill.master" name="round 1" time="0.168">
+      <system-out>for comparison only: valid; 0 of 1,169 acknowledged writes lost; recovery 0.17</system-out>
     </testcase>
   </testsuite>
-  <testsuite name="partition master on docker" timestamp="2026-11-26T16:02:23+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.659">
+  <testsuite name="partition master on docker" timestamp="2026-12-26T06:24:18+00:00" tests="1" failures="0" errors="0" skipped="0" time="4.245">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -83,10 +102,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition.master" name="round 1" time="3.659" />
+    <testcase classname="docker.partition.master" name="round 1" time="4.245" />
   </testsuite>
-  <testsuite name="partition master on docker, min_replicas_to_write 0" timestamp="2026-11-26T16:05:49+00:00" tests="1" failures="0" errors="0" skipped="0" time="33.072">
+  <testsuite name="partition master on docker, min_replicas_to_write 0" timestamp="2026-12-26T06:27:16+00:00" tests="1" failures="0" errors="0" skipped="0" time="27.001">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -95,12 +115,13 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="0" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition.master" name="round 1" time="33.072">
-      <system-out>for comparison only: invalid; 5,948 of 6,660 acknowledged writes lost; recovery 33.07</system-out>
+    <testcase classname="docker.partition.master" name="round 1" time="27.001">
+      <system-out>for comparison only: invalid; 4,857 of 7,332 acknowledged writes lost; recovery 27.00</system-out>
     </testcase>
   </testsuite>
-  <testsuite name="partition-groups minority on docker" timestamp="2026-11-26T16:02:52+00:00" tests="1" failures="0" errors="0" skipped="0" time="4.108">
+  <testsuite name="partition-groups minority on docker" timestamp="2026-12-26T06:24:42+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.580">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -109,10 +130,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition-groups.minority" name="round 1" time="4.108" />
+    <testcase classname="docker.partition-groups.minority" name="round 1" time="3.580" />
   </testsuite>
-  <testsuite name="power master on docker" timestamp="2026-11-26T16:01:54+00:00" tests="1" failures="0" errors="0" skipped="0" time="4.398">
+  <testsuite name="power master on docker" timestamp="2026-12-26T06:24:05+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.924">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -121,10 +143,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.power.master" name="round 1" time="4.398" />
+    <testcase classname="docker.power.master" name="round 1" time="3.924" />
   </testsuite>
-  <testsuite name="replicas-gone replicas on docker" timestamp="2026-11-26T16:03:20+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.335">
+  <testsuite name="replicas-gone replicas on docker" timestamp="2026-12-26T06:25:06+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.351">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -133,10 +156,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.replicas-gone.replicas" name="round 1" time="6.335" />
+    <testcase classname="docker.replicas-gone.replicas" name="round 1" time="6.351" />
   </testsuite>
-  <testsuite name="rolling-restart master on docker" timestamp="2026-11-26T16:04:41+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.341">
+  <testsuite name="rolling-restart master on docker" timestamp="2026-12-26T06:26:14+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.149">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -145,10 +169,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.rolling-restart.master" name="round 1" time="0.341" />
+    <testcase classname="docker.rolling-restart.master" name="round 1" time="0.149" />
   </testsuite>
-  <testsuite name="sentinel-kill one on docker" timestamp="2026-11-26T16:04:09+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.329">
+  <testsuite name="sentinel-kill one on docker" timestamp="2026-12-26T06:25:54+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.466">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -157,10 +182,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.sentinel-kill.one" name="round 1" time="6.329" />
+    <testcase classname="docker.sentinel-kill.one" name="round 1" time="6.466" />
   </testsuite>
-  <testsuite name="setting master on docker" timestamp="2026-11-26T16:04:55+00:00" tests="1" failures="0" errors="0" skipped="0" time="5.014">
+  <testsuite name="setting master on docker" timestamp="2026-12-26T06:26:30+00:00" tests="1" failures="0" errors="0" skipped="0" time="5.092">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -169,10 +195,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.setting.master" name="round 1" time="5.014" />
+    <testcase classname="docker.setting.master" name="round 1" time="5.092" />
   </testsuite>
-  <testsuite name="setting-restart master on docker" timestamp="2026-11-26T16:05:05+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.322">
+  <testsuite name="setting-restart master on docker" timestamp="2026-12-26T06:26:43+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.109">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -181,10 +208,11 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.setting-restart.master" name="round 1" time="0.322" />
+    <testcase classname="docker.setting-restart.master" name="round 1" time="0.109" />
   </testsuite>
-  <testsuite name="switchover master on docker" timestamp="2026-11-26T16:04:29+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.323">
+  <testsuite name="switchover master on docker" timestamp="2026-12-26T06:26:07+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.130">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -193,7 +221,8 @@
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
       <property name="min_replicas_max_lag" value="1" />
+      <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.switchover.master" name="round 1" time="0.323" />
+    <testcase classname="docker.switchover.master" name="round 1" time="0.130" />
   </testsuite>
 </testsuites>

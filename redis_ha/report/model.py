@@ -295,9 +295,10 @@ class Summary:
 
     @property
     def lead(self) -> Drill | None:
-        """Return the drill that opens the report: one that failed, else the newest kill."""
+        """Return the drill that opens the report: one that failed, else the newest usual kill."""
         drills = [drill for drill in self.judged if drill.rounds]
         drills.sort(key=lambda drill: drill.started or "", reverse=True)
+        drills.sort(key=lambda drill: drill.settings.get("handover") is False)
         return min(drills, key=lambda drill: (not drill.fails, drill.fault != "kill"), default=None)
 
     @property

@@ -17,6 +17,11 @@ def drills() -> list[Drill]:
     return load.read_drills(FOLDER)
 
 
+def is_usual(drill: Drill) -> bool:
+    """Say whether a drill ran with the shipped settings."""
+    return drill.settings["handover"] and not drill.comparison
+
+
 def caption(drill: Drill) -> str:
     """Return the text below the picture of a drill."""
     (done,) = drill.rounds
@@ -35,7 +40,7 @@ def results(row: Iterable[Drill]) -> str:
 
 def libraries(row: Iterable[Drill]) -> str:
     """Return how client libraries came through each fault, beside the clients that decide."""
-    chosen = {drill.fault: drill.rounds[0] for drill in row if not drill.comparison}
+    chosen = {drill.fault: drill.rounds[0] for drill in row if is_usual(drill)}
     rows = [
         (f"`{fault}`", f"`{kind}`", *_client(chosen[fault], kind))
         for fault in FAULTS
@@ -52,6 +57,8 @@ def _client(done: Round, kind: str) -> tuple[str, ...]:
 
 
 def _named(drill: Drill) -> str:
+    if not drill.settings["handover"]:
+        return f"`{drill.fault}`, `--no-handover`"
     needed = drill.settings["min_replicas_to_write"]
     return f"`{drill.fault}`" + (f", `min-replicas-to-write {needed}`" if drill.comparison else "")
 

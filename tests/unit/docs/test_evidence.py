@@ -15,9 +15,11 @@ from redis_ha.drill.history import History
 from redis_ha.drill.record import Drill
 from redis_ha.report import compare, load
 from redis_ha.templates import PROJECT
+from tests.unit.docs.reference_run import is_usual
 
 FOLDER = PROJECT / "docs/evidence"
-MOST_BYTES = 2_000_000
+OLD_FOLDER = PROJECT / "tests/unit/report/records_of_558b76e"
+MOST_BYTES = 2_500_000
 DRILLS = load.read_drills(FOLDER)
 
 
@@ -25,12 +27,17 @@ def test_reference_run_is_small_enough_for_the_repository() -> None:
     assert sum(path.stat().st_size for path in FOLDER.iterdir()) <= MOST_BYTES
 
 
-def test_verdicts_match_the_records() -> None:
-    row = compare.read_series(FOLDER)
+@pytest.mark.parametrize("folder", [FOLDER, OLD_FOLDER], ids=["reference run", "558b76e"])
+def test_verdicts_match_the_records(folder: Path) -> None:
+    row = compare.read_series(folder)
     assert [outcomes(result.today) for result in row.rechecks] == [
-        outcomes(result) for result in DRILLS
+        outcomes(result) for result in load.read_drills(folder)
     ]
     assert row.is_valid
+
+
+def test_judge_finds_no_changed_figure() -> None:
+    assert [one.changes(0) for one in compare.read_series(FOLDER).rechecks if one.changes(0)] == []
 
 
 def outcomes(drill: Drill) -> list[tuple[object, ...]]:
@@ -62,7 +69,7 @@ def test_report_and_picture_match_the_records(tmp_path: Path) -> None:
 
 def alone(fault: str, folder: Path) -> Drill:
     """Copy the files of one drill; return it."""
-    drill = next(result for result in DRILLS if result.fault == fault and not result.comparison)
+    drill = next(result for result in DRILLS if result.fault == fault and is_usual(result))
     (record,) = (path for path in FOLDER.glob(f"*-{fault}-{drill.target}.json"))
     for name in (record.name, drill.rounds[0].history, drill.rounds[0].evidence):
         shutil.copy(FOLDER / str(name), folder)

@@ -10,7 +10,7 @@ from tests.unit.docs import reference_run
 from tests.unit.docs.pages import page
 
 RUN = reference_run.drills()
-KILL = next(drill for drill in RUN if drill.fault == "kill" and not drill.comparison)
+KILL = next(drill for drill in RUN if drill.fault == "kill" and reference_run.is_usual(drill))
 SHOWN = {
     ("README.md", "reference run"): reference_run.caption(KILL),
     ("docs/results.md", "reference run"): reference_run.results(RUN),
