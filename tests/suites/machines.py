@@ -123,8 +123,7 @@ def container(environment: Environment, node: Node) -> str:
     return f"{project(environment)}-{node.name}-1"
 
 
-@pytest.fixture(scope="module")
-def machines(
+def new_machines(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Machines]:
     option, folder = request.config.getoption, tmp_path_factory.mktemp("owner")
@@ -139,6 +138,9 @@ def machines(
             shutil.rmtree(state.STATE / NAME, ignore_errors=True)
             if not option("--keep"):
                 environment.provider.down(purge=True)
+
+
+machines = pytest.fixture(scope="module", name="machines")(new_machines)
 
 
 def start(environment: Environment) -> None:

@@ -8,11 +8,13 @@ import pytest
 from redis_ha import state
 from tests.manual.conftest import installed, reader, wheel
 from tests.manual.reader import Reader, steps
-from tests.suites.machines import JUMP, NAME, Machines, machines
+from tests.suites.machines import JUMP, NAME, Machines, new_machines
 from tests.unit.docs.pages import page
 
-__all__ = ["installed", "machines", "reader", "wheel"]
+__all__ = ["installed", "reader", "wheel"]
 pytestmark = pytest.mark.timeout(1200)
+machines = pytest.fixture(name="machines")(new_machines)
+"""Each reader begins with servers that have no Redis."""
 
 
 def enter_servers(reader: Reader, machines: Machines) -> None:
