@@ -60,7 +60,7 @@ def running(folder: Path, name: str, network: int) -> Iterator[Callable[[], floa
     inventory.write_text(INVENTORY.format(network=network, hours=int(name == HISTORY)))
     with opened(str(inventory), "local") as environment, ExitStack() as stack:
         stack.callback(lifecycle.down, environment, "purge")
-        result = lifecycle.up(environment, id, confirm=bool, only_required=True)
+        result = lifecycle.up(environment, lambda _: None, confirm=bool, only_required=True)
         master = environment.node(str(result.snapshot.master))
         for node in environment.redis_nodes if name == WITHOUT else ():
             node.units.hold(guard.NAME)

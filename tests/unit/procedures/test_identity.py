@@ -100,10 +100,7 @@ def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
     fake.provision()
     (name,) = identities(fake)
     assert name
-    assert {event.partition(" ")[2] for event in fake.events} <= {
-        "install identity",
-        "install inventory.json",
-    }
+    assert fake.events == [f"redis{number} install identity" for number in (1, 2, 3)]
     (folder_of(fake) / identity.FILE).unlink()
     fake.provision()
     assert identities(fake) == {name} == {(folder_of(fake) / identity.FILE).read_text()}
@@ -192,7 +189,9 @@ def test_nothing_restarts_if_the_login_of_this_tool_is_known(empty, begin, loss)
     assert recover(fake).kept == ()
     after = fake.environment.secrets
     assert (after.redis, after.sentinel) == (before.redis, before.sentinel)
-    assert fake.events == [f"redis{number} install identity" for number in (1, 2, 3)]
+    assert [event for event in fake.events if not event.endswith("install inventory.json")] == [
+        f"redis{number} install identity" for number in (1, 2, 3)
+    ]
 
 
 def test_recovery_of_stopped_servers(fake):
