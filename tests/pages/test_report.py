@@ -32,7 +32,8 @@ DEFECTS = {
 @pytest.fixture(scope="module")
 def report_page(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a report with lost writes, third-party clients, a switchover and memory charts."""
-    files = [file for file in load.record_files(EVIDENCE) if file.drill.fault == "kill"]
+    kills = (file for file in load.record_files(EVIDENCE) if file.drill.fault == "kill")
+    files = [file for file in kills if file.drill.settings["handover"]]
     assert {file.drill.kind for file in files} == {"valid", "comparison"}
     folder = tmp_path_factory.mktemp("report")
     record = drills.with_others(Random(1))
