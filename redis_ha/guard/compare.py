@@ -150,8 +150,8 @@ def is_patient(view: View) -> bool:
 def next_mark(view: View, master: Server) -> Mark:
     """Return the mark that follows a master's, without a new time. A new master begins a reign."""
     old = master.mark
-    epoch = _epoch(view, master)
-    if old and _continues_reign(view, master, old):
+    epoch = view.epoch if view.named == master.address else 0
+    if old and _continues_reign(view, master, old, epoch):
         mark = old._replace(epoch=max(old.epoch, epoch), time_ms=old.time_ms + 1)
         return mark.with_doubt(NO_DOUBT) if master.replicas >= view.size - 1 else mark
     # After FUNCTION FLUSH, another guard may report the last mark before that of the master does.
@@ -178,17 +178,13 @@ def next_mark(view: View, master: Server) -> Mark:
     return mark.with_doubt((mark.parent_reign, mark.parent_ms, mark.parent_tail))
 
 
-def _epoch(view: View, master: Server) -> int:
-    return view.epoch if view.named == master.address else 0
-
-
-def _continues_reign(view: View, master: Server, mark: Mark) -> bool:
+def _continues_reign(view: View, master: Server, mark: Mark, epoch: int) -> bool:
     if mark.author != master.author or master.note:
         return False
     if view.min_replicas:  # one that is promoted again gets a first mark from its replicas
-        return _epoch(view, master) <= mark.epoch or master.replicas >= view.min_replicas
+        return epoch <= mark.epoch or master.replicas >= view.min_replicas
     # Two failovers may get the same epoch. Without a guarantee, the master that is named stays.
-    return not (_epoch(view, master) and has_newer(view, master))
+    return not (epoch and has_newer(view, master))
 
 
 def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, bool]:

@@ -87,7 +87,7 @@ def test_loss_by_a_wrong_comparison_raises_the_alarm():
         pytest.param(52320, id="two masters of one epoch without a guarantee"),
         pytest.param(65911, id="replicas leave a rival master before their tails are known"),
         pytest.param(75240, id="a server is promoted just before its guard lets it join"),
-        pytest.param(42530, id="a master resumes after a failover that nobody present knows"),
+        pytest.param(42530, id="a master resumes while the leader of a failover is down"),
     ],
 )
 def test_hard_sequence_with_handover_violates_no_check(seed):
