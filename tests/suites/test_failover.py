@@ -404,3 +404,6 @@ def test_a_master_that_systemd_stops_hands_over_first(
     pause_s = longest_pause_s("handover-stop")
     save_record("handover", {command: pause_s}, f"systemctl {command}: {pause_s:.2f} s")
     time_limit(pause_s, 0.5)
+    if command != "reboot":  # the journal may not survive one
+        log = master.run(*master.units.log_command(REDIS, 200, follow=False)).stdout
+        assert '"held_s"' in log
