@@ -85,7 +85,11 @@ save_pending() {
 write_line() { mkdir -p "${1%/*}" && printf '%s\n' "$2" >"$1.new" && mv -f "$1.new" "$1"; }
 
 # pending NAME - print the pending action of this run, or of an interrupted one
-pending() { echo "${PENDING[$1]:-$(cat "$ROOT$DUE/$1" 2>/dev/null || true)}"; }
+pending() {
+	local action=${PENDING[$1]-}
+	[ -n "$action" ] || IFS= read -r action 2>/dev/null <"$ROOT$DUE/$1" || true
+	echo "$action"
+}
 
 clear_pending() { rm -f "$ROOT$DUE/$1"; }
 
@@ -124,7 +128,7 @@ install_files() {
 # install_one PATH MODE OWNER GROUP THEN PROCESSES
 install_one() {
 	local new=$FILES/files$1 file=$ROOT$1 step=${1##*/}
-	if cmp -s "$new" "$file"; then
+	if [ -e "$file" ] && cmp -s "$new" "$file"; then
 		report "$step" ok
 		return
 	fi
@@ -132,17 +136,15 @@ install_one() {
 	mark_pending "$5" "$6"
 	[[ $1 != "$UNIT_FOLDER"/* ]] || [ -n "$ROOT" ] || mark_pending reload daemon-reload
 	due "$step" || return 0
-	writing "${file%/*}" mkdir -p "${file%/*}"
+	[ -d "${file%/*}" ] || writing "${file%/*}" mkdir -p "${file%/*}"
 	if [ -n "$ROOT" ]; then
-		writing "$file" replace_file "$file" "$new" -m "$(owner_mode "$2")"
+		# Only the owner keeps its rights
+		writing "$file" replace_file "$file" "$new" -m "${2:0:1}00"
 	else
 		writing "$file" replace_file "$file" "$new" -m "$2" -o "$3" -g "$4"
 	fi
 	report "$step" changed
 }
-
-# owner_mode MODE - print the mode without the rights of the group and of others
-owner_mode() { printf '%s00\n' "${1:0:1}"; }
 
 # mark_pending THEN PROCESSES - let these processes reload or restart; a restart replaces a reload
 mark_pending() {
@@ -150,6 +152,7 @@ mark_pending() {
 	if [ "$1" = nothing ] || [ "$2" = - ]; then return; fi
 	IFS=, read -ra processes <<<"$2"
 	for process in "${processes[@]}"; do
+		[ "${PENDING[$process]-}" != "$1" ] || continue
 		[ "$(pending "$process")" != restart ] || continue
 		PENDING[$process]=$1
 		[ -n "$CHECK" ] || save_pending "$process" "$1"
