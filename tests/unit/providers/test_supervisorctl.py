@@ -58,6 +58,15 @@ def test_start_and_status(control):
     assert len(control("status", "node:*").stdout.splitlines()) == 2
 
 
+def test_signal_reaches_a_running_process(control):
+    assert "NOT_RUNNING" in control("signal", "KILL", "node:good").stderr
+    control("start", "node:good")
+    process = Path("/proc", control("pid", "node:good").stdout.strip())
+    assert "BAD_SIGNAL" in control("signal", "NOPE", "node:good").stderr
+    assert control("signal", "KILL", "node:good").stdout == "node:good: signalled\n"
+    wait_until(lambda: not process.exists(), what="its end", timeout_s=60)
+
+
 def test_process_that_ends_with_an_error_on_sigterm_stops_without_a_wait(control):
     supervisor = Supervisor(Path("s"))
     supervisor.start("node:good")
