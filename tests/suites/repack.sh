@@ -2,18 +2,19 @@
 # Offer the Redis packages of Debian with a higher version, on a node.
 # usage: repack.sh offer SUFFIX [sound|postinst|binary] | repack.sh withdraw | repack.sh undo
 #   offer     create a local repository with the packages. `postinst` and `binary` break the
-#             installation script or the program.
-#   withdraw  remove the repository
+#             installation script or the program. apt then has no other source: it would need
+#             seconds to read the lists of Debian after each change.
+#   withdraw  empty the repository
 #   undo      install the packages of the distribution again, without a restart
 set -euo pipefail
 
 FOLDER=/var/tmp/redis-ha-packages
-LIST=/etc/apt/sources.list.d/redis-ha-packages.list
+SETTINGS=/etc/apt/apt.conf.d/99redis-ha-packages
 NAMES=(redis-tools redis-server redis-sentinel)
 
 originals() {
 	[ ! -d "$FOLDER/originals" ] || return 0
-	mkdir -p "$FOLDER/originals"
+	mkdir -p "$FOLDER"/{originals,lists/partial,no-sources}
 	(cd "$FOLDER/originals" && apt-get -qq download "${NAMES[@]}")
 }
 
@@ -39,11 +40,13 @@ repack() {
 offer() {
 	originals
 	for deb in "$FOLDER"/originals/*.deb; do repack "$deb" "$1" "${2:-sound}"; done >"$FOLDER/Packages"
-	printf 'deb [trusted=yes] file:%s ./\n' "$FOLDER" >"$LIST"
+	printf 'deb [trusted=yes] file:%s ./\n' "$FOLDER" >"$FOLDER/sources.list"
+	printf 'Dir::%s "%s";\n' Etc::SourceList "$FOLDER/sources.list" Etc::SourceParts "$FOLDER/no-sources" \
+		State::Lists "$FOLDER/lists" >"$SETTINGS"
 }
 
 withdraw() {
-	rm -f "$LIST"
+	: >"$FOLDER/sources.list"
 }
 
 undo() {
@@ -54,7 +57,7 @@ undo() {
 	chmod 755 /usr/sbin/policy-rc.d
 	DEBIAN_FRONTEND=noninteractive apt-get -qq --allow-downgrades \
 		-o Dpkg::Options::=--force-confold install "$FOLDER"/originals/*.deb >/dev/null
-	rm -rf "$FOLDER"
+	rm -rf "$FOLDER" "$SETTINGS"
 }
 
 "$@"
