@@ -15,6 +15,8 @@ from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
 from tests.web_server import serving
 
+LOAD = ("--load", "0.2")
+
 
 def roles(inv: Inv) -> list[str]:
     return sorted(node["role"] for node in inv("status", "--json").record["nodes"])
@@ -51,7 +53,7 @@ def has_paused_redis(inv: Inv) -> bool:
 
 def test_drill_writes_records_and_a_report(inv: Inv) -> None:
     with serving(lambda _: (200, "")) as url:
-        result = inv("drill", "--faults", "power,sentinel-kill:redis2:26379", "--site", url)
+        result = inv("drill", "--faults", "power,sentinel-kill:redis2:26379", "--site", url, *LOAD)
     assert result.status == 0, result.err
     assert "warning: these pages read nothing from the Redis" in result.err
     (page,) = [line for line in result.err.splitlines() if line.endswith("report.html")]
@@ -81,7 +83,7 @@ def texts(folder: Path) -> list[str]:
 
 
 def test_failover_reverts_the_fault_after_sigterm(inv: Inv) -> None:
-    with inv.start("failover", "--fault", "host") as process:
+    with inv.start("failover", "--fault", "host", *LOAD) as process:
         wait_until(lambda: has_killed_redis(inv), what="the fault", timeout_s=FAULT_S)
         process.send_signal(signal.SIGTERM)  # has the effect of Ctrl-C
         _, errors = process.communicate(timeout=60)
@@ -92,7 +94,7 @@ def test_failover_reverts_the_fault_after_sigterm(inv: Inv) -> None:
 
 
 def test_heal_reverts_the_fault_of_a_killed_drill(inv: Inv) -> None:
-    with inv.start("failover", "--fault", "hang") as process:
+    with inv.start("failover", "--fault", "hang", *LOAD) as process:
         wait_until(
             lambda: has_paused_redis(inv), what="the fault", timeout_s=FAULT_S, interval_s=0.01
         )

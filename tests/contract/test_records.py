@@ -37,7 +37,7 @@ def test_status_record_of_a_healthy_cluster(inv: Inv) -> None:
 
 
 def test_failover_record_and_provision_keeps_the_new_master(inv: Inv, tmp_path: Path) -> None:
-    failover = inv("failover", "--json", "-")
+    failover = inv("failover", "--load", "0.2", "--json", "-")
     record = failover.record
     assert (failover.status, record["verdict"]) == (0, "valid"), failover.err
     assert set(record) >= DRILL

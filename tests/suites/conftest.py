@@ -18,7 +18,7 @@ from redis_ha.provision import apply
 from tests import periods
 from tests.contract.inv import Inv
 from tests.suites.other_machine import CLIENT, OUTSIDER, Container
-from tests.suites.visitor_drills import LIGHT_LOAD
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 SUMMARY = pytest.StashKey[list[str]]()
 """Lines that are printed at the end of the run."""

@@ -11,10 +11,9 @@ from redis_ha.cluster import wait
 from redis_ha.nodes.environment import Environment, opened
 from tests import periods
 from tests.contract.inv import Inv, Result
-from tests.suites.writes_under_load import under_load
+from tests.suites.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
 NODES = Path(__file__).with_name("lifecycle.toml")
-LOAD = "0.2"
 
 
 @dataclass(frozen=True)
@@ -35,7 +34,7 @@ class LocalSet:
 
     def fail_over(self) -> None:
         """Kill the master while clients write."""
-        drill = self.run("failover", "--load", LOAD, "--json", "-").record
+        drill = self.run("failover", "--load", str(LIGHT_LOAD), "--json", "-").record
         (round_,) = drill["rounds"]
         assert drill["verdict"] == "valid"
         assert round_["new_master"] not in (None, round_["old_master"])
@@ -50,6 +49,7 @@ class LocalSet:
             lambda: self.run("switchover", target),
             self.environment.topology.name,
             confirmations=0,
+            share=FULL_LOAD,
         )
         assert writes.acknowledged > 0
         assert writes.lost == 0

@@ -16,7 +16,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision.apply import provision_required
 from redis_ha.wait import now_s, pause_until, poll
 from tests.suites.conftest import SaveRecord
-from tests.suites.writes_under_load import under_load
+from tests.suites.writes_under_load import FULL_LOAD, under_load
 
 pytestmark = [pytest.mark.timeout(5400), pytest.mark.usefixtures("quick_sentinels", "filled")]
 
@@ -153,6 +153,7 @@ def run_rounds(
             action,
             f"data-faults-{environment.topology.name}-{environment.choice.name}-{number}",
             confirmations,
+            FULL_LOAD,
         )
         assert (writes.lost, writes.verdict) == (0, "valid")
         assert remaining_keys(environment) == [KEYS] * len(environment.redis_nodes)

@@ -30,8 +30,7 @@ from redis_ha.provision.plan import required_roles
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
-from tests.suites.visitor_drills import LIGHT_LOAD
-from tests.suites.writes_under_load import longest_pause_s, under_load
+from tests.suites.writes_under_load import FULL_LOAD, LIGHT_LOAD, longest_pause_s, under_load
 
 PHASES = ("sdown_s", "odown_s", "elected_s", "visible_s", "first_write_s")
 TOLERANCE_S = 0.5
@@ -198,7 +197,7 @@ def test_a_script_that_a_sentinel_ends_may_lose_only_later_writes_to_the_old_mas
     """
     fault = Fault("", endless_script, frozenset({REDIS}), is_silent=True)
     monkeypatch.setitem(faults.FAULTS, "script", fault)
-    drill = run_round(environment, save_record, "script")
+    drill = run_round(environment, save_record, "script", LIGHT_LOAD)
     (round_,) = drill.rounds
     assert round_.new_master is not None
     assert round_.new_master != round_.old_master or not round_.losses
@@ -266,9 +265,8 @@ def two_masters(environment: Environment) -> Iterator[Callable[[str], Round]]:
         healing.callback(restore_roles, environment, environment.node(str(before.master)))
 
         def run_round(name: str) -> Round:
-            (round_,) = run.run_drill(
-                environment, DrillPlan(name, report.HISTORIES), print_round
-            ).rounds
+            plan = DrillPlan(name, report.HISTORIES, load=LIGHT_LOAD)
+            (round_,) = run.run_drill(environment, plan, print_round).rounds
             return round_
 
         yield run_round
@@ -398,7 +396,7 @@ def test_a_master_that_systemd_stops_hands_over_first(
         provider.restore_power([master.name])  # a container does not start again by itself
         master.close()
 
-    writes = under_load(with_handover, stop, "handover-stop", confirmations=0)
+    writes = under_load(with_handover, stop, "handover-stop", confirmations=0, share=FULL_LOAD)
     assert (writes.lost, writes.acknowledged > 0) == (0, True)
     assert wait.wait_healthy(with_handover).master != master.name
     pause_s = longest_pause_s("handover-stop")

@@ -14,7 +14,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply, plan
 from redis_ha.wait import wait_until
 from tests.suites.server_settings import file_differences
-from tests.suites.visitor_drills import LIGHT_LOAD
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 SCRIPT = """#!/bin/sh
 printf '%s\\n' "$*" >>{file}

@@ -19,10 +19,10 @@ from redis_ha.wait import wait_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
 from tests.suites.server_settings import file_differences
+from tests.suites.writes_under_load import FULL_LOAD
 
 pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 
-FULL_LOAD = 1.0
 COMPARED_ROUNDS = 3
 """The number of rounds without waiting for the right moment."""
 MAX_RATIO = 0.8

@@ -24,6 +24,7 @@ from redis_ha.provision import files as provision_files
 from redis_ha.provision.scripts import Step
 from redis_ha.wait import wait_until
 from tests.alike import addressed, elsewhere
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.usefixtures("quick_sentinels")
 
@@ -77,7 +78,9 @@ def test_configurations_of_all_providers_differ_only_in_addresses(environment: E
 @pytest.mark.timeout(300)
 def test_provision_keeps_the_master_after_a_failover(environment: Environment) -> None:
     ids = {node.name: sentinel_id(node) for node in environment.sentinel_nodes}
-    (round_,) = run.run_drill(environment, DrillPlan("kill", report_module.HISTORIES)).rounds
+    (round_,) = run.run_drill(
+        environment, DrillPlan("kill", report_module.HISTORIES, load=LIGHT_LOAD)
+    ).rounds
     assert changed_steps(provision(environment)) == []
     snapshot = query.read_snapshot(environment)
     assert snapshot.master == round_.new_master != round_.old_master

@@ -17,7 +17,7 @@ from redis_ha.roles.guard import OLD_NOTE
 from redis_ha.templates import PROJECT
 from tests.contract import places
 from tests.contract.places import Checkout
-from tests.suites.writes_under_load import under_load
+from tests.suites.writes_under_load import FULL_LOAD, under_load
 
 pytestmark = pytest.mark.timeout(3000)
 
@@ -103,7 +103,9 @@ def test_up_upgrades_an_environment_of_a_release(
     with redis_client(environment, master) as client:
         client.mset({f"release:{number}": number for number in range(KEYS)})
     replace_code(checkout.root)
-    writes = under_load(environment, lambda: succeed(checkout, "up", *options), "release")
+    writes = under_load(
+        environment, lambda: succeed(checkout, "up", *options), "release", share=FULL_LOAD
+    )
     assert (writes.lost, writes.verdict) == (0, "valid")
     assert key_counts(environment) == [KEYS] * 3
     succeed(checkout, "status", *options)

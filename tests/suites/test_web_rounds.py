@@ -27,6 +27,7 @@ from redis_ha.wait import now_s, pause_until, ticks
 from tests.suites import visitor_drills
 from tests.suites.conftest import SaveRecord
 from tests.suites.visitor_drills import VisitorRound
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 pytestmark = [pytest.mark.usefixtures("web_node", "settled"), pytest.mark.timeout(3600)]
 
@@ -174,7 +175,7 @@ def test_without_redis_pages_fail_at_once_and_work_again_with_it(
     file = report.HISTORIES / "all-down.csv"
     with (
         loading_static_page(environment) as static_page,
-        Workload(environment, file, share=visitor_drills.LIGHT_LOAD, web_loads=clients) as load,
+        Workload(environment, file, share=LIGHT_LOAD, web_loads=clients) as load,
     ):
         load.wait_warm()
         with faults.inject("kill", target_) as at_s:

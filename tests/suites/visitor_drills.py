@@ -13,9 +13,8 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
 from redis_ha.nodes.environment import Environment
 from tests.suites.output import print_round
+from tests.suites.writes_under_load import LIGHT_LOAD
 
-LIGHT_LOAD = 0.2
-"""A share of the full load, about 500 writes/s: visitors and other tests need the machine too."""
 DISCONNECT_S = 0.6
 """The time within which the proxy closes connections to a node that no majority names any more."""
 

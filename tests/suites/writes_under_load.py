@@ -12,22 +12,28 @@ from redis_ha.drill.load import Workload, load_share
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s
 
+LIGHT_LOAD = 0.2
+"""A share of the full load, about 500 writes/s: visitors and other tests need the machine too."""
+FULL_LOAD = 1.0
+
 
 def under_load(
     environment: Environment,
     action: Callable[[], object],
     name: str,
     confirmations: int | None = None,
+    share: float = LIGHT_LOAD,
 ) -> Writes:
     """Run an action while clients write; return the result of the writes with WAIT.
 
     Args:
         name: the name of the file for the history.
         confirmations: as in `Workload`.
+        share: the share of the full load; slow nodes get less.
     """
     master = str(wait.wait_healthy(environment).master)
     min_replicas = environment.topology.redis.min_replicas_to_write
-    share = load_share(environment, environment.node(master), min_replicas)
+    share = min(share, load_share(environment, environment.node(master), min_replicas))
     history = report.HISTORIES / f"{name}.csv"
     with Workload(environment, history, share=share, confirmations=confirmations) as load:
         load.wait_warm()
