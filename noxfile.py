@@ -51,6 +51,8 @@ nox.options.sessions = ["lint", "unit", "shell", "lifecycle"]
 
 PYTHON = sys.executable
 REPORTS = Path("reports")
+LOCKED = ("--require-hashes", "--no-deps", "--no-compile")
+"""Options of pip for a lock file. Python compiles the few modules that are used."""
 SCRIPT_PATTERNS = ("*.sh", "*.bash", "*.bats")
 SCRIPTS = [
     "inv",
@@ -67,7 +69,7 @@ SITES = (12, 13, 14)
 @nox.session(venv_backend="virtualenv", reuse_venv=True, tags=[QUICK])
 def lint(session: nox.Session) -> None:
     """Check style, types, imports, shell scripts, workflows and documentation."""
-    session.install("-q", "--require-hashes", "-r", "requirements/lint.txt", silent=True)
+    session.install("-q", *LOCKED, "--requirement=requirements/lint.txt", silent=True)
     session.run("ruff", "check")
     session.run("ruff", "format", "--check")
     session.run("mypy")
@@ -662,7 +664,7 @@ def _install_browser_packages(session: nox.Session) -> None:
     folder.parent.mkdir(exist_ok=True)
     with FileLock(f"{folder}.lock"):
         if not folder.exists():
-            words = ("--quiet", "--require-hashes", f"--requirement={lock}", f"--target={folder}")
+            words = ("--quiet", *LOCKED, f"--requirement={lock}", f"--target={folder}")
             session.run(PYTHON, "-m", "pip", "install", *words, silent=True)
     session.env["PYTHONPATH"] = str(folder)
 

@@ -4,15 +4,10 @@ import gc
 from collections.abc import Callable
 
 import pytest
-from hypothesis import settings
 
 from tests.skips import MARKERS, Skips
 
-settings.register_profile("day", max_examples=50, derandomize=True, deadline=None, database=None)
-settings.register_profile(
-    "night", settings.get_profile("day"), max_examples=50_000, derandomize=False
-)
-settings.load_profile("day")
+gc.set_threshold(50_000)  # with the default of 700, collections take a tenth of the time
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -14,6 +14,8 @@ from tests.contract.inv import TIMEOUT_S, Result, environment
 
 LOCKS = ("requirements/run.txt", "requirements/server.txt")
 """The requirements of `.venv`, in the order of its file `complete`."""
+UNFINISHED = shutil.ignore_patterns("*.pyc.*", "*.tmp")
+"""The temporary files of other commands that compile at the same time."""
 
 
 @dataclass(frozen=True)
@@ -66,6 +68,8 @@ def copy_checkout(root: Path, under: Sequence[str] = ()) -> Checkout:
         target = root / name
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy2(PROJECT / name, target)
+    for cache in (PROJECT / "redis_ha").rglob("__pycache__"):  # compiling them takes seconds
+        shutil.copytree(cache, root / cache.relative_to(PROJECT), ignore=UNFINISHED)
     make_venv(root)
     return Checkout(root, tuple(under))
 

@@ -23,7 +23,10 @@ from tests.runner.summary import read_summary
 
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
-FIRST = ("contract", "upgrade(docker)", "settings(local)", "servers", "users(local)", "unit")
+FIRST = (
+    *("contract", "guard(local)", "long_unit", "settings(local)", "tls(docker)", "servers"),
+    *("hosts(docker)", "firewall(docker)", "upgrade(docker)", "adopt(docker)", "pages", "unit"),
+)
 """The longest sessions: none of them should run alone at the end."""
 
 

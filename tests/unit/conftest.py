@@ -3,9 +3,16 @@
 from pathlib import Path
 
 import pytest
+from hypothesis import settings
 
 from redis_ha import secrets, state, wait
 from redis_ha.providers import local
+
+settings.register_profile("day", max_examples=50, derandomize=True, deadline=None, database=None)
+settings.register_profile(
+    "night", settings.get_profile("day"), max_examples=50_000, derandomize=False
+)
+settings.load_profile("day")
 
 FOREIGN = (
     "DOCKER_HOST",

@@ -3,6 +3,7 @@
 import os
 import shutil
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ FOLDER = PROJECT / "docs/evidence"
 OLD_FOLDER = PROJECT / "tests/unit/report/records_of_558b76e"
 MOST_BYTES = 2_500_000
 DRILLS = load.read_drills(FOLDER)
+judged = cache(compare.read_series)
 
 
 def test_reference_run_is_small_enough_for_the_repository() -> None:
@@ -29,7 +31,7 @@ def test_reference_run_is_small_enough_for_the_repository() -> None:
 
 @pytest.mark.parametrize("folder", [FOLDER, OLD_FOLDER], ids=["reference run", "558b76e"])
 def test_verdicts_match_the_records(folder: Path) -> None:
-    row = compare.read_series(folder)
+    row = judged(folder)
     assert [outcomes(result.today) for result in row.rechecks] == [
         outcomes(result) for result in load.read_drills(folder)
     ]
@@ -37,7 +39,7 @@ def test_verdicts_match_the_records(folder: Path) -> None:
 
 
 def test_judge_finds_no_changed_figure() -> None:
-    assert [one.changes(0) for one in compare.read_series(FOLDER).rechecks if one.changes(0)] == []
+    assert [one.changes(0) for one in judged(FOLDER).rechecks if one.changes(0)] == []
 
 
 def outcomes(drill: Drill) -> list[tuple[object, ...]]:
