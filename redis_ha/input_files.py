@@ -128,7 +128,8 @@ def spellings(line: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys((line.strip(), line)))
 
 
-PEM = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*+-----END \1-----")
+PEM = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----[^-]*(?:-(?!----)[^-]*)*-----END \1-----")
+"""A block. Possessive quantifiers (`*+`) fail in Python before 3.11.5, which Debian 12 has."""
 DER = 0x30
 """The first byte of a certificate or a key in binary form."""
 
