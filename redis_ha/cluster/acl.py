@@ -56,10 +56,9 @@ def rewrite_users(text: str, server_lines: Iterable[str]) -> list[str]:
 
 def parse_users(lines: Iterable[str]) -> Users:
     """Return the users that lines define, with normalized rules."""
-    definitions = (line.split() for line in lines if config_file.read_line(line))
     return {
         words[1]: config_file.user_rules(words[2:])
-        for words in definitions
+        for words in map(str.split, lines)
         if len(words) > 1 and words[0] == config_file.USER
     }
 

@@ -21,6 +21,7 @@ CATEGORIES = {
 NO_PASSWORD = "The password you are trying to remove from the user does not exist"
 
 
+@cache
 def digest(password):
     return sha256(password.encode()).hexdigest()
 
