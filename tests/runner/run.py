@@ -23,9 +23,11 @@ from tests.runner.summary import read_summary
 
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
+WITHOUT_NODES = ("pages", "php", "ssh", "typo3", "vagrantfile", "long_unit")
+"""These sessions run beside the others, one at a time: they fill the waits."""
 FIRST = (
-    *("contract", "guard(local)", "long_unit", "settings(local)", "tls(docker)", "servers"),
-    *("hosts(docker)", "firewall(docker)", "upgrade(docker)", "adopt(docker)", "pages", "unit"),
+    *("contract", "guard(local)", "settings(local)", "tls(docker)", "servers", "hosts(docker)"),
+    *("firewall(docker)", "upgrade(docker)", "adopt(docker)", "project(docker)", "unit"),
 )
 """The longest sessions: none of them should run alone at the end."""
 
@@ -46,11 +48,14 @@ def run_tiers(*tiers: str) -> None:
         CheckFailed: a session failed, or cannot run although CI=true.
     """
     runnable = _runnable(sessions.list_sessions(*tiers))
+    without_nodes = [name for name in WITHOUT_NODES if runnable.pop(name, None)]
     started_s = time.time() - 0.01  # a file gets the time of the last clock tick
     stopped = Event()
-    with ThreadPoolExecutor(PARALLEL_JOBS) as pool:
+    with ThreadPoolExecutor(PARALLEL_JOBS) as pool, ThreadPoolExecutor(1) as beside:
         try:
+            others = beside.submit(_run_job, Job(without_nodes), stopped)
             failed = list(chain(*pool.map(lambda job: _run_job(job, stopped), jobs(runnable))))
+            failed += others.result()
         finally:
             stopped.set()  # after Ctrl-C the jobs only remove their nodes
     for line in read_summary(REPORTS, started_s).lines():

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from redis_ha import tool
 from redis_ha.errors import ProviderError
-from redis_ha.providers import docker_engine, vagrant_host
 from redis_ha.templates import PROJECT
 
 NOX = (sys.executable, "-m", "nox", "-f", str(PROJECT / "noxfile.py"))
@@ -82,11 +81,15 @@ def obstacle(name: str, tags: Collection[str]) -> str | None:
 
 
 def _docker_obstacle() -> str | None:
+    from redis_ha.providers import docker_engine  # slow to import
+
     engine = docker_engine.find_engine()
     return docker_engine.compose_problem() if engine.answers else engine.refusal
 
 
 def _vagrant_obstacle() -> str | None:
+    from redis_ha.providers import vagrant_host
+
     try:
         vagrant_host.require_programs(vagrant_host.choose_hypervisor((), vagrant_host.AUTOMATIC))
     except ProviderError as error:

@@ -29,7 +29,8 @@ parse() {
 main() {
 	parse "$@"
 	id -u "$NAME" >/dev/null 2>&1 || quietly useradd --create-home --shell /bin/bash "$NAME"
-	printf '%s:%s\n' "$NAME" "$(cat "$PASSWORD")" | chpasswd
+	# A cheap hash: sudo checks the password for each command
+	printf '%s:%s\n' "$NAME" "$(cat "$PASSWORD")" | chpasswd --crypt-method SHA512
 	printf '%s ALL=(ALL:ALL) ALL\n' "$NAME" >"/etc/sudoers.d/$NAME"
 	install -d -m 700 -o "$NAME" -g "$NAME" "/home/$NAME/.ssh"
 	install -m 600 -o "$NAME" -g "$NAME" "$KEY" "/home/$NAME/.ssh/authorized_keys"

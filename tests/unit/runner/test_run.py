@@ -18,6 +18,7 @@ from tests.runner.sessions import NIGHTLY, QUICK, REST, WITH_WEB, WITHOUT_WEB
 SESSIONS = {
     "lint": [QUICK],
     "shell": [QUICK],
+    "long_unit": [REST],
     "benchmark(local)": [REST, "local", WITHOUT_WEB],
     "sentinel(local)": [REST, "local", WITHOUT_WEB],
     "faults(docker)": [REST, "docker", WITH_WEB],
@@ -93,11 +94,11 @@ def test_sessions_of_a_provider_share_its_nodes(calls):
 
 
 def test_a_failure_is_final_and_other_sessions_still_run(calls, failing):
-    failing.update(["lint", "benchmark(local)"])
-    with pytest.raises(Exit, match=r"a session failed \(benchmark\(local\), lint\)") as error:
+    failing.update(["lint", "benchmark(local)", "long_unit"])
+    with pytest.raises(Exit, match=r"failed \(benchmark\(local\), lint, long_unit\)") as error:
         host.ci(Context())
     assert error.value.code == 1
-    assert [calls.count(name) for name in of_tiers(QUICK, REST)] == [1] * 6
+    assert [calls.count(name) for name in of_tiers(QUICK, REST)] == [1] * 7
 
 
 @pytest.mark.parametrize(
