@@ -71,7 +71,7 @@ def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
         with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
             with redis_client(environment, node) as client:
                 run_id = str(client.info("server")["run_id"])
-            node.feed(run_id, "install", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
+            node.feed(run_id, "install", "-D", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
 
     if environment.topology.sentinel.handover:
         for_each([node for node in nodes if node in environment.redis_nodes], keep)

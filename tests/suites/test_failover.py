@@ -1,9 +1,11 @@
 """Failover drills under load: no acknowledged write may be lost."""
 
 import re
+import shutil
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import pairwise
+from pathlib import Path
 
 import pytest
 import redis
@@ -12,6 +14,7 @@ from redis_ha import faults, report
 from redis_ha.cli.drill_tables import round_line
 from redis_ha.cluster import health, query, redis_replies, wait
 from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.handover import turned_off
 from redis_ha.concurrency import for_each
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import run
@@ -22,11 +25,13 @@ from redis_ha.drill.record import Drill, Round
 from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
 from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
+from redis_ha.guard.handover import STAY
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import PowerControl, loses_cache
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
+from redis_ha.roles import guard
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.output import print_round
@@ -109,8 +114,7 @@ def test_a_replica_is_promoted_and_no_write_is_lost(
     # After a crash the guards may ask for the failover before a Sentinel reports the master down.
     optional = PHASES[:2] if fault == "crash" else ()
     assert {name for name, at_s in times.items() if at_s is None} <= {*optional}, times
-    reached = [times[phase] for phase in PHASES if times[phase] is not None]
-    for at_s, next_s in pairwise(reached):
+    for at_s, next_s in pairwise(times[phase] for phase in PHASES if phase not in optional):
         time_limit(at_s, next_s + TOLERANCE_S)
 
 
@@ -377,6 +381,19 @@ def test_the_guard_hands_over_and_no_write_is_lost(
     if fault == "switchover":
         assert {figures.lost for figures in round_.clients.values()} == {0}
     time_limit(round_.rto_s, limit_s)  # on a busy machine the guard may leave it to Sentinel
+
+
+@pytest.mark.only_on("local", reason="on machines, systemd creates the guard's folder")
+def test_the_hand_over_can_be_turned_off_before_the_guard_has_a_folder(
+    with_handover: Environment,
+) -> None:
+    """The guard creates it for its first note, three seconds after the first `up`."""
+    master = with_handover.node(str(wait.wait_healthy(with_handover).master))
+    folder = Path(master.path(guard.STATE))
+    if folder.exists():
+        shutil.rmtree(folder.rename(folder.with_name("removed")))
+    with turned_off(with_handover, master):
+        assert (folder / STAY).exists()
 
 
 @machines_only
