@@ -214,7 +214,9 @@ def replaced_writes(view: View, master: Server, server: Server) -> tuple[bool, b
     # It may also hide that a first mark has replaced a later one.
     is_first = own.is_first and not report.is_exact
     is_lacking |= is_first and own.reign == mark.parent_reign and position < start
-    is_earlier = own.reign < mark.parent_reign
-    if is_earlier and confirms and NO_DOUBT < mark.doubt < (*position, report.tail):
+    # The proof of a reign holds only for the writes of the reign that it follows.
+    is_parent = (own.reign, own.author) == (mark.parent_reign, mark.parent_author)
+    if not is_parent and confirms and NO_DOUBT < mark.doubt < (*position, report.tail):
         return True, True
+    is_earlier = own.reign < mark.parent_reign
     return is_lacking or is_hiding or is_first or is_earlier, is_lacking and is_doubtful

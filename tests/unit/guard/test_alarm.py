@@ -40,6 +40,16 @@ def test_server_that_has_missed_two_masters_is_compared_with_the_first(tail, exp
     assert alarms(third, restarted("c", LAST, tail)) is expected
 
 
+@pytest.mark.parametrize("reign", [2, 3])
+def test_proof_of_a_later_master_does_not_cover_a_rival_reign(reign):
+    second = marked(resumed("second", LAST, 500))
+    third = marked(resumed("third", second.loaded, 0))
+    third = third._replace(loaded=third.loaded._replace(is_sure=1))
+    rival = Mark("set", 0, reign, 2000, "rival")
+    assert alarms(third, restarted("c", rival, 0))
+    assert not alarms(third, restarted("c", second.loaded, 100))
+
+
 def test_doubt_ends_when_all_replicas_are_linked():
     master = marked(resumed("second", LAST, 500))
     assert marked(master).loaded.doubt == (1, 1000, 500)

@@ -73,6 +73,12 @@ def test_loss_within_the_limits_raises_the_alarm(seed):
     assert not outcomes["lost without an alarm"]
 
 
+def test_loss_of_a_rival_reign_raises_the_alarm_two_masters_later():
+    outcomes = Counter()
+    simulation.run(88003, outcomes, simulation.HANDOVER_FAULTS, hands_over=True)
+    assert (outcomes["lost: unnoticed"], outcomes["lost without an alarm"]) == (1, 0)
+
+
 def test_loss_by_a_wrong_comparison_raises_the_alarm():
     outcomes = Counter()
     simulation.run(33466, outcomes)
