@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from statistics import median
 
 import pytest
@@ -37,10 +38,11 @@ MAX_STALLS = 2
 """The maximum number of gaps over half a second in a rolling restart."""
 
 
-def run_rounds(environment: Environment, fault: str, rounds: int) -> Drill:
-    return run.run_drill(
-        environment, DrillPlan(fault, report.HISTORIES, rounds=rounds, load=FULL_LOAD), print_round
-    )
+def run_rounds(
+    environment: Environment, fault: str, rounds: int, *, handover: bool = True
+) -> Drill:
+    plan = DrillPlan(fault, report.HISTORIES, rounds=rounds, load=FULL_LOAD, handover=handover)
+    return run.run_drill(environment, plan, print_round)
 
 
 @contextmanager
@@ -112,11 +114,13 @@ def table(name: str, drill: Drill) -> Iterator[str]:
 def test_a_switchover_at_the_right_moment_has_shorter_stalls(
     environment: Environment, save_record: SaveRecord, rounds: int, size: int
 ) -> None:
+    """Only a switchover by Sentinel has to wait for its moment."""
+    by_sentinel = partial(run_rounds, environment, "switchover", handover=False)
     fill_to(environment, size)
     try:
         with without_waiting():
-            unplanned = run_rounds(environment, "switchover", min(COMPARED_ROUNDS, rounds))
-        drill = run_rounds(environment, "switchover", rounds)
+            unplanned = by_sentinel(min(COMPARED_ROUNDS, rounds))
+        drill = by_sentinel(rounds)
     finally:
         fill_to(environment, 0)
     ratio = median(stalls(drill)) / median(stalls(unplanned))
