@@ -10,6 +10,7 @@ import pytest
 
 from tests.contract import record_fields
 from tests.contract.inv import Inv
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 STATUS = {"provider", "inventory", "healthy", "problems", "master", "nodes", "sentinels"}
 NODE = {"name", "address", "role", "port", "priority", "link", "offset", "lag_bytes", "version"}
@@ -37,7 +38,7 @@ def test_status_record_of_a_healthy_cluster(inv: Inv) -> None:
 
 
 def test_failover_record_and_provision_keeps_the_new_master(inv: Inv, tmp_path: Path) -> None:
-    failover = inv("failover", "--load", "0.2", "--json", "-")
+    failover = inv("failover", "--load", str(LIGHT_LOAD), "--json", "-")
     record = failover.record
     assert (failover.status, record["verdict"]) == (0, "valid"), failover.err
     assert set(record) >= DRILL

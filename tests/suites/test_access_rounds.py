@@ -29,6 +29,7 @@ from tests.suites.other_machine import CLIENT, REFUSED, Container, address_of
 from tests.suites.output import print_round
 from tests.suites.test_tls import provision
 from tests.suites.test_users import acl_log
+from tests.suites.writes_under_load import FULL_LOAD
 
 pytestmark = pytest.mark.timeout(3600)
 
@@ -95,7 +96,7 @@ def test_a_change_loses_no_write_and_needs_no_failover(
         store = certificates.store_of(target)
         store.trust(store.complete(target.server_nodes))
         clients = target.with_tls(TlsPhase.ADDING)
-    with confirmed_writes(clients, tmp_path / "history.csv", share=1.0) as load:
+    with confirmed_writes(clients, tmp_path / "history.csv", share=FULL_LOAD) as load:
         start_s = now_s()
         change(target)
         end_s = now_s()

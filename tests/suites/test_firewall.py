@@ -21,6 +21,7 @@ from redis_ha.provision.scripts import Step
 from redis_ha.wait import now_s, wait_until
 from tests.suites.other_machine import REFUSED, Container
 from tests.suites.output import print_round
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.timeout(300)
 LONGEST_S = 60
@@ -146,7 +147,7 @@ def test_removed_table_is_back_soon_and_after_a_reboot(
 @pytest.mark.usefixtures("default_periods_until_healed")
 def test_failover_by_a_partition_loses_no_write(protected: Environment) -> None:
     """The drill has a table of its own, and removes only that."""
-    plan = DrillPlan("partition", report.HISTORIES, load=0.2)
+    plan = DrillPlan("partition", report.HISTORIES, load=LIGHT_LOAD)
     (round_,) = run.run_drill(protected, plan, print_round).rounds
     assert (round_.writes.lost, round_.problems, round_.verdict) == (0, (), "valid")
     assert all(map(is_loaded, protected.nodes.values()))

@@ -7,6 +7,7 @@ import pytest
 from redis_ha.nodes import audit
 from tests.contract.inv import Inv
 from tests.suites.machines import NAME, PASSWORD, USER, Machines, container, docker, machines
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 __all__ = ["machines"]
 
@@ -82,7 +83,7 @@ def test_restart_of_all_servers_at_once_needs_permission(inv: Inv) -> None:
 
 
 def test_allowed_drill_loses_no_write(inv: Inv) -> None:
-    result = inv("failover", "--confirm", NAME, "--load", "0.2")
+    result = inv("failover", "--confirm", NAME, "--load", str(LIGHT_LOAD))
     assert result.status == 0, result.err
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from tests.contract.inv import Inv
+from tests.suites.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.timeout(900)
 INVENTORY = """
@@ -37,7 +38,7 @@ def advice_and_drill(inv: Inv, nodes: str) -> tuple[list[str], Any]:
     up = inv("up")
     assert up.status == 0, up.err
     findings = inv("doctor", "--json").record
-    drill = inv("failover", "host", "--load", "0.2", "--json", "-")
+    drill = inv("failover", "host", "--load", str(LIGHT_LOAD), "--json", "-")
     assert drill.status == 0, drill.err
     (round_,) = drill.record["rounds"]
     return [item["mend"] for item in findings if item["name"] == "Sentinels per node"], round_
