@@ -1,10 +1,10 @@
 """The interface that users rely on: tests compare it with `released.json`.
 
-`python -m tests.released` has written that file from commit 558b76e, which has all of b455d34.
-Everything in it must remain; additions are fine. Write it again only for a release.
+`python -m tests.released` has written that file from commit 98fba64d, which has all of 558b76e and
+b455d34. Everything in it must remain; additions are fine. Write it again only for a release.
 
-"names for roles" has what the console's modules used at these commits, and the attributes of the
-objects that roles receive and return. Add to it by hand.
+"names for roles" has what the console's modules used at these commits, the imports that the manual
+lists, and the attributes of the objects that roles receive and return. Add to it by hand.
 """
 
 import json
