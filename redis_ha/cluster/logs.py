@@ -243,11 +243,12 @@ EVENT = re.compile(
     r"^\d+:X (?P<at>\d\d \w{3} \d{4} [\d:.]+) [*#.-] (?P<event>[+-]\S+) ?(?P<detail>.*)$"
 )
 """A log line of a Sentinel with an event; other lines are about the process."""
-GUARD_EVENT = re.compile(
-    r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* "
-    r"(?P<detail>(?P<verb>keeps|removes|resumes|asks|steps|hands|leaves) .*)$"
+GUARD_LINE = re.compile(
+    r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* (?:\[(?P<name>[\w-]+)\] )?(?P<detail>.*)$"
 )
-"""A log line of a guard about a change of master, or about replaced data."""
+"""A log line of a guard: `[NAME] MESSAGE`. Guards of earlier releases write no name."""
+GUARD_EVENTS = frozenset({"keeps", "removes", "resumes", "asks", "steps", "hands", "leaves"})
+"""The names of the messages about a change of master, or about replaced data."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
 """Sentinel's words for servers, and those of this tool."""
 
@@ -262,7 +263,8 @@ class SentinelEvent:
     Args:
         at: the time by the node's clock, ISO 8601 with milliseconds.
         sentinel: the Sentinel's node, with its port if the node has several.
-        event: Sentinel's name for it, such as `+odown`; for a guard `guard-` and its verb.
+        event: Sentinel's name for it, such as `+odown`; for a guard `guard-` and the name
+            in its log.
         detail: the rest of the line.
         says: the event in plain words.
     """
@@ -339,10 +341,21 @@ def read_events(environment: Environment, lines: Iterable[Line]) -> Iterator[Sen
             at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
             text = event_text(match["event"], match["detail"], server_name)
             yield SentinelEvent(at, sentinel, match["event"], match["detail"], text)
-        elif match := GUARD_EVENT.match(line):
-            at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
-            name, detail = sentinel.partition(":")[0], match["detail"]
-            yield SentinelEvent(at, name, f"guard-{match['verb']}", detail, f"its guard {detail}")
+        elif event := _guard_event(sentinel.partition(":")[0], line):
+            yield event
+
+
+def _guard_event(node: str, line: str) -> SentinelEvent | None:
+    """Return the event in a log line of a guard, None if it has none."""
+    match = GUARD_LINE.match(line)
+    if match is None:
+        return None
+    detail = match["detail"]
+    name = match["name"] or detail.partition(" ")[0]  # in earlier releases, the first word
+    if name not in GUARD_EVENTS:
+        return None
+    at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
+    return SentinelEvent(at, node, f"guard-{name}", detail, f"its guard {detail}")
 
 
 def event_text(event: str, detail: str, server_name: ServerName) -> str:

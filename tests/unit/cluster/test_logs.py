@@ -193,6 +193,23 @@ def test_replaced_data_are_an_event(tmp_path: Path) -> None:
     assert event.says == f"its guard {lines[1]}"
 
 
+@pytest.mark.parametrize(
+    ("message", "expected"),
+    [
+        ("[hands] gives its role to 10.0.0.2", [("guard-hands", "gives its role to 10.0.0.2")]),
+        ("[waits] keeps waiting", []),
+        ("hands over to 10.0.0.2", [("guard-hands", "hands over to 10.0.0.2")]),
+    ],
+    ids=["other words", "no event", "earlier release"],
+)
+def test_the_name_of_a_guards_message_is_its_event(
+    tmp_path: Path, message: str, expected: list[tuple[str, str]]
+) -> None:
+    log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {message}")]
+    events = logs.read_events(builders.folders(tmp_path), log)
+    assert [(event.event, event.detail) for event in events] == expected
+
+
 def test_other_log_lines_are_ignored(tmp_path: Path) -> None:
     log = [
         ("redis1", "464:X 26 Nov 2026 01:02:03.004 * Sentinel new configuration saved on disk"),
