@@ -8,6 +8,7 @@ Two markers name the condition:
 
 import os
 import shutil
+import subprocess
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -53,10 +54,20 @@ def missing_site_programs() -> str | None:
     return next(read_requirements().missing("site(local)"), None)
 
 
+def missing_root() -> str | None:
+    """Return why no file system can be mounted, None if one can."""
+    has_sudo = (
+        shutil.which("sudo")
+        and subprocess.run(["sudo", "-n", "true"], capture_output=True, check=False).returncode == 0
+    )
+    return None if os.geteuid() == 0 or has_sudo else "it mounts file systems: run it as root"
+
+
 NEEDS: dict[str, Callable[[], str | None]] = {
     "a site": cache(missing_site_programs),
     "MariaDB": cache(missing_mariadb),
     "PHP": cache(missing_php),
+    "root": cache(missing_root),
     "TYPO3": cache(missing_typo3),
 }
 """Functions that return why something is not available, None if it is."""

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Remove zeros from the end of Redis's append-only file. Runs before each start, as Redis's user.
-# usage: mend-aof.sh [FOLDER]   the data folder of Redis
+# usage: mend-aof.sh [DIR [APPENDDIRNAME [APPENDFILENAME]]]   the values of these directives of Redis
 # After a power loss, the end of the file may be zeros instead of data that had not reached the disk. Redis
 # loads a truncated file, but not one with zeros at the end. No command ends with a zero byte.
 set -euo pipefail
@@ -8,11 +8,21 @@ set -euo pipefail
 # An upper limit for the data between two syncs, which are one second apart
 TAIL=$((64 * 1024 * 1024))
 
-# last_file FOLDER - print the file to which Redis appends commands; nothing before its first start
+# last_file FOLDER NAME - print the file to which Redis appends commands; nothing before its first start
 last_file() {
-	local manifest=$1/appendonlydir/appendonly.aof.manifest
+	local manifest=$1/$2.manifest name
 	[ -r "$manifest" ] || return 0
-	awk -v folder="$1/appendonlydir" '$5 == "type" && $6 == "i" { file = $2 } END { if (file) print folder "/" file }' "$manifest"
+	name=$(sed -nE 's/^file (.+) seq [0-9]+ type i( [^"]*)?$/\1/p' "$manifest" | tail -n 1)
+	[ -z "$name" ] || printf '%s/%s\n' "$1" "$(unquote "$name")"
+}
+
+# unquote NAME - Redis puts a name with spaces or special bytes in quotes, with the escapes of C
+unquote() {
+	if [[ $1 =~ ^\"(.*)\"$ ]]; then
+		printf '%b' "${BASH_REMATCH[1]//\\\"/\"}"
+	else
+		printf '%s' "$1"
+	fi
 }
 
 ends_with_zero() {
@@ -29,7 +39,7 @@ zeros() {
 
 main() {
 	local file count
-	file=$(last_file "${1:-/var/lib/redis}")
+	file=$(last_file "${1:-/var/lib/redis}/${2:-appendonlydir}" "${3:-appendonly.aof}")
 	if [ -z "$file" ] || ! ends_with_zero "$file"; then return 0; fi
 	count=$(zeros "$file")
 	truncate -s "-$count" "$file"

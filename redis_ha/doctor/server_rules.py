@@ -117,8 +117,16 @@ def _data_findings(redis: RedisSettings) -> Iterator[Finding]:
         why = RESTARTED_MASTER[redis.has_snapshots]
         yield Finding("appendonly", severity, now, "yes", why)
     elif redis.appendfsync == "no":
-        why = "a machine that crashes loses up to half a minute of writes instead of a second"
+        why = (
+            "a machine that crashes loses up to half a minute of writes instead of a second, or "
+            "none with `always`"
+        )
         yield Finding("appendfsync", Severity.NOTE, "no", "everysec", why)
+    elif redis.appendfsync == "always" and redis.rewrites_unsynced:
+        why = (
+            "it suspends `appendfsync always` during rewrites and copies: a power cut loses writes"
+        )
+        yield Finding("no-appendfsync-on-rewrite", Severity.RISKY, "yes", "no", why)
     if not redis.is_read_only:
         why = "a client that is still connected to a former master gets OK, and its writes are lost"
         yield Finding("replica-read-only", Severity.RISKY, "no", "yes", why)

@@ -18,6 +18,7 @@ class RedisSettings:
 
     Args:
         min_replicas: `min-replicas-to-write`; 0 if `min-replicas-max-lag` is 0, which disables it.
+        rewrites_unsynced: `no-appendfsync-on-rewrite`.
         names: the addresses that are hostnames.
     """
 
@@ -29,6 +30,7 @@ class RedisSettings:
     policy: str = "noeviction"
     appendonly: bool = False
     appendfsync: str = "everysec"
+    rewrites_unsynced: bool = False
     has_snapshots: bool = True
     is_read_only: bool = True
     is_protected: bool = True
@@ -188,6 +190,7 @@ def _read_redis(node: str, file: _ConfigText) -> RedisSettings:
         policy=file.text("maxmemory-policy", default=RedisSettings.policy),
         appendonly=file.yes("appendonly", default=RedisSettings.appendonly),
         appendfsync=file.text("appendfsync", default=RedisSettings.appendfsync),
+        rewrites_unsynced=file.yes("no-appendfsync-on-rewrite", default=False),
         has_snapshots=file.takes_snapshots,
         is_read_only=file.yes("replica-read-only", default=RedisSettings.is_read_only),
         is_protected=file.yes("protected-mode", default=RedisSettings.is_protected),

@@ -12,8 +12,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
+START_S = 300
+"""The time until the first beat; the same as `WatchdogSec` in the unit."""
 HANG_S = 15
-"""The same as `WatchdogSec` in the unit."""
+"""The time from one beat until the next."""
 BEAT_S = 2
 
 
@@ -21,14 +23,16 @@ def start() -> Callable[[], None]:
     """Return the function that the guard calls while it works."""
     address = os.environ.get("NOTIFY_SOCKET") if "WATCHDOG_USEC" in os.environ else None
     send = partial(_notify_systemd, address) if address else _for_child()
-    last_s = 0.0
+    # systemd counts from the start of Python, which can be slow. So the first beat sets the limit.
+    message = f"WATCHDOG_USEC={HANG_S * 1_000_000}\nWATCHDOG=1".encode()
+    last_s = float("-inf")
 
     def beat() -> None:
         nonlocal last_s
         if time.monotonic() - last_s >= BEAT_S:
             last_s = time.monotonic()
             with suppress(OSError):
-                send(b"WATCHDOG=1")
+                send(message)
 
     return beat
 
@@ -47,8 +51,10 @@ def _for_child() -> Callable[[bytes], object]:
         os.set_blocking(writing, False)
         return lambda data: os.write(writing, data)
     os.close(writing)
-    while select.select([reading], [], [], HANG_S)[0]:
+    limit_s = START_S
+    while select.select([reading], [], [], limit_s)[0]:
         if not os.read(reading, 4096):
             os._exit(0)
+        limit_s = HANG_S
     os.kill(guard, signal.SIGKILL)
     os._exit(0)

@@ -49,6 +49,8 @@ FILE_NAMES = ("dbfilename", "appenddirname", "appendfilename")
 """Directives for the inventory if they differ from their default."""
 SHARED = ("appendfsync", "save", "maxclients")
 """Directives for the inventory if all nodes have the same value."""
+SYNCS = ("everysec", "always")
+"""The values of `appendfsync` that the key of that name can have."""
 SENTINEL_NUMBERS = {
     "quorum": "quorum",
     "down_after_ms": "down-after-milliseconds",
@@ -89,7 +91,9 @@ def adopt(
     with _drafted(path, _as_toml(tables, nodes), passwords, open_machines) as machines:
         machines.require_up()
         services = for_each(machines.nodes.values(), lambda node: _services(found, node))
-    tables["redis.directives"] = _directives(snapshot)
+    tables["redis.directives"] = directives = _directives(snapshot)
+    if directives["appendonly"] == "yes" and directives.get("appendfsync") in SYNCS:
+        tables[REDIS]["appendfsync"] = directives.pop("appendfsync")
     tables["sentinel.directives"] = _reboot_period(found.topology.name, services)
     tables["adopted"] = {**_places(snapshot, services), **users}
     text = _as_toml(tables, nodes)

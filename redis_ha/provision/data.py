@@ -48,12 +48,18 @@ def _renames(files: Sequence[NodeFile]) -> dict[str, tuple[str, str]]:
     """Return the old and the new value of each file setting that changes."""
     for file in files:
         if file.target.role.name == redis.NAME and file.target.file.is_rewritten and file.current:
+            if not (file.is_managed or _is_append_only(file.current)):
+                return {}  # the file of a new package: its Redis has written no append-only file
             names = {
                 key: (_file_name(file.current, key), _file_name(file.text, key))
                 for key in FILE_SETTINGS
             }
             return {key: pair for key, pair in names.items() if pair[0] != pair[1]}
     return {}
+
+
+def _is_append_only(text: str) -> bool:
+    return ("yes",) in config_file.parse_config(text).get(("appendonly",), ())
 
 
 def _file_name(text: str, directive: str) -> str:

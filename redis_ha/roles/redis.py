@@ -36,7 +36,7 @@ REDIS_KEYS = {
     "repl-diskless-sync": "",
     "repl-diskless-sync-delay": "",
     "appendonly": "",
-    "appendfsync": "",
+    "appendfsync": "redis.appendfsync",
     "save": "",
     "maxmemory": "redis.maxmemory",
     "maxmemory-policy": "redis.maxmemory_policy",
@@ -77,12 +77,13 @@ ALIASES = {
 }
 """Other names of these directives."""
 ADOPTED_KEYS = {
-    **{name: key for name, key in REDIS_KEYS.items() if key},
+    **{name: key for name, key in REDIS_KEYS.items() if key and name != "appendfsync"},
     "dir": "adopted.data",
     "logfile": "adopted.redis_log",
     **dict.fromkeys(("bind", "daemonize", "replica-announce-ip"), "the server's own file"),
 }
-"""The directives that the inventory of an adopted Redis must not have."""
+"""The directives that the inventory of an adopted Redis must not have. It may have `appendfsync`,
+which has more values than the key."""
 LOCAL_DIRECTIVES = ("user", "aclfile", "include", "loadmodule", "rename-command")
 """Not allowed in inventories, because nodes may have different ones. Existing lines in the files
 stay."""
@@ -159,6 +160,9 @@ class Redis:
     """The master accepts writes only if at least this many replicas are connected."""
     min_replicas_max_lag: Annotated[int, Field(ge=1, le=3600)] = 1
     """Such a replica must have sent a message within this time, in seconds."""
+    appendfsync: Literal["everysec", "always"] | None = None
+    """When Redis syncs writes to disk. With `always` a power cut loses no confirmed write, and each
+    write waits for the disk. Without the key it is `everysec`; an adopted server keeps its own."""
     restart_grace_s: Natural = 600
     """Has no effect: the guards compare the data, however long a node was down."""
     purposes: Annotated[tuple[Purpose, ...], *Unique] = ()
@@ -185,6 +189,18 @@ class Redis:
     def is_append_only(self) -> bool:
         """Say whether Redis has an append-only file; only an adopted one may lack it."""
         return _as_text(self.directives.get("appendonly", True)) == "yes"
+
+    @property
+    def syncs_always(self) -> bool:
+        """Say whether Redis syncs each write to disk before it replies."""
+        is_always = "always" in (self.appendfsync, self.directives.get("appendfsync"))
+        return is_always and self.is_append_only
+
+    @property
+    def aof_names(self) -> tuple[str, ...]:
+        """Return the folder and the base name of the append-only files, as in redis.conf."""
+        defaults = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
+        return tuple(_as_text(self.directives.get(*entry)) for entry in defaults.items())
 
     @property
     def dump(self) -> str | None:
@@ -285,6 +301,10 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     settings = topology.table(Redis)
     keys = ADOPTED_KEYS if is_adopted(topology) else REDIS_KEYS
     yield from directive_contradictions(NAME, settings.directives, keys)
+    if is_adopted(topology) and settings.appendfsync and "appendfsync" in settings.directives:
+        yield Contradiction("redis.directives.appendfsync", "is set by redis.appendfsync")
+    if settings.appendfsync == "always" and not settings.is_append_only:
+        yield Contradiction("redis.appendfsync", "has no effect with `appendonly no`")
     servers = [node for node in topology.nodes if ROLE.is_on(node)]
     if not any(node.priority > 0 for node in servers):
         yield Contradiction("nodes", "at least one with the role redis needs a priority above 0")

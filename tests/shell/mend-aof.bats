@@ -42,3 +42,16 @@ mend() {
 	mend
 	[ -z "$output" ]
 }
+
+@test "files with other names are repaired, also those that the manifest quotes" {
+	folder="$BATS_TEST_TMPDIR/data/my files"
+	mkdir -p "$folder"
+	for entry in 'shop.aof|shop.aof.1.incr.aof' 'a "b" \ ä|"a \"b\" \\ \xc3\xa4.1.incr.aof"'; do
+		name=${entry%|*}
+		printf 'file %s seq 1 type i\n' "${entry#*|}" >"$folder/$name.manifest"
+		printf 'text\0\0' >"$folder/$name.1.incr.aof"
+		run bash "$BATS_TEST_DIRNAME/../../files/redis/mend-aof.sh" "$BATS_TEST_TMPDIR/data" 'my files' "$name"
+		[ "$status" -eq 0 ]
+		printf text | cmp - "$folder/$name.1.incr.aof"
+	done
+}

@@ -235,6 +235,12 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         RISKY,
         "yes",
     ),
+    "no fsync in rewrites": (
+        cluster(appendfsync="always", rewrites_unsynced=True),
+        "no-appendfsync-on-rewrite",
+        RISKY,
+        "no",
+    ),
     "no fsync": (cluster(appendfsync="no"), "appendfsync", NOTE, "everysec"),
     "writable replicas": (cluster(is_read_only=False), "replica-read-only", RISKY, "yes"),
     "Redis without a password": (

@@ -45,7 +45,7 @@ def test_base_inventory_of_the_cases_is_valid(tmp_path: Path) -> None:
 
 
 REDIS_KEYS = (
-    "databases, directives, maxmemory, maxmemory_policy, min_replicas_max_lag, "
+    "appendfsync, databases, directives, maxmemory, maxmemory_policy, min_replicas_max_lag, "
     "min_replicas_to_write, port, purposes, restart_grace_s"
 )
 TOP_KEYS = (

@@ -124,6 +124,8 @@ class FakeNode(Node):
                 return [
                     f"redis redis {UNITS[one.process]}" for one in servers if one.pid == int(pid)
                 ]
+            case ["systemctl", "cat", _]:
+                return []  # its units have no `ExecStop`
             case ["systemctl", "show", "--property=MainPID", *_, unit]:
                 return [str(one.pid) for one in machine.servers() if UNITS[one.process] == unit]
         raise Unknown(f"{self.name}: {' '.join(words)}")

@@ -1,0 +1,50 @@
+"""The template variables of Redis's unit."""
+
+import re
+from collections.abc import Mapping
+from pathlib import PurePosixPath
+
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles.redis import DROP_IN, NAME
+
+UNIT = "unit"
+"""The fact with the text of Redis's unit and of all its drop-ins."""
+DROP_IN_HEADER = re.compile(r"^# /\S+\.d/(\S+\.conf)$", re.MULTILINE)
+"""`systemctl cat` prints this line before each drop-in."""
+
+
+def facts(environment: Environment, node: Node) -> dict[str, str | None]:
+    """Return the unit of a machine's Redis, if the hand-over adds a command to its stop."""
+    if not (node.is_machine and environment.topology.sentinel.handover):
+        return {}
+    unit = node.processes.named(NAME).unit
+    # There is no unit before Redis is installed.
+    return {UNIT: node.run("systemctl", "cat", unit, sudo=True, check=False).stdout}
+
+
+def variables(
+    environment: Environment, node: Node, files: Mapping[str, str | None]
+) -> Mapping[str, object]:
+    """Return the unit's own stop commands, and the names of the append-only files."""
+    del node
+    # systemd reads quotes as Redis does, but it expands specifiers and variables.
+    names = " ".join(environment.topology.redis.aof_names).replace("%", "%%").replace("$", "$$")
+    return {"stop_commands": stop_commands(files.get(UNIT) or ""), "aof_names": names}
+
+
+def stop_commands(unit: str) -> list[str]:
+    """Return the values of `ExecStop` that systemd has read when it comes to our drop-in.
+
+    Args:
+        unit: the output of `systemctl cat`. systemd reads drop-ins in the order of their names.
+    """
+    own_name = PurePosixPath(DROP_IN).name
+    starts = (header.start() for header in DROP_IN_HEADER.finditer(unit) if header[1] >= own_name)
+    earlier = unit[: next(starts, len(unit))]
+    text = re.sub(r"^[ \t]*[#;].*\n", "", earlier, flags=re.MULTILINE).replace("\\\n", " ")
+    commands: list[str] = []
+    for key, _, value in (line.partition("=") for line in text.splitlines()):
+        if key.strip() == "ExecStop":  # an empty value clears the list
+            commands = [*commands, value.strip()] if value.strip() else []
+    return commands

@@ -1,0 +1,53 @@
+"""`redis.appendfsync` on own and on adopted servers."""
+
+from dataclasses import replace
+
+import pytest
+
+from redis_ha.operations.status import read_status
+from redis_ha.roles import redis
+from tests.unit.procedures import sets
+
+
+def values(fake):
+    return {fake.redis(name).settings["appendfsync"] for name in fake.world.machines}
+
+
+def change(fake, **keys):
+    fake.change(replace(fake.topology.redis, **keys))
+
+
+def test_key_is_applied_without_a_restart_and_a_difference_is_drift(fake):
+    change(fake, appendfsync="always")
+    assert "appendfsync" in read_status(fake.environment).drift[0]
+    fake.provision()
+    assert (values(fake), fake.restarts()) == ({"always"}, [])
+    assert read_status(fake.environment).drift == []
+    change(fake, appendfsync=None)
+    fake.provision()
+    assert values(fake) == {"everysec"}
+
+
+def adopt(empty, value):
+    fake = sets.foreign(empty)
+    for name in fake.world.machines:
+        fake.redis(name).settings.update(appendonly="yes", appendfsync=value)
+    sets.adopt(fake)
+    return fake
+
+
+@pytest.mark.parametrize(
+    ("value", "key", "directive"), [("always", "always", None), ("no", None, "no")]
+)
+def test_adoption_keeps_the_value(empty, value, key, directive):
+    settings = adopt(empty, value).topology.redis
+    assert (settings.appendfsync, settings.directives.get("appendfsync")) == (key, directive)
+
+
+@pytest.mark.parametrize("directives", [{"appendfsync": "no"}, {"appendonly": "no"}])
+def test_directive_of_an_adopted_server_must_not_contradict_the_key(empty, directives):
+    fake = adopt(empty, "no")
+    change(fake, directives=directives)
+    assert [*redis.contradictions(fake.topology)] == []
+    change(fake, appendfsync="always")
+    assert len([*redis.contradictions(fake.topology)]) == 1
