@@ -60,7 +60,8 @@ class Writer:
         except MasterNotFoundError:
             outcome, error = "failed", "no master"
         except redis.ResponseError as reply:
-            outcome, error = "failed", str(reply)
+            code = getattr(reply, "status_code", None)  # redis-py removes it from the text
+            outcome, error = "failed", f"{code} {reply}" if code else str(reply)
         except (redis.RedisError, OSError) as failure:
             outcome, error = "indeterminate", type(failure).__name__
         ended_s = time.monotonic()

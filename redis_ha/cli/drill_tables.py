@@ -33,9 +33,10 @@ def round_line(result: Round) -> str:
     if result.predicted_s is not None:
         outlier = f"; outlier: {_late_phase(result)}" if result.late_phase else ""
         recovery += f" (predicted {result.predicted_s:.2f} s{outlier})"
+    declined = f"; {phrases.declined_text(result)}" if result.declined else ""
     return (
-        f"{master}: {recovery}, {phrases.lost_text(result.writes)}: "
-        f"{result.verdict}{problems}{phrases.switchovers(result)}{phrases.web_text(result)}"
+        f"{master}: {recovery}, {phrases.lost_text(result.writes)}: {result.verdict}{problems}"
+        f"{declined}{phrases.switchovers(result)}{phrases.web_text(result)}"
     )
 
 
@@ -61,7 +62,7 @@ def show_drill(drill: Drill, *, verbose: bool) -> None:
 
 
 def drill_notes(drill: Drill) -> Iterator[str]:
-    """Yield the masters and problems of a single round, and the losses of other clients."""
+    """Yield the masters and problems of a single round, refused writes, and other losses."""
     from redis_ha.report.model import client_figures
 
     if len(drill.rounds) == 1:  # several rounds have printed a line each
@@ -69,8 +70,13 @@ def drill_notes(drill: Drill) -> Iterator[str]:
         predicted = result.predicted_s and f"; the settings predict {result.predicted_s:.2f} s"
         masters = phrases.masters_text(result)
         yield f"master: {masters}{predicted or ''}{phrases.switchovers(result)}"
+        if result.declined:
+            yield phrases.declined_text(result)
         yield from result.problems
-    others = client_figures(drill)[1:]
+    figures = client_figures(drill)
+    if figures and (refusals := phrases.refusals_text(figures[0])):
+        yield f"refused writes of clients with WAIT: {refusals}"
+    others = figures[1:]
     if losses := [f"{one.kind} {one.total('lost')}" for one in others if one.total("lost")]:
         yield f"lost by other clients, which the verdict does not count: {', '.join(losses)}"
 
@@ -139,7 +145,7 @@ def clients(drill: Drill) -> Table:
     }
     return table(
         "Clients (times are medians)",
-        ("client", *times.values(), ">acknowledged", ">errors", ">lost"),
+        ("client", *times.values(), ">acknowledged", ">errors", ">lost", "refused"),
         (
             (
                 client.kind,
@@ -147,6 +153,7 @@ def clients(drill: Drill) -> Table:
                 client.total("acknowledged"),
                 client.errors,
                 client.total("lost"),
+                phrases.refusals_text(client),
             )
             for client in client_figures(drill)
         ),

@@ -68,8 +68,7 @@ def _show(current: EnvironmentStatus) -> None:
         output.say(f"{line}; `{CMD} up` reverts it")
     for line in current.drift:
         output.say(f"{line}; `{CMD} provision` applies the inventory")
-    replaced = [data for data in current.replaced if not data.is_alarm]
-    for item in (*current.warnings, *current.differences, *replaced):
+    for item in (*current.warnings, *current.differences):
         output.say(str(item))
     if current.chains is not None:
         output.say(history.reach(current.chains))

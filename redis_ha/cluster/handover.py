@@ -4,23 +4,30 @@ import json
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 
+from redis_ha.cluster import logs
 from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.state import RedisState
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.guard.handover import STAY, Result
-from redis_ha.guard.heir import is_drilled
 from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted, is_own
+from redis_ha.version import Version
+
+DRILLED = {
+    "Redis": ((7, 0), (7, 2), (7, 4), (8, 0), (8, 6), (8, 8)),
+    "Valkey": ((9, 0), (9, 1)),
+}
+"""The versions that have passed the drills of the hand-over. The guard tries it on others too."""
+LOG_LINES = 200
 
 
-def is_active(environment: Environment, master: RedisState) -> bool:
-    """Say whether the inventory turns the hand-over on, and the guard does it with this server."""
-    is_on = bool(environment.topology.sentinel.handover)
-    return is_on and is_drilled(master.server or "", master.version or "")
+def is_drilled(version: Version) -> bool:
+    """Say whether the hand-over has been tested with a version of Redis or Valkey."""
+    product, numbers = version.series
+    return numbers in DRILLED.get(product, ())
 
 
 def as_on_nodes(environment: Environment) -> Environment:
@@ -30,11 +37,12 @@ def as_on_nodes(environment: Environment) -> Environment:
     results = run_each(environment.redis_nodes, identity.read).values()
     nodes = [one for one in results if isinstance(one, identity.Ownership)]
     is_new = is_own(environment.topology) and not any(one.has_servers for one in nodes)
-    is_on = is_new or any(_has_it(one.configs.get(guard.NAME)) for one in nodes)
+    is_on = is_new or any(is_configured(one.configs.get(guard.NAME)) for one in nodes)
     return environment.with_handover(is_on=is_on)
 
 
-def _has_it(guard_config: str | None) -> bool:
+def is_configured(guard_config: str | None) -> bool:
+    """Say whether the configuration file of a guard turns the hand-over on."""
     return "handover yes" in (guard_config or "").splitlines()
 
 
@@ -60,8 +68,19 @@ def _require_installed(node: Node) -> None:
     """Check that the node has the hand-over: the inventory may be ahead of it."""
     paths = (node.processes.named(guard.NAME).config, guard.PROGRAM, f"{guard.PACKAGE}/handover.py")
     texts = node.read(*map(node.path, paths))
-    if not all(texts.values()) or not _has_it(texts[node.path(paths[0])]):
+    if not all(texts.values()) or not is_configured(texts[node.path(paths[0])]):
         raise NotApplicable(f"{node.name} gets the hand-over with `{CMD} provision`")
+
+
+def declines(environment: Environment, node: Node) -> dict[str, str]:
+    """Return by time why the guard of a node has lately left crashes to the Sentinels."""
+    source = logs.LogSource(node, node.processes.named(guard.NAME))
+    try:
+        lines = logs.merge_logs([source], LOG_LINES)
+    except RedisHaError:  # the node is down
+        return {}
+    events = logs.read_events(environment, lines)
+    return {one.at: one.detail.partition(": ")[2] for one in events if one.event == "guard-leaves"}
 
 
 def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:

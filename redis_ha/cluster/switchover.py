@@ -184,7 +184,7 @@ def switch_over(
 def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
     """Let the master's guard do it if it can; otherwise a Sentinel."""
     old, declined = before.masters[0], None
-    if handover.is_active(environment, old):
+    if environment.topology.sentinel.handover:
         try:
             return _switch_by_guard(environment, before, new)
         except NotApplicable as reason:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from redis_ha import recover, roles
 from redis_ha import version as version_module
-from redis_ha.cluster import guards, health, processes, query, verdict
+from redis_ha.cluster import guards, handover, health, processes, query, verdict
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.doctor import access, differences, firewall, host, rules, server_rules
@@ -226,6 +226,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
         findings["nodes"] = [
             *(check_files(texts) if texts and not missing else missing),
             *_process_findings(environment),
+            *_undrilled_versions(environment, snapshot),
             *server_rules.check_running(snapshot),
             *_role_findings(environment),
             *_automatic_restarts(environment),
@@ -263,6 +264,17 @@ def _process_findings(environment: Environment) -> list[Finding]:
         for process in processes.read_processes(environment)
         if process.problem
     ]
+
+
+def _undrilled_versions(environment: Environment, snapshot: Snapshot) -> Iterator[Finding]:
+    """Yield the versions of servers and Sentinels with which the hand-over is not tested."""
+    if not environment.topology.sentinel.handover:
+        return
+    versions = {*snapshot.versions.values(), *(one.server_version for one in snapshot.sentinels)}
+    for name in sorted(str(one) for one in versions if one and not handover.is_drilled(one)):
+        better = f"test it with `{CMD} failover kill`, which says if the guard declines"
+        why = "no drill has passed with this version; if the hand-over fails, Sentinel takes over"
+        yield Finding("sentinel.handover", Severity.NOTE, f"on, with {name}", better, why)
 
 
 def _automatic_restarts(environment: Environment) -> Iterator[Finding]:

@@ -1,7 +1,7 @@
 """Turn the evidence of one injected fault into figures, problems and a verdict."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from redis_ha.drill import checks, external_clients, web_clients
@@ -37,7 +37,10 @@ class Analysis:
 
     @cached_property
     def predicted(self) -> Prediction | None:
-        return drill_expected.predict(self.evidence.strike, self.evidence.ping_s)
+        injection = self.evidence.strike
+        if self.evidence.declined:
+            injection = replace(injection, hands_over=False)
+        return drill_expected.predict(injection, self.evidence.ping_s)
 
     @cached_property
     def writes(self) -> list[Operation]:
@@ -116,6 +119,8 @@ SPLIT_VOTE = (
 )
 STOPS_S = 2.0
 """An isolated master may exceed max-lag by this: Redis counts the lag in whole seconds."""
+DEMOTES_S = 8.0
+"""After this time Sentinel demotes a former master, and closes the connections of its clients."""
 
 
 def problems_of(analysis: Analysis) -> Iterator[str]:
@@ -125,6 +130,7 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
         evidence.before, evidence.after, analysis.expected, evidence.strike.targets
     )
     yield from _write_problems(analysis)
+    yield from _stranded_clients(analysis)
     yield from _replica_problems(analysis)
     yield from _disk_problems(analysis)
     yield from _visitor_problems(analysis)
@@ -161,6 +167,23 @@ def _last_reply(analysis: Analysis) -> str:
     return f": {last.node} replied {last.error}" if last and last.refused and last.node else ""
 
 
+def _stranded_clients(analysis: Analysis) -> Iterator[str]:
+    """Yield the clients that stay connected to a former master, where Sentinel would release them.
+
+    Only third-party clients keep a connection after an error. One that stops for a reason of its
+    own gets no `READONLY`.
+    """
+    if not analysis.evidence.strike.guards_disconnect:
+        return
+    for kind in external_clients.EXTERNAL_KINDS:
+        seconds = checks.final_readonly_s(analysis.history.writes(kind))
+        if seconds > DEMOTES_S:
+            yield (
+                f"{kind} never wrote again: it got {checks.READONLY} for {seconds:.0f} s, and "
+                "Sentinel alone would have closed its connection"
+            )
+
+
 def _replica_problems(analysis: Analysis) -> Iterator[str]:
     """Yield which writes nodes lack: those of the master, or all acknowledged ones without one."""
     evidence = analysis.evidence
@@ -177,8 +200,8 @@ def _replica_problems(analysis: Analysis) -> Iterator[str]:
 
 def _disk_problems(analysis: Analysis) -> Iterator[str]:
     """Explain losses after a total power outage: the writes were not on disk yet."""
-    evidence = analysis.evidence
-    if not (evidence.strike.is_total_outage and evidence.strike.loses_cache):
+    evidence, injection = analysis.evidence, analysis.evidence.strike
+    if injection.syncs_always or not (injection.is_total_outage and injection.loses_cache):
         return
     writes = analysis.history.writes(CONFIRMED)
     if losses := checks.lost_writes(writes, analysis.surviving.possible, evidence.fault_s):
@@ -247,6 +270,7 @@ def analyze(evidence: Evidence, history: History) -> Round:
         late_phase=predicted.late_phase(analysis.phases, rto_s) if predicted else None,
         elections=election_events(evidence.events, fault_s),
         by_handover=has_handed_over(evidence.events, fault_s),
+        declined=evidence.declined,
         phases=analysis.phases,
         writes=writes,
         clients={kind: _client_figures(analysis, kind) for kind in kinds},
@@ -292,6 +316,7 @@ def _client_figures(analysis: Analysis, kind: str) -> ClientFigures:
         first_write_s=analysis.first_write_s(kind),
         longest_gap_s=availability.longest_gap_s,
         longest_wait_s=availability.longest_wait_s,
+        refusals=checks.refusals(analysis.history.writes(kind)),
         pages=analysis.pages.get(kind),
         locks=analysis.locks if kind == web_clients.LOCK else None,
         edits=analysis.edits if kind == web_clients.EDITOR else None,

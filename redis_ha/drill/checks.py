@@ -174,6 +174,32 @@ def lost_writes(writes: Iterable[Operation], keys: Collection[str], since_s: flo
     return losses
 
 
+READONLY = "READONLY"
+"""The reply of a replica to a write."""
+
+
+def _error_code(write: Operation) -> str | None:
+    """Return the first word of the reply by which a server refused a write, None without one."""
+    code = (write.error or "").partition(" ")[0]
+    return code if write.refused and code.isalpha() and code.isupper() else None
+
+
+def refusals(writes: Iterable[Operation]) -> dict[str, int]:
+    """Count the refused writes by the first word of the reply."""
+    return dict(sorted(Counter(filter(None, map(_error_code, writes))).items()))
+
+
+def final_readonly_s(writes: Iterable[Operation]) -> float:
+    """Return for how long a client got `READONLY` after its last acknowledged write."""
+    times_s: list[float] = []
+    for write in sorted(writes, key=lambda write: write.ended_s):
+        if write.acknowledged:
+            times_s.clear()
+        elif _error_code(write) == READONLY:
+            times_s.append(write.ended_s)
+    return times_s[-1] - times_s[0] if times_s else 0.0
+
+
 @dataclass(frozen=True)
 class SplitBrain:
     """Writes that the old master acknowledged after the first write on the new one."""

@@ -90,6 +90,11 @@ class Injection:
     evidence of older versions."""
     hands_over: bool = False
     """The master's guard passes the role on after a crash, and in a switchover."""
+    guards_disconnect: bool = False
+    """A guard closes the connections of clients when it demotes a master; false in evidence of
+    older versions."""
+    syncs_always: bool = False
+    """The servers sync each write to disk before they reply (`appendfsync always`)."""
 
     @property
     def spared(self) -> tuple[str, ...]:
@@ -152,6 +157,8 @@ class Evidence:
     """Why the keys of a node could not be read, by node; missing in evidence of older versions."""
     stories: dict[str, EditedPage] = field(default_factory=dict)
     """The edited pages, by path, 30 s after the last edit."""
+    declined: str | None = None
+    """Why the guard of the master did not hand over; null if it did, or did not try."""
 
     __pydantic_config__ = ConfigDict(
         allow_inf_nan=False, use_attribute_docstrings=True, defer_build=True

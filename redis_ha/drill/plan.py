@@ -9,9 +9,7 @@ from os import cpu_count
 from pathlib import Path
 
 from redis_ha import faults
-from redis_ha.cluster import handover
 from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import web_clients
@@ -82,10 +80,9 @@ class DrillPlan:
             return topology.redis.min_replicas_to_write
         return self.min_replicas
 
-    def injection(self, target: Target, before: Snapshot | None = None) -> Injection:
-        """Return the record of one injection; without a state, as if no guard handed over."""
+    def injection(self, target: Target) -> Injection:
+        """Return the record of one injection."""
         topology = target.environment.topology
-        masters = before.masters if before and self.handover else []
         return Injection(
             master=target.master,
             targets=tuple(target.names),
@@ -110,7 +107,9 @@ class DrillPlan:
             loads=self.kind.restarts,
             reboot_s=topology.sentinel.reboot_ms / 1000,
             guards_ask=True,
-            hands_over=any(handover.is_active(target.environment, master) for master in masters),
+            hands_over=self.handover and bool(topology.sentinel.handover),
+            guards_disconnect=True,
+            syncs_always=topology.redis.syncs_always,
         )
 
     def settings(self, topology: Inventory) -> dict[str, FigureValue]:
@@ -124,6 +123,7 @@ class DrillPlan:
             "min_replicas_to_write": self.needed(topology),
             "min_replicas_max_lag": topology.redis.min_replicas_max_lag,
             **({"handover": self.handover} if topology.sentinel.handover else {}),
+            **({"appendfsync": "always"} if topology.redis.syncs_always else {}),
             **({"typo3_mode": topology.table(Typo3).mode} if self.has_site else {}),
             **({"site": self.site.url} if self.site else {}),
         }
@@ -236,7 +236,7 @@ def _fault_names(environment: Environment, names: str) -> list[str]:
     if names != ALL_FAULTS:
         return split_names(names)
     excluded = {LOSING_FAULTS, UPGRADES, RESTORES}
-    if loses_cache(environment.provider):
+    if loses_cache(environment.provider) and not environment.topology.redis.syncs_always:
         excluded.add(TOTAL_OUTAGES)
     return [name for name in faults.FAULTS if name not in excluded]
 

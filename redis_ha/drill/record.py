@@ -23,6 +23,9 @@ class ClientFigures(Writes):
     """The longest time between two acknowledged writes."""
     longest_wait_s: Seconds = None
     """The longest wait for a reply."""
+    refusals: dict[str, Count] | None = None
+    """Number of refused writes by the first word of the reply, such as `NOREPLICAS` and `READONLY`;
+    null in older records."""
     pages: Pages | None = None
     """Pages of the clients `php-…`, `typo3-…` and `site-page`; null for others."""
     locks: Locks | None = None
@@ -59,6 +62,9 @@ class Round:
     after twice the failover-timeout and up to 1 s more."""
     by_handover: bool = False
     """The guard of the old master has won the election, and no Sentinel."""
+    declined: str | None = None
+    """Why the guard of the old master did not hand over; null if it did, or did not try. The
+    prediction is then that for Sentinel."""
     phases: Phases = field(default_factory=Phases)
     """Time of each phase of the recovery; null for a phase that did not happen."""
     predicted_phases: Phases | None = None
@@ -130,7 +136,7 @@ class Drill:
     """Settings that influence a failover: `down_after_ms`, `failover_timeout_ms`, `quorum`,
     `sentinels`, `nodes`, `min_replicas_to_write`, `min_replicas_max_lag`; `typo3_mode`
     with users of the TYPO3 site; `site` with `--site`; `handover` if the inventory turns it on,
-    false with `--no-handover`."""
+    false with `--no-handover`; `appendfsync` if it is `always`."""
     comparison: bool = False
     """It ran with another `min-replicas-to-write` than that of the inventory: its verdict does not
     count."""

@@ -3,7 +3,7 @@
 import secrets
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from random import SystemRandom
@@ -199,7 +199,7 @@ def _timestamp() -> str:
 
 def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBegin) -> Round:
     """Inject the fault once, save the evidence and analyze it."""
-    environment, injection = target.environment, plan.injection(target, before)
+    environment, injection = target.environment, plan.injection(target)
     name = f"{plan.fault}-{secrets.token_hex(4)}"
     share = plan.load or drill_load.load_share(
         environment, environment.node(injection.master), injection.min_replicas
@@ -215,6 +215,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         external_clients=external_clients.external_clients(environment, plan.clients),
         site=plan.site,
     )
+    earlier_declines = _declines(environment, injection)
     with Timeline(environment) as timeline, load:
         monitor = RoundMonitor(f"{plan.fault} {plan.spec}", injection.master, timeline, load)
         on_begin(monitor)
@@ -224,6 +225,14 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
     monitor.set_stage("reading the keys of every node")
     remaining = find_remaining(environment, after, load)
     edited_pages = read_edits(environment, load, monitor.set_stage)
+    declines = [
+        *(one.timing.declined for one in times.switchovers if one.timing.declined),
+        *(
+            why
+            for at, why in _declines(environment, injection).items()
+            if at not in earlier_declines
+        ),
+    ]
     recorded = Evidence(
         name=name,
         strike=injection,
@@ -236,9 +245,17 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         load_share=share,
         stories=edited_pages,
         sessions=web.session_handler(environment) if web_loads else None,
+        declined=declines[0] if declines else None,
     )
     archive.save_packed(plan.histories / recorded.file, evidence.to_bytes(recorded))
     return analyze(recorded, load.history)
+
+
+def _declines(environment: Environment, injection: Injection) -> dict[str, str]:
+    """Return by time why the master's guard has left crashes to the Sentinels."""
+    if not injection.hands_over:
+        return {}
+    return handover.declines(environment, environment.node(injection.master))
 
 
 @dataclass(frozen=True)
@@ -259,7 +276,7 @@ def _inject(
     load.wait_warm()
     pause_until(now_s() + RANDOM.uniform(0, PING_S))
     ping_s = timeline.ping_s()
-    injection = plan.injection(target)  # waits for the Sentinels, in case the guard declines
+    injection = replace(plan.injection(target), hands_over=False)  # the guard may decline
     with (
         switchover.record_switchovers() as switchovers,
         faults.inject(plan.fault, target) as fault_s,

@@ -11,6 +11,7 @@ from redis_ha.backup import history
 from redis_ha.cluster import (
     existing,
     guards,
+    handover_obstacles,
     health,
     maintenance,
     persist,
@@ -129,7 +130,9 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
         deletions = pool.submit(persist.deletion_notes, environment, snapshot)
         drift = observed.runtime_drift(environment, snapshot)
         others = process_states.result()
-        found = _verdict(environment, guarded.result(), others)
+        connected = _wait_for_guards(environment, guarded.result(), _running_guards(others))
+        found = verdict.judge(connected, _running_guards(others))
+        no_handover = pool.submit(handover_obstacles.read_obstacles, environment, connected)
         diagnoses = [
             # The nodes have the names of replaced data, and know an acknowledgement at once.
             *(problem for problem in found.problems if problem.kind != guards.REPLACED_DATA),
@@ -148,19 +151,22 @@ def status_of(environment: Environment, read_snapshot: Callable[[], Snapshot]) -
             is_up=not environment.dead,
             replaced=replaced.result(),
             chains=chains.result(),
-            warnings=found.warnings,
+            warnings=[*found.warnings, *no_handover.result()],
         )
 
 
-def _verdict(
-    environment: Environment, guarded: GuardedSet, states: Sequence[ProcessState]
-) -> verdict.Verdict:
-    """Return the verdict when all guards that run have had the time to connect."""
-    running = {state.node for state in states if (state.role, state.state) == (GUARD, RUNNING)}
+def _running_guards(states: Sequence[ProcessState]) -> set[str]:
+    return {state.node for state in states if (state.role, state.state) == (GUARD, RUNNING)}
+
+
+def _wait_for_guards(
+    environment: Environment, guarded: GuardedSet, running: set[str]
+) -> GuardedSet:
+    """Return the set when all guards that run have had the time to connect."""
     if running.intersection(guarded.unguarded):
         guarded = poll(
             partial(guards.read_guarded, environment, guarded.snapshot),
             accept=lambda guarded: running.isdisjoint(guarded.unguarded),
             timeout_s=REPORT_S,
         )
-    return verdict.judge(guarded, running)
+    return guarded

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+from redis_ha.cluster import handover_obstacles
 from redis_ha.cluster.client import redis_client, send
 from redis_ha.errors import NotApplicable, ServerRefused, Unreachable
 from redis_ha.guard import mark
@@ -27,7 +28,7 @@ RIGHTS = {
     "+replicaof": "REPLICAOF NO ONE",
 }
 """The rights of the guard on Redis, each with a command that needs it."""
-HANDOVER_RIGHTS = {"+client|pause": "CLIENT PAUSE 1 WRITE", "+client|unpause": "CLIENT UNPAUSE"}
+HANDOVER_RIGHTS = handover_obstacles.RIGHTS["redis"]
 VOTE_RIGHT = "+sentinel|is-master-down-by-addr"
 SENTINEL_RIGHTS = (
     "+client|setname +sentinel|get-master-addr-by-name +sentinel|master +sentinel|replicas "

@@ -237,6 +237,9 @@ class Recheck:
         recorded, today = (
             drill.as_json()["rounds"][number] for drill in (self.recorded, self.today)
         )
+        for kind, figures in recorded["clients"].items():
+            if figures["refusals"] is None and kind in today["clients"]:  # an older record
+                today["clients"][kind]["refusals"] = None
         return [key for key, value in today.items() if value != recorded[key]]
 
 

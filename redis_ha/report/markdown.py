@@ -76,12 +76,23 @@ def _drill(drill: Drill, title: str) -> str:
     summary += f", {phrases.recovery_text(drill)}, {phrases.count_of(drill.lost, 'write')} lost"
     parts = [_text(drill.reason)] if drill.reason else []
     parts.append(_table(ROUND, map(_round, range(1, len(drill.rounds) + 1), drill.rounds)))
+    parts += map(_text, _notes(drill))
     for table in model.web_tables(drill):
         headings = [heading.removeprefix(">") for heading in table.headings]
         parts.append(_table(headings, (map(_text, row) for row in table.rows)))
     is_open = drill.kind not in ("valid", "comparison")
     text = "\n\n".join(parts)
     return _details(f"{summary}{phrases.unknown_text(drill.unknown)}", text, is_open=is_open)
+
+
+def _notes(drill: Drill) -> Iterator[str]:
+    """Yield why guards did not hand over, and the errors that each kind of client got."""
+    for number, result in enumerate(drill.rounds, 1):
+        if result.declined:
+            yield f"In round {number} {phrases.declined_text(result)}."
+    texts = {client.kind: phrases.refusals_text(client) for client in model.client_figures(drill)}
+    if refusals := "; ".join(f"{kind} {text}" for kind, text in texts.items() if text):
+        yield f"Refused writes: {refusals}."
 
 
 def _details(summary: str, text: str, *, is_open: bool = False) -> str:

@@ -125,6 +125,13 @@ class Figures:
         """Return the number of writes that were refused, not answered or not confirmed."""
         return self.total("failed") + self.total("indeterminate")
 
+    def refusals(self, code: str) -> int | None:
+        """Return the number of writes that got this error; None if a record did not count them."""
+        counts = [
+            result.refusals.get(code, 0) for result in self.rounds if result.refusals is not None
+        ]
+        return sum(counts) if len(counts) == len(self.rounds) else None
+
     @property
     def unrecovered(self) -> int:
         """Return the number of rounds in which the client never wrote again."""

@@ -36,6 +36,8 @@ IMPLIED = ("typo3-now", "typo3-backend", SITE_PAGE)
 """Kinds that run with another kind or with `--site`, and are no value of `--clients`."""
 COMPARED = ("client", "longest gap, median", "errors", "acknowledged", "lost")
 """Headings of the comparison of clients."""
+REFUSALS = ("NOREPLICAS", "READONLY")
+"""The errors that clients may get from a change of master."""
 VISITORS = {
     "requests": "pages",
     "errors": "HTTP errors",
@@ -79,9 +81,9 @@ def with_unit(value: float | None) -> str:
     return NONE if value is None else f"{value:.2f} s"
 
 
-def number_of(value: int) -> str:
+def number_of(value: int | None) -> str:
     """Return a number with thousands separators."""
-    return f"{value:,}"
+    return NONE if value is None else f"{value:,}"
 
 
 def count_of(number: int, noun: str) -> str:
@@ -196,6 +198,17 @@ def slow_phase(key: str, elections: int) -> str:
     """
     phase = PHASES.get(key, PHASES.get(f"{key}_s", key))
     return f"{phase}, {elections} elections" if elections > 1 else phase
+
+
+def declined_text(result: Round) -> str:
+    """Return why the guard did not hand over; nothing if it did, or did not try."""
+    return f"the guard did not hand over: {result.declined}" if result.declined else ""
+
+
+def refusals_text(client: Figures) -> str:
+    """Return how often a client got each of `REFUSALS`; nothing if it got none."""
+    counts = {code: client.refusals(code) for code in REFUSALS}
+    return ", ".join(f"{count:,} {code}" for code, count in counts.items() if count)
 
 
 def switchovers(result: Round) -> str:

@@ -129,7 +129,8 @@ def test_writes_resume_after_an_outage_of_all_nodes_and_none_is_lost(
 ) -> None:
     drill = run_round(environment, save_record, fault, light_load)
     (round_,) = drill.rounds
-    if round_.writes.lost and fault == "cold-start" and loses_cache(environment.provider):
+    may_lose = loses_cache(environment.provider) and not environment.topology.redis.syncs_always
+    if round_.writes.lost and fault == "cold-start" and may_lose:
         assert_lost_only_unsynced_writes(drill)
     else:
         assert (round_.writes.lost, round_.problems, drill.verdict) == (0, (), "valid")
@@ -381,6 +382,29 @@ def test_the_guard_hands_over_and_no_write_is_lost(
     if fault == "switchover":
         assert {figures.lost for figures in round_.clients.values()} == {0}
     time_limit(round_.rto_s, limit_s)  # on a busy machine the guard may leave it to Sentinel
+
+
+@pytest.mark.timeout(300)
+def test_a_drill_says_why_the_guard_has_declined(
+    with_handover: Environment, save_record: SaveRecord, light_load: float
+) -> None:
+    master = with_handover.node(str(wait.wait_settled(with_handover).master))
+    with turned_off(with_handover, master):
+        drill = run_round(with_handover, save_record, "kill", light_load, handover=True)
+    (round_,) = drill.rounds
+    assert "turned the hand-over off" in str(round_.declined)
+    assert round_.predicted_s > with_handover.topology.sentinel.down_after_s
+
+
+@pytest.mark.night
+@pytest.mark.timeout(300)
+def test_a_client_that_keeps_its_connection_writes_again_after_a_hang(
+    environment: Environment, light_load: float
+) -> None:
+    plan = DrillPlan("hang", report.HISTORIES, load=light_load, clients=("ioredis",))
+    (round_,) = run.run_drill(environment, plan, print_round).rounds
+    assert round_.problems == ()
+    assert round_.clients["ioredis"].first_write_s is not None
 
 
 @pytest.mark.only_on("local", reason="on machines, systemd creates the guard's folder")

@@ -151,3 +151,10 @@ def test_all_faults_are_listed() -> None:
     from redis_ha.faults import FAULTS
 
     assert [row[0] for row in text(drill_tables.catalogue())[2:]] == list(FAULTS)
+
+
+def test_refused_writes_are_summed_over_the_rounds() -> None:
+    client = replace(figures(), refusals={"NOREPLICAS": 4, "OOM": 9})
+    result = drill(*[drill_round(clients={"sentinel": client})] * 2)
+    assert text(drill_tables.clients(result))[3][-2:] == ["8", "NOREPLICAS"]
+    assert "refused writes of clients with WAIT: 8 NOREPLICAS" in drill_tables.drill_notes(result)

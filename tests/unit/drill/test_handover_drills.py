@@ -4,9 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha.cli import drill_tables
+from redis_ha.drill.analysis import analyze
 from redis_ha.drill.expected import Expected, expected_result, predict
+from redis_ha.drill.history import History
 from redis_ha.drill.timeline import Event, has_handed_over, phase_times
-from tests.unit.saved_round import INJECTION
+from redis_ha.report import markdown
+from tests.unit.builders import drill
+from tests.unit.saved_round import INJECTION, failover_evidence, operations
 
 HANDOVER = [
     Event(10.01, "redis1:26379", "+vote-for-leader", "guard-12ab 5"),
@@ -52,3 +57,14 @@ def test_votes_alone_are_no_handover():
     assert not has_handed_over(HANDOVER, 11)
     assert not has_handed_over(HANDOVER[:1], 10)
     assert not has_handed_over([*HANDOVER, *SENTINEL], 10)
+
+
+def test_declined_handover_has_its_reason_and_the_prediction_for_sentinel():
+    injection = replace(INJECTION, hands_over=True)
+    evidence = failover_evidence(strike=injection, declined="too few Sentinels answer")
+    result = analyze(evidence, History(operations()))
+    assert result.predicted_s == pytest.approx(predicted_s(), abs=0.1)
+    line = "the guard did not hand over: too few Sentinels answer"
+    assert line in drill_tables.drill_notes(drill(result))
+    assert line in drill_tables.round_line(result)
+    assert line in markdown.render([drill(result)])

@@ -253,3 +253,52 @@ def test_problems_of_typo3_site(
     evidence: Evidence, more: list[Operation], expected: list[str]
 ) -> None:
     assert problems(evidence, [*operations(), *more]) == expected
+
+
+READONLY = "READONLY You can't write against a read only replica."
+DISCONNECTING = failover_evidence(strike=replace(INJECTION, guards_disconnect=True))
+
+
+def failing(client: str, error: str, seconds: int = 11) -> list[Operation]:
+    """Return a failed write for each second after the fault has healed."""
+    failed = (
+        operation(HEALED_S + at_s, "redis1", Outcome.FAILED, client=client)
+        for at_s in range(seconds)
+    )
+    return [replace(write, error=error) for write in failed]
+
+
+def test_client_that_stays_on_the_former_master_is_a_problem() -> None:
+    history = [*operations(), *failing("ioredis-1", READONLY)]
+    (problem,) = problems(DISCONNECTING, history)
+    assert problem.startswith("ioredis never wrote again: it got READONLY for 10 s")
+    assert problems(failover_evidence(), history) == [], "older evidence keeps its verdict"
+
+
+@pytest.mark.parametrize(
+    "writes",
+    [
+        failing("naive-1", READONLY),
+        failing("ioredis-detector-1", "Connection is closed."),
+        failing("ioredis-1", READONLY, seconds=3),
+        [*failing("ioredis-1", READONLY), operation(HEALED_S + 12, "redis2", client="ioredis-1")],
+    ],
+    ids=["asks no Sentinel", "stops by itself", "Sentinel takes longer", "writes again"],
+)
+def test_client_that_sentinel_would_not_help_is_no_problem(writes: list[Operation]) -> None:
+    assert problems(DISCONNECTING, [*operations(), *writes]) == []
+
+
+def test_refused_writes_are_counted_by_their_reply() -> None:
+    replies = (READONLY, "NOREPLICAS Not enough good replicas to write.", READONLY, NO_MASTER)
+    history = History([*operations(), *(refused(102.0, reply) for reply in replies)])
+    result = analysis.analyze(failover_evidence(), history)
+    assert result.clients["sentinel"].refusals == {"NOREPLICAS": 1, "READONLY": 2}
+
+
+def test_power_cut_explains_no_loss_with_appendfsync_always() -> None:
+    evidence, spoil, explanation = WRONG["no disk had them"]
+    synced = replace(evidence, strike=replace(DARK, syncs_always=True))
+    result = analysis.analyze(synced, History(spoil(operations())))
+    assert explanation not in result.problems
+    assert (result.writes.lost > 0, result.verdict) == (True, "invalid")

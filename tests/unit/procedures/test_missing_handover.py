@@ -10,8 +10,7 @@ from tests.unit.procedures.sets import KEYS
 
 
 @pytest.mark.parametrize("has_program", [True, False])
-def test_node_without_the_handover_leaves_it_to_sentinel(fake, monkeypatch, has_program):
-    monkeypatch.setattr(handover, "is_drilled", lambda *_: True)
+def test_node_without_the_handover_leaves_it_to_sentinel(fake, has_program):
     fake.change(replace(fake.topology.sentinel, handover=True))
     if not has_program:
         fake.machine("redis1").files[guard.CONFIG] += b"handover yes\n"
