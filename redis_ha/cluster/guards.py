@@ -15,7 +15,7 @@ from redis_ha.cluster.redis_replies import key_count
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import Diagnosis
-from redis_ha.guard import mark, rules
+from redis_ha.guard import compare, mark, rules
 from redis_ha.guard.disk import ALARM
 from redis_ha.guard.survey import REPORTS
 from redis_ha.guard.view import Report, Sentinel, Server, View
@@ -72,13 +72,13 @@ class GuardedSet:
     @property
     def successor(self) -> str | None:
         """Return the node that takes over by itself."""
-        best = rules.successor(self.view)
+        best = compare.successor(self.view)
         return next((name for name, server in self.servers.items() if server is best), None)
 
     @property
     def newest(self) -> str | None:
         """Return the node with all confirmed writes, even if it may not become master."""
-        backed = (name for name, one in self.servers.items() if rules.is_backed(self.view, one))
+        backed = (name for name, one in self.servers.items() if compare.is_backed(self.view, one))
         return self.successor or next(backed, None)
 
     @property
@@ -102,7 +102,8 @@ class GuardedSet:
         server = self.servers[name]
         (info,) = (state.info for state in self.snapshot.nodes if state.name == name)
         age = f" of {utc(server.mark.time_ms / 1000)}" if server.mark else ""
-        loss = f", and has lost data of {utc(server.note.time_ms / 1000)}" if server.note else ""
+        lost = server.lost_mark
+        loss = f", and has lost data of {utc(lost.time_ms / 1000)}" if lost else ""
         return f"{name} has {key_count(info, 'keys')} keys{age}{loss}"
 
     @property

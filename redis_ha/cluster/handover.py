@@ -8,7 +8,8 @@ from redis_ha.cluster import logs
 from redis_ha.cluster.client import redis_client
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.guard.handover import STAY, Result
+from redis_ha.guard.disk import STAY
+from redis_ha.guard.handover import Result
 from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD

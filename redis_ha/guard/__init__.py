@@ -1,5 +1,17 @@
 """The guard: the service that decides whether the Redis of its node may copy or take over.
 
+docs/design.md explains the rules and the words: mark, term, tail, note, intact, backed, held.
+
+    loop                      look, decide, act
+    survey, view              what a guard sees
+    rules, compare, terms, risk, heir
+                              what it decides; these are pure functions
+    server, election, handover, priority
+                              what it does
+    reporter, memory, mark    what it knows about the data of its own server
+    system, connection, stream, disk, replaced, history, watchdog
+                              the machine
+
 Nodes get a copy of this package and run it with their own Python. So it needs only the standard
 library of Python 3.9, and its imports are relative.
 """

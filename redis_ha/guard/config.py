@@ -48,8 +48,13 @@ class Config(NamedTuple):
 
     @classmethod
     def read(cls, path: Path) -> Config:
-        """Read a file with a name and a value in each line."""
-        lines = (line.partition(" ") for line in path.read_text(encoding="utf-8").split("\n"))
+        """Read a file."""
+        return cls.parse(path.read_text(encoding="utf-8"))._replace(path=path)
+
+    @classmethod
+    def parse(cls, text: str) -> Config:
+        """Read a text with a name and a value in each line."""
+        lines = (line.partition(" ") for line in text.split("\n"))
         values = {name: value for name, _, value in lines}
         return cls(
             address=values["address"],
@@ -68,5 +73,4 @@ class Config(NamedTuple):
             state=Path(values["state"]),
             hands_over=values.get("handover") == "yes",
             history_hours=int(values.get("history_hours", 0)),
-            path=path,
         )

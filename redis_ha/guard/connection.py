@@ -2,120 +2,138 @@
 
 from __future__ import annotations
 
-import select
 import socket
-from collections.abc import Sequence
-from functools import lru_cache
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any
 
 from .config import Config, Login
-from .view import NAME
-
-if TYPE_CHECKING:
-    import ssl
+from .stream import Command, Refused, Stream
+from .system import System
+from .view import PEER
 
 TIMEOUT_S = 1.0
-PEER = f"{NAME}-peer"
-Command = Sequence[object]
-
-
-class Refused(OSError):
-    """An error reply."""
+LONGEST_TIMEOUT_S = 3.0
+"""Between two signs of life for the watchdog, a guard waits for four replies at most."""
 
 
 class Connection:
-    """A connection that opens when it is needed, and again after an error."""
+    """A connection that opens when it is needed, and again after an error.
 
-    def __init__(self, config: Config, address: str, port: int, login: Login) -> None:
-        self.name = PEER
-        self._config, self._place, self._login = config, (address, port), login
-        self._kinds = [True] * bool(config.ca) + [False] * config.may_be_plain
-        self._open: tuple[socket.socket, BinaryIO] | None = None
+    Its methods raise `OSError` if the server does not answer.
+
+    Attributes:
+        name: its name in `CLIENT LIST`.
+        timeout_s: it grows after a timeout, and shrinks when replies are quick again.
+    """
+
+    def __init__(
+        self, config: Config, system: System, place: tuple[str, int], login: Login
+    ) -> None:
+        self.name, self.timeout_s = PEER, TIMEOUT_S
+        self._system, self._place, self._login = system, place, login
+        self._is_redis = place[1] == config.port
+        self._cas = [config.ca]
+        if config.ca and config.may_be_plain:
+            self._cas.append("")
+        self._stream: Stream | None = None
 
     def call(self, *command: object) -> Any:
-        """Return the reply to a command.
-
-        Raises:
-            OSError: the server does not answer, or refuses.
-        """
+        """Return the reply to a command, or raise `Refused`."""
         return checked(self.pipeline(command))[0]
 
     def pipeline(self, *commands: Command) -> list[Any]:
-        """Return the replies to commands. An error reply is returned as `Refused`.
-
-        Raises:
-            OSError: the server does not answer.
-        """
+        """Return the replies to commands. An error reply is returned as `Refused`."""
+        if self.wait_closed(0) or not self._stream:
+            self._connect()
         self.send(*commands)
         return self.receive(len(commands))
 
-    def send(self, *commands: Command) -> None:
-        """Send commands in one packet, without waiting for their replies."""
-        if self.wait_closed(0) or not self._open:
-            self._connect()
-        self.write(commands)
+    def batch(self, *commands: Command) -> list[Any]:
+        """Run commands on the connection that is open; return their replies, or raise `Refused`.
 
-    def write(self, commands: Sequence[Command]) -> None:
-        """Send them only on the connection that is open: a later failover closes it."""
-        try:
-            self._parts()[0].sendall(b"".join(map(_encode, commands)))
-        except OSError:
-            self.close()
-            raise
-
-    def transaction(self, *commands: Command) -> None:
-        """Run commands without others in between, and only on the connection that is open.
-
-        Raises:
-            OSError: it is closed, as after a promotion, or the server refuses.
+        Redis runs the commands of one packet without others in between. `MULTI` would not do:
+        Redis 7.0 and 7.2 refuse every command in it while they are full.
         """
-        self.write((("MULTI",), *commands, ("EXEC",)))
-        checked(checked(self.receive(len(commands) + 2))[-1])
+        self.send(*commands)
+        return checked(self.receive(len(commands)))
 
-    def receive(self, count: int) -> list[Any]:
-        """Return the next replies."""
+    def send(self, *commands: Command) -> None:
+        """Send commands in one packet, and only on the connection that is open.
+
+        Every promotion closes the connections of a server. So a decision from before it fails here.
+        """
         try:
-            return [_read(self._parts()[1]) for _ in range(count)]
+            self._open_stream().send(commands)
         except OSError:
             self.close()
             raise
+
+    def receive(self, count: int, extra_s: float = 0) -> list[Any]:
+        """Return the next replies. `extra_s` is the time for which a command blocks."""
+        start_s = self._system.monotonic()
+        try:
+            replies = self._open_stream().receive(count, self.timeout_s + extra_s)
+        except OSError as error:
+            self._fail(error)
+            raise
+        self._set_timeout(3 * (self._system.monotonic() - start_s - extra_s))
+        return replies
 
     def wait_closed(self, timeout_s: float) -> bool:
         """Wait; return early if the server closes the connection, as Sentinel makes it do."""
-        if not select.select(self._open[:1] if self._open else [], [], [], timeout_s)[0]:
+        if not self._stream:
+            self._system.sleep(timeout_s)
+            return False
+        if not self._stream.wait_closed(timeout_s):
             return False
         self.close()
         return True
 
     def close(self) -> None:
         """Close it if it is open. Its name may not be true for the next server process."""
-        for part in self._open or ():
-            part.close()
-        self._open, self.name = None, PEER
+        if self._stream:
+            self._stream.close()
+        self._stream, self.name = None, PEER
 
-    def _parts(self) -> tuple[socket.socket, BinaryIO]:
-        if not self._open:
+    def _open_stream(self) -> Stream:
+        if not self._stream:
             raise ConnectionError("the connection is closed")
-        return self._open
+        return self._stream
+
+    def _set_timeout(self, timeout_s: float) -> None:
+        self.timeout_s = min(max(TIMEOUT_S, timeout_s), LONGEST_TIMEOUT_S)
+
+    def _fail(self, error: OSError) -> None:
+        self.close()
+        if isinstance(error, socket.timeout):
+            self._set_timeout(2 * self.timeout_s)
 
     def _connect(self) -> None:
-        """While TLS is turned on or off, a failure makes the next attempt use the other kind."""
         user, password = self._login
+        commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
+        if self._is_redis:  # `maxmemory-clients` must not close it
+            commands.append(("CLIENT", "NO-EVICT", "on"))
         try:
-            plain = socket.create_connection(self._place, TIMEOUT_S)
-            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            stream = _encrypt(plain, self._config.ca) if self._kinds[0] else plain
-            self._open = stream, stream.makefile("rb")
-            commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
-            if self._place[1] == self._config.port:  # `maxmemory-clients` must not close it
-                commands.append(("CLIENT", "NO-EVICT", "on"))
-            self.write(commands)
-            checked(self.receive(len(commands))[:1])
-        except OSError:
-            self.close()
-            self._kinds.reverse()
+            self._stream = self._system.connect(self._place, self._cas[0], self.timeout_s)
+            self._stream.send(commands)
+            checked(self._stream.receive(len(commands), self.timeout_s)[:1])
+        except OSError as error:
+            self._fail(error)
+            self._cas.reverse()  # while TLS is turned on or off, the next attempt is the other kind
             raise
+
+
+def exchange(commands: Mapping[Connection, Sequence[Command]]) -> dict[Connection, list[Any]]:
+    """Send commands to all at the same time; return the replies of those that refuse none."""
+    for connection, its_commands in commands.items():
+        with suppress(OSError):
+            connection.send(*its_commands)
+    replies = {}
+    for connection, its_commands in commands.items():
+        with suppress(OSError):
+            replies[connection] = checked(connection.receive(len(its_commands)))
+    return replies
 
 
 def checked(replies: list[Any]) -> list[Any]:
@@ -129,42 +147,3 @@ def checked(replies: list[Any]) -> list[Any]:
 def pairs(reply: Sequence[str]) -> dict[str, str]:
     """Return the names and values that alternate in a reply."""
     return dict(zip(reply[::2], reply[1::2]))
-
-
-def _encrypt(plain: socket.socket, ca: str) -> socket.socket:
-    with plain:
-        return _context(Path(ca).read_text(encoding="ascii")).wrap_socket(plain)
-
-
-@lru_cache(maxsize=1)
-def _context(trusted: str) -> ssl.SSLContext:
-    import ssl  # needs 5 MB
-
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False  # like the servers among each other
-    context.load_verify_locations(cadata=trusted)
-    return context
-
-
-def _encode(command: Command) -> bytes:
-    words = [str(word).encode(errors="surrogateescape") for word in command]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-
-def _read(stream: BinaryIO) -> Any:
-    line = stream.readline()
-    kind, text = line[:1], line[1:-2].decode(errors="replace")
-    if not line.endswith(b"\r\n") or kind not in b"+-:$*":
-        raise ConnectionError("the server has closed the connection")
-    if kind == b"-":
-        return Refused(text)
-    if kind in b"+:":
-        return text
-    if text == "-1":
-        return None
-    if kind == b"*":
-        return [_read(stream) for _ in range(int(text))]
-    data = stream.read(int(text) + 2)
-    if len(data) < int(text) + 2:
-        raise ConnectionError("the server has closed the connection")
-    return data[:-2].decode(errors="surrogateescape")

@@ -1,4 +1,4 @@
-"""The files of a guard, and what it reads and keeps of the files of Redis."""
+"""The files of a guard, and what it reads in the files of Redis."""
 
 from __future__ import annotations
 
@@ -7,25 +7,70 @@ import os
 import re
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from pathlib import Path
 
-from .mark import CODE, Mark, Tail, tail_after
+from .mark import CODE, Mark
 
-NOTE, CHOSEN, NEVER, REPLACED = "note", "chosen", "never", "replaced"
-"""The names in the guard's folder."""
+# The names in the guard's folder
+NOTE = "note"
+CHOSEN = "chosen"
+"""It exists if an operator has selected the data of this node."""
+EXCLUDED = "never"
+"""It exists if an operator has set `replica-priority` to 0."""
+MAINTENANCE = "maintenance"
+"""A folder with an empty file for each address in maintenance."""
+STAY = "stay"
+"""It has the `run_id` of a Redis that must not hand over."""
+REPLACED = "replaced"
+"""A folder with a record for each set of kept files."""
 ALARM = ".alarm"
 """The suffix of a record in `REPLACED` until an operator acknowledges it."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that tell where the data are."""
-KEPT_COUNT, KEPT_S = 3, 7 * 24 * 3600
 NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
 """Each server adds these lines to its file at other places."""
 MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(
     re.escape(MARK_BEGIN) + rb"\$\d+\r\n" + re.escape(f"{CODE}\r\n".encode()) % rb"([\w.-]+)"
 )
+ENTRY = re.compile(r"^file (\S+) seq (\d+) type ([bi])", re.MULTILINE)
+"""A line of the manifest: a base file, or a file with commands."""
 Settings = Mapping[str, str]
+
+
+class Disk:
+    """The guard's folder, and the data folder of its Redis."""
+
+    def __init__(self, state: Path) -> None:
+        self._state = state
+
+    def read(self, name: str) -> str | None:
+        """Return the text of a file in the guard's folder, None if it cannot be read."""
+        return read(self._state / name)
+
+    def write(self, name: str, text: str) -> None:
+        """Replace a file there."""
+        write(self._state / name, text)
+
+    def remove(self, name: str) -> None:
+        """Remove a file there, if it exists."""
+        (self._state / name).unlink(missing_ok=True)
+
+    def names(self, folder: str) -> list[str]:
+        """Return the names in a folder there."""
+        return [path.name for path in (self._state / folder).glob("*")]
+
+    def age_s(self, name: str) -> float:
+        """Return the time since a file there was written."""
+        return time.time() - (self._state / name).stat().st_mtime
+
+    def free_percent(self, settings: Settings) -> int:
+        """Return the share of the disk with the data that is free; -1 if it is unknown."""
+        return free_percent(settings["dir"])
+
+    def marks(self, settings: Settings) -> Iterator[tuple[Mark | None, int]]:
+        """Yield the marks in the append-only files, as `mark.tail_after` takes them."""
+        return _marks([path for path, _, kind in manifest(settings) if kind == "i"])
 
 
 def read(path: Path) -> str | None:
@@ -57,24 +102,14 @@ def free_percent(folder: str) -> int:
     return 100 * space.f_bavail // size if size else -1
 
 
-def measure_tail(settings: Settings, mark: Mark | None) -> Tail:
-    """Return the writes after a mark in the append-only file.
-
-    A rewrite moves the mark to the base file. Then there are at least the bytes since the rewrite.
-    """
-    if mark is None or settings["appendonly"] != "yes":
-        return Tail()
+def manifest(settings: Settings) -> list[tuple[Path, int, str]]:
+    """Return the append-only files that Redis would load, each with its number and type."""
     folder = Path(settings["dir"], settings["appenddirname"])
-    manifest = read(folder / f"{settings['appendfilename']}.manifest") or ""
-    names = re.findall(r"^file (\S+) seq \d+ type i", manifest, re.MULTILINE)
-    try:
-        return tail_after(mark, _marks([folder / name for name in names]))
-    except OSError:
-        return Tail()
+    entries = ENTRY.findall(read(folder / f"{settings['appendfilename']}.manifest") or "")
+    return [(folder / name, int(number), kind) for name, number, kind in entries]
 
 
 def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
-    """Yield the marks in these files as `tail_after` takes them."""
     size = 0
     for path in reversed(paths):
         if not (end := path.stat().st_size):
@@ -94,70 +129,3 @@ def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
 
 def _count_writes(data: mmap.mmap, begin: int, end: int) -> int:
     return end - begin - sum(map(len, NO_WRITE.findall(data, begin, end)))
-
-
-class Replaced:
-    """Data that copies have replaced. Each has a record with its path."""
-
-    def __init__(self, state: Path) -> None:
-        self._folder = state / REPLACED
-
-    def counts(self) -> tuple[int, int]:
-        """Return the number of data sets, and of those with an alarm."""
-        records = self._records()
-        return len(records), sum(map(_has_alarm, records))
-
-    def keep(self, settings: Settings, *, alarms: bool) -> Path | None:
-        """Give the files of Redis a second name; return it, None if there are no files."""
-        is_append_only = settings["appendonly"] == "yes"
-        source = Path(
-            settings["dir"], settings["appenddirname" if is_append_only else "dbfilename"]
-        )
-        if not source.exists():
-            return None
-        target = source.with_name(f"{source.name}.replaced-{time.strftime('%Y-%m-%d-%H%M%S')}")
-        if alarms:
-            write(self._folder / f"{target.name}{ALARM}", "")
-        write(self._folder / target.name, str(target))
-        if is_append_only:
-            target.mkdir(mode=0o700, exist_ok=True)
-        for file in _files(source):
-            with suppress(FileExistsError):
-                os.link(file, target / file.name if is_append_only else target)
-        return target
-
-    def prune(self) -> Iterator[Path]:
-        """Remove data without an alarm that are too old, too many or too large; yield them."""
-        size = 0
-        records = [record for record in self._records() if not _has_alarm(record)]
-        for number, record in enumerate(records):
-            path = Path(read(record) or "")
-            if path.name == record.name and path.exists():
-                size += sum(file.stat().st_size for file in _files(path))
-                space = os.statvfs(path)
-                is_recent = time.time() - record.stat().st_mtime < KEPT_S
-                if number < KEPT_COUNT and is_recent and size < space.f_bavail * space.f_frsize:
-                    continue
-                _remove(path)
-                yield path
-            record.unlink()
-
-    def _records(self) -> list[Path]:
-        """Return them, the newest first."""
-        records = (path for path in self._folder.glob("[!.]*") if path.suffix != ALARM)
-        return sorted(records, reverse=True)
-
-
-def _has_alarm(record: Path) -> bool:
-    return record.with_name(f"{record.name}{ALARM}").exists()
-
-
-def _files(path: Path) -> list[Path]:
-    return list(path.iterdir()) if path.is_dir() else [path]
-
-
-def _remove(path: Path) -> None:
-    for file in _files(path):
-        file.unlink()
-    if path.is_dir():
-        path.rmdir()

@@ -1,42 +1,44 @@
-"""The protocol of the Sentinels among each other: votes, and the news of another master."""
+"""The protocol of the Sentinels among each other: votes, and the announcement of a master."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from typing import Any
+from collections.abc import Iterable, Sequence
 
 from .config import Config
-from .connection import Command, Connection, Refused, pairs
+from .connection import Connection, exchange, pairs
 from .heir import Declined
+from .stream import Command
 
 CANDIDATE = "guard-"
 """The beginning of the ID for which the Sentinels vote, as in their event `+vote-for-leader`."""
 
 
-def hello(config: Config, sender: Sequence[str], master: str, epoch: int) -> Command:
-    """Return a message that names a master. The sender is an entry of SENTINEL SENTINELS."""
-    other = pairs(sender)
-    origin = other["ip"], other["port"], other["runid"], epoch
-    news = config.master_name, master, config.port, epoch
-    return "PUBLISH", "__sentinel__:hello", ",".join(map(str, (*origin, *news)))
+class Announcer:
+    """Tells Sentinels of a master in a hello message, as another Sentinel would.
 
+    Attributes:
+        senders: for each Sentinel, another one that it knows. It would list an unknown sender as
+            a new Sentinel.
+    """
 
-def exchange(commands: Mapping[Connection, Sequence[Command]]) -> dict[Connection, list[Any]]:
-    """Send commands to all at the same time; return the replies of those that refuse none."""
-    replies = {}
-    for connection, its_commands in commands.items():
-        with suppress(OSError):
-            connection.write(its_commands)
-    for connection, its_commands in commands.items():
-        with suppress(OSError):
-            replies[connection] = connection.receive(len(its_commands))
-    return {
-        connection: its_replies
-        for connection, its_replies in replies.items()
-        if not any(isinstance(reply, Refused) for reply in its_replies)
-    }
+    def __init__(self, config: Config, sentinels: Iterable[Connection]) -> None:
+        self._config = config
+        question = ("SENTINEL", "SENTINELS", config.master_name)
+        replies = exchange(dict.fromkeys(sentinels, (question,)))
+        self.senders = {one: pairs(others[0]) for one, (others,) in replies.items() if others}
+
+    def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
+        """Say whether a Sentinel has this epoch afterwards, or a later one."""
+        read_back = ("SENTINEL", "MASTER", self._config.master_name)
+        sentinels = [one for one in self.senders if only in (None, one)]
+        replies = exchange({one: (self._hello(one, master, epoch), read_back) for one in sentinels})
+        return any(int(pairs(fields)["config-epoch"]) >= epoch for _, fields in replies.values())
+
+    def _hello(self, sentinel: Connection, master: str, epoch: int) -> Command:
+        sender = self.senders[sentinel]
+        origin = sender["ip"], sender["port"], sender["runid"], epoch
+        news = self._config.master_name, master, self._config.port, epoch
+        return "PUBLISH", "__sentinel__:hello", ",".join(map(str, (*origin, *news)))
 
 
 class Election:
@@ -51,17 +53,16 @@ class Election:
     """
 
     def __init__(
-        self, config: Config, sentinels: Sequence[Connection], needed: int, epoch: int
+        self, config: Config, sentinels: Sequence[Connection], needed: int, epoch: int, run_id: str
     ) -> None:
-        self._config, self._needed = config, needed
-        self._id = f"{CANDIDATE}{os.urandom(8).hex()}"
+        self._config, self._needed, self._id = config, needed, f"{CANDIDATE}{run_id}"
+        self._announcer = Announcer(config, sentinels)
         # The reply to a request for epoch 0 has the epoch of the last vote, and changes nothing.
-        questions = self._request(0), ("SENTINEL", "SENTINELS", config.master_name)
-        replies = exchange(dict.fromkeys(sentinels, questions))
-        self._senders = {one: others[0] for one, (_, others) in replies.items() if others}
-        if len(self._senders) < needed:
+        replies = exchange(dict.fromkeys(self._announcer.senders, (self._request(0),)))
+        if len(replies) < needed:
             raise Declined("too few Sentinels know another one and allow IS-MASTER-DOWN-BY-ADDR")
-        self.epoch = 1 + max(epoch, *(int(vote[2]) for vote, _ in replies.values()))
+        self._voters = list(replies)
+        self.epoch = 1 + max(epoch, *(int(vote[2]) for (vote,) in replies.values()))
 
     def win(self) -> None:
         """Ask for the votes. A Sentinel that has voted starts no failover for a while.
@@ -69,15 +70,19 @@ class Election:
         Raises:
             Declined: too few have voted for this guard.
         """
-        replies = exchange(dict.fromkeys(self._senders, (self._request(self.epoch),)))
+        replies = exchange(dict.fromkeys(self._voters, (self._request(self.epoch),)))
         votes = sum(vote[1:] == [self._id, str(self.epoch)] for (vote,) in replies.values())
         if votes < self._needed:
             raise Declined(f"it has {votes} of {self._needed} votes in election {self.epoch}")
 
     def announce(self, master: str) -> None:
-        """Tell the Sentinels the new master. They ignore that after a later election."""
-        config, senders = self._config, self._senders
-        exchange({one: [hello(config, senders[one], master, self.epoch)] for one in senders})
+        """Tell the Sentinels the new master.
+
+        Raises:
+            Declined: all of them ignore it.
+        """
+        if not self._announcer.announce(master, self.epoch):
+            raise Declined("the Sentinels ignore its announcement")
 
     def _request(self, epoch: int) -> Command:
         config = self._config

@@ -7,8 +7,6 @@ from .view import Server, View
 
 YOUNG_S = 3.0
 """A master that crashes so soon is left to Sentinel: the cause may hit the next master too."""
-DRILLED = frozenset({"redis 7.0", "redis 8.0", "redis 8.8", "valkey 9.1"})
-"""A hand-over uses the protocol of the Sentinels among each other, which is no public interface."""
 
 
 class Declined(Exception):
@@ -19,23 +17,18 @@ class NotYet(Declined):
     """The reason may end within milliseconds."""
 
 
-def is_drilled(product: str, version: str) -> bool:
-    """Say whether a version of Redis or Valkey has passed the drills of the hand-over."""
-    return f"{product.lower()} {version.rpartition('.')[0]}" in DRILLED
-
-
-def after_crash(view: View, history: str, reign_s: float) -> str:
+def after_crash(view: View, history: str, master_s: float) -> str:
     """Return the replica that replaces a master whose process has ended.
 
     Args:
         view: its `waited_s` is the time since the master's last reply.
         history: the master's replication ID.
-        reign_s: how long it was master.
+        master_s: how long it was master.
 
     Raises:
         Declined: a condition is not met.
     """
-    if reign_s < YOUNG_S:
+    if master_s < YOUNG_S:
         raise Declined(f"it was master for less than {YOUNG_S:g} s")
     if view.waited_s > view.down_after_s / 2:
         raise Declined("the Sentinels will notice the crash soon")
@@ -76,7 +69,7 @@ def _check_sentinels(view: View) -> None:
         raise Declined("the Sentinels do not agree on this master")
     if any(one.replaces or one.is_down for one in view.sentinels):
         raise Declined("a failover is under way")
-    if compare.is_patient(view):
+    if view.expects_restart:
         raise Declined("the master restarts in place")
 
 
@@ -90,20 +83,21 @@ def _replicas(view: View, history: str) -> list[Server]:
         for server in others
         if server.report
         and server.follows == view.address
-        and (server.is_running and server.is_intact and not server.is_copying)
+        and (server.has_replicated and server.is_intact and not server.is_copying)
         and (server.offsets and server.offsets[0][0] == history)
     ]
 
 
 def _complete(replicas: list[Server], offset: int) -> str:
     """Return the first one that may become master and has all data up to an offset."""
-    eligible = [server for server in replicas if server.report and server.report.is_eligible]
+    eligible = [server for server in replicas if server.is_eligible]
     if not eligible:
         raise Declined("no replica may become master")
-    for server in eligible:
-        if _offset(server) >= offset:
-            return server.address
-    raise NotYet("no replica that may become master has all writes")
+    complete = [server for server in eligible if _offset(server) >= offset]
+    if not complete:
+        raise NotYet("no replica that may become master has all writes")
+    # An older version cannot load a full copy from a newer one.
+    return min(complete, key=lambda server: server.version).address
 
 
 def _offset(server: Server) -> int:

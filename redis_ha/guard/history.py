@@ -7,21 +7,22 @@ A chain is a folder. `N.incr` has the commands that follow those of the number b
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import time
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from . import disk
-from .server import OwnServer
 from .view import Server
+
+if TYPE_CHECKING:
+    from .server import OwnServer
 
 FOLDER = "redis-ha-history"
 """Its name in the data folder."""
 FREE_PERCENT = 10
 """A disk with less free space keeps no history."""
-ENTRY = re.compile(r"^file (\S+) seq (\d+) type ([bi])", re.MULTILINE)
 
 
 class History:
@@ -40,7 +41,7 @@ class History:
         """Give new files their second name."""
         if not self._kept_s:
             return
-        source = server.author, own.info.get("master_replid")
+        source = server.run_id, own.info.get("master_replid")
         appends = own.info["aof_enabled"] == "1"
         is_steady = appends and (server.is_master or server.is_linked) and not server.is_loading
         if not is_steady or source != self._source:
@@ -93,10 +94,9 @@ class History:
 
 def _loaded_files(settings: disk.Settings) -> dict[str, Path]:
     """Return the files that Redis would load, by their names in a chain."""
-    folder = Path(settings["dir"], settings["appenddirname"])
-    entries = ENTRY.findall(disk.read(folder / f"{settings['appendfilename']}.manifest") or "")
-    commands = {f"{int(n):010}.incr": folder / name for name, n, kind in entries if kind == "i"}
-    bases = [folder / name for name, _, kind in entries if kind == "b"]
+    entries = disk.manifest(settings)
+    commands = {f"{number:010}.incr": path for path, number, kind in entries if kind == "i"}
+    bases = [path for path, _, kind in entries if kind == "b"]
     if not commands or not bases:
         return {}
     return {min(commands).replace("incr", "base"): bases[0], **commands}

@@ -7,59 +7,62 @@ have it, and commands for keys do not see it.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 LIBRARY = "redis_ha"
 FUNCTION = "redis_ha_mark"
 READ = ("FCALL_RO", FUNCTION, "0")
 """The command that returns the mark."""
-NO_DOUBT = (0, 0, 0)
 CODE = (
     f"#!lua name={LIBRARY}\nredis.register_function{{function_name='{FUNCTION}', "
     "flags={'no-writes', 'allow-stale'}, callback=function() return '%s' end}"
 )
+Position = tuple[int, int, int]
+"""A place in the history of a set: the term and the time of a mark, and the tail after it."""
+NOWHERE: Position = (0, 0, 0)
 
 
 class Mark(NamedTuple):
-    """A position in the history of a set.
+    """A mark. Its text has the fields in this order, and is stored: keep both.
 
     Args:
         set_id: is chosen with the first mark. Marks of different sets do not compare.
         epoch: the configuration epoch in which the Sentinels named the master.
-        reign: counts the masters, also those that resumed after a restart.
-        time_ms: the master's clock; it always rises within a reign.
-        author: the beginning of the master's `run_id`.
-        parent_reign, parent_ms, parent_tail: the position at which this reign began.
-        is_sure: 1 if servers without a restart proved that it began with all confirmed writes.
-        parent_author: the author of the mark at which this reign began.
-        doubt_reign, doubt_ms, doubt_tail: where the first reign without that proof began, of
-            those since all replicas were linked. Zeros if there is none.
+        term: counts the masters, also those that resumed after a restart.
+        time_ms: the master's clock; it always rises within a term.
+        master_id: the beginning of the master's `run_id`.
+        parent_term, parent_ms, parent_tail: the position at which this term began.
+        is_proven: 1 if the term began with all confirmed writes for certain.
+        parent_master_id: the master of the mark at which this term began.
+        unproven_term, unproven_ms, unproven_tail: see `unproven`.
     """
 
     set_id: str
     epoch: int
-    reign: int
+    term: int
     time_ms: int
-    author: str
-    parent_reign: int = 0
+    master_id: str
+    parent_term: int = 0
     parent_ms: int = 0
     parent_tail: int = 0
-    is_sure: int = 1
-    parent_author: str = ""
-    doubt_reign: int = 0
-    doubt_ms: int = 0
-    doubt_tail: int = 0
+    is_proven: int = 1
+    parent_master_id: str = ""
+    unproven_term: int = 0
+    unproven_ms: int = 0
+    unproven_tail: int = 0
 
-    @classmethod
-    def parse(cls, text: str | None) -> Mark | None:
+    @staticmethod
+    @lru_cache(maxsize=64)
+    def parse(text: str | None) -> Mark | None:
         """Return the mark of a text, None if it is none."""
         words = (text or "").strip().split(".")
         try:
             values: list[Any] = [
-                word if name in ("set_id", "author", "parent_author") else int(word)
-                for name, word in zip(cls._fields, words)
+                word if name.endswith("_id") else int(word)
+                for name, word in zip(Mark._fields, words)
             ]
-            return cls(*values)
+            return Mark(*values)
         except (TypeError, ValueError):
             return None
 
@@ -69,21 +72,30 @@ class Mark(NamedTuple):
     @property
     def order(self) -> tuple[int, int, int]:
         """Return the key by which marks of one set compare."""
-        return self.epoch, self.reign, self.time_ms
+        return self.epoch, self.term, self.time_ms
 
     @property
     def is_first(self) -> bool:
-        """Say whether it begins a reign. Each replica that joins may write that mark, also late."""
+        """Say whether it begins a term. Each replica that joins may write that mark, also late."""
         return self.time_ms == self.parent_ms + 1
 
     @property
-    def doubt(self) -> tuple[int, int, int]:
-        """Return the position after which an absent server may have confirmed writes."""
-        return self.doubt_reign, self.doubt_ms, self.doubt_tail
+    def start(self) -> Position:
+        """Return the position at which its term began."""
+        return self.parent_term, self.parent_ms, self.parent_tail
 
-    def with_doubt(self, position: tuple[int, int, int]) -> Mark:
-        """Return it with another `doubt`."""
-        return self._replace(doubt_reign=position[0], doubt_ms=position[1], doubt_tail=position[2])
+    @property
+    def unproven(self) -> Position:
+        """Return the position after which an absent server may have confirmed writes.
+
+        That is the start of the first unproven term since all replicas were linked, or `NOWHERE`.
+        """
+        return self.unproven_term, self.unproven_ms, self.unproven_tail
+
+    def with_unproven(self, position: Position) -> Mark:
+        """Return it with another value of `unproven`."""
+        term, time_ms, tail = position
+        return self._replace(unproven_term=term, unproven_ms=time_ms, unproven_tail=tail)
 
     @property
     def command(self) -> tuple[str, ...]:
@@ -110,8 +122,10 @@ class Tail(NamedTuple):
     mark: Mark | None = None
 
 
-def tail_after(mark: Mark, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
-    """Return the tail of a mark. If it is a first mark that came late, an earlier one counts.
+def tail_after(mark: Mark | None, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
+    """Return the tail of a mark; for None, that of the last mark in the file.
+
+    A first mark may arrive after later marks of its term. Then the last of these counts.
 
     Args:
         marks: those in the file with the bytes of writes after each, the last one first. The
@@ -121,7 +135,8 @@ def tail_after(mark: Mark, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
     for found, size in marks:
         if found is None:
             break
-        if tail and (found.author != mark.author or found.reign < mark.reign):
+        mark = mark or found
+        if tail and (found.master_id != mark.master_id or found.term < mark.term):
             return tail._replace(is_exact=True)
         if tail or found == mark:
             tail = Tail(size, not found.is_first, found)

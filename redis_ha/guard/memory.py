@@ -14,17 +14,19 @@ NOTE_LAG_S = 3.0
 class Memory:
     """The marks that a server has had.
 
-    Args:
-        note: the mark that the server must have after a restart, from the node's disk.
+    Attributes:
+        note: the mark that the server must have after a restart. The guard saves it on its disk.
+        latest: the newest mark that this process has got as master or from a master.
     """
 
     def __init__(self, note: Mark | None) -> None:
         self.note = note
-        self._author = ""
-        self._latest: Mark | None = None
+        self.latest: Mark | None = None
+        self._run_id = ""
+        self._stored: Mark | None = None
         self._recent: deque[tuple[float, Mark]] = deque()
         self._has_joined = False
-        self._is_copied = False
+        self._is_copy_unsaved = False
 
     def join(self) -> None:
         """Expect that a copy replaces the data."""
@@ -37,33 +39,39 @@ class Memory:
             is_rewriting: it writes a new append-only file. After a full copy, its disk has only
                 the old data until then.
         """
-        if server.author != self._author or not (server.is_running or server.is_master):
+        if server.run_id != self._run_id or not (server.has_replicated or server.is_master):
             # This guard has outlived the data in memory, so the power was not cut.
-            self.note = self._latest or self.note
-            self._author, self._latest = server.author, None
+            self.note = self.latest or self.note
+            self._run_id, self.latest = server.run_id, None
             self._recent.clear()
         if server.is_linked and self._has_joined:
-            self._has_joined, self._is_copied, self._latest = False, True, None
+            self._has_joined, self._is_copy_unsaved, self.latest = False, True, None
             self._recent.clear()
-        self._is_copied &= is_rewriting
-        if server.loaded and self._is_new(server, server.loaded):
-            self._latest = server.loaded
-            self._recent.append((now_s, server.loaded))
-        lag_s = 0 if self._is_copied else NOTE_LAG_S
+        self._is_copy_unsaved &= is_rewriting
+        if server.stored_mark and self._is_new(server, server.stored_mark):
+            self.latest = server.stored_mark
+            self._recent.append((now_s, server.stored_mark))
+        self._stored = server.stored_mark
+        lag_s = 0 if self._is_copy_unsaved else NOTE_LAG_S
         while self._recent and self._recent[0][0] <= now_s - lag_s:
             self.note = self._recent.popleft()[1]
 
     def _is_new(self, server: Server, mark: Mark) -> bool:
-        if self._latest:
-            return not reaches(self._latest, mark)
-        is_own = server.is_master and mark.author == server.author
-        return server.is_linked or (is_own and (not self.note or reaches(mark, self.note)))
+        if self.latest is None:
+            is_own = server.is_master and mark.master_id == server.run_id
+            return server.is_linked or (is_own and (not self.note or reaches(mark, self.note)))
+        if mark.set_id == self.latest.set_id:
+            return mark.order > self.latest.order
+        # FUNCTION RESTORE may bring the mark of another set. Only a master's marks go on rising.
+        previous = self._stored
+        return previous is not None and previous != mark and reaches(mark, previous)
 
-    def lost(self, server: Server) -> Mark | None:
+    def lost_mark(self, server: Server) -> Mark | None:
         """Return the note if the server has lost data since."""
-        is_whole = self._latest or server.is_linked or not self.note
-        return None if is_whole or (self.note and reaches(server.loaded, self.note)) else self.note
+        if self.latest or server.is_linked or self.note is None:
+            return None
+        return None if reaches(server.mark, self.note) else self.note
 
-    def had(self, server: Server) -> Mark | None:
-        """Return the last mark of a running server if a client has removed or replaced it."""
-        return None if self._latest and reaches(server.loaded, self._latest) else self._latest
+    def last_mark(self, server: Server) -> Mark | None:
+        """Return the latest mark if a client has removed or replaced it."""
+        return None if self.latest and reaches(server.stored_mark, self.latest) else self.latest

@@ -4,56 +4,63 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from pathlib import Path
 
-from . import disk
+from .disk import EXCLUDED, MAINTENANCE, Disk
 from .rules import NEVER
 from .server import OwnServer
-from .view import ALL
+from .view import ALL, Server
 
-MAINTENANCE = "maintenance"
-"""The folder with an empty file for each address in maintenance, or for `ALL`."""
 ENTRY = re.compile(rf"{ALL}|[0-9a-f.:]+")
+UNKNOWN = -1
 
 
 class Priority:
     """Sets the priority when the guard's decision changes: a switchover sets it in between.
 
     Attributes:
-        is_barred: an operator has set it to 0. That stays after a restart.
         maintenance: as in `Report`.
-        is_in_maintenance: it stays 0, also after a change by hand.
     """
 
-    def __init__(self, own: OwnServer, state: Path) -> None:
-        self._own, self._path = own, state / disk.NEVER
-        self.is_barred = self._path.exists()
-        self._folder, self.maintenance, self.is_in_maintenance = state / MAINTENANCE, "", False
-        self._author = ""
-        self._decided = self._known = -1
+    def __init__(self, own: OwnServer, disk: Disk) -> None:
+        self._own, self._disk = own, disk
+        self.maintenance, self._is_in_maintenance = "", False
+        self._is_excluded = disk.read(EXCLUDED) is not None
+        self._run_id = ""
+        self._decided = self._last_read = UNKNOWN
 
-    def observe(self, author: str) -> None:
-        """Notice a change by hand in the Redis process with this ID."""
-        priority = int(self._own.settings["replica-priority"])
-        if author != self._author:
-            self._author, self._decided = author, -1
-        elif priority != self._known and self.is_barred != (priority == NEVER):
-            self.is_barred = priority == NEVER
-            with suppress(OSError):
-                disk.write(self._path, "") if self.is_barred else self._path.unlink()
-        self._known = priority
-        if self.is_in_maintenance and priority != NEVER:
-            self._decided = -1
+    @property
+    def is_eligible(self) -> bool:
+        """Say whether no operator keeps the server from becoming master."""
+        return not (self._is_excluded or self._is_in_maintenance)
 
-    def read_maintenance(self, address: str) -> None:
-        """Notice the begin and the end of maintenance."""
-        entries = sorted(filter(ENTRY.fullmatch, (path.name for path in self._folder.glob("*"))))
+    def observe(self, server: Server) -> None:
+        """Notice maintenance, and a change by hand."""
+        entries = sorted(filter(ENTRY.fullmatch, self._disk.names(MAINTENANCE)))
         self.maintenance = "+".join(entries)
-        self.is_in_maintenance = ALL in entries or address in entries
+        self._is_in_maintenance = ALL in entries or server.address in entries
+        priority = int(self._own.settings["replica-priority"])
+        if server.run_id != self._run_id:  # a new process, or the last CONFIG SET got no reply
+            self._run_id, self._decided = server.run_id, UNKNOWN
+        elif priority != self._last_read:  # the guard has not set it
+            self._set_excluded(is_excluded=priority == NEVER)
+        self._last_read = priority
+        if self._is_in_maintenance and priority != NEVER:
+            self._decided = UNKNOWN  # so that `set` writes 0 again
+
+    def _set_excluded(self, *, is_excluded: bool) -> None:
+        """Remember on the disk that an operator has set the priority to 0, or has ended that."""
+        if is_excluded == self._is_excluded:
+            return
+        self._is_excluded = is_excluded
+        with suppress(OSError):  # a full disk must not stop the guard
+            if is_excluded:
+                self._disk.write(EXCLUDED, "")
+            else:
+                self._disk.remove(EXCLUDED)
 
     def set(self, priority: int) -> None:
         """Set it if the decision is new. Without a reply, its value is unknown."""
         if priority != self._decided:
-            author, self._author = self._author, ""
-            self._own.connection.call("CONFIG", "SET", "replica-priority", priority)
-            self._author, self._decided, self._known = author, priority, priority
+            run_id, self._run_id = self._run_id, ""
+            self._own.connection.batch(("CONFIG", "SET", "replica-priority", priority))
+            self._run_id, self._decided, self._last_read = run_id, priority, priority

@@ -3,89 +3,141 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from pathlib import Path
 
 from . import disk
-from .mark import Mark, Tail, reaches
+from .mark import Mark, Tail, reaches, tail_after
 from .memory import Memory
 from .server import OwnServer
+from .system import System
 from .view import CHANGES, LOADING, Report, Server
 
 UNKNOWN = Tail()
 
 
+class AppendOnlyFile:
+    """The tail in the append-only file of the guard's server. It is measured only after a change.
+
+    Attributes:
+        tail: the last result for the present process and mark.
+    """
+
+    def __init__(self, own: OwnServer, system: System) -> None:
+        self._own, self._disk = own, system.disk
+        self.tail = UNKNOWN
+        self._data: object = None
+        self._size: object = None
+
+    def follow(self, server: Server, mark: Mark | None) -> None:
+        """Forget a result that is about other data."""
+        data = server.run_id, mark
+        if server.is_linked or data != self._data:
+            self.tail, self._data, self._size = UNKNOWN, data, None
+
+    def measure(self, server: Server, mark: Mark | None) -> Tail:
+        """Return the tail of a server that takes no writes."""
+        info, is_rewriting = self._own.info, self._own.is_rewriting
+        if int(info.get("aof_buffer_length", 0)):
+            return UNKNOWN
+        size = info[CHANGES], info.get("aof_current_size"), is_rewriting
+        if size != self._size:
+            self.tail, self._size = self._read_for(server, mark), size
+        # The file that follows a full copy is not in the manifest before its rewrite has ended.
+        return UNKNOWN if is_rewriting and not self.tail.is_exact else self.tail
+
+    def _read_for(self, server: Server, mark: Mark | None) -> Tail:
+        if not server.has_replicated:
+            # Its data are those of the file, which still has a mark that a client has removed.
+            last = self.read(None)
+            if last.mark and not reaches(mark, last.mark):
+                return last
+        return self.read(mark) if mark else UNKNOWN
+
+    def read(self, mark: Mark | None) -> Tail:
+        """Return the tail of a mark; for None, that of the last mark in the file."""
+        if self._own.settings["appendonly"] != "yes":
+            return UNKNOWN
+        try:
+            return tail_after(mark, self._disk.marks(self._own.settings))
+        except OSError:
+            return UNKNOWN
+
+
 class Reporter:
     """Keeps the guard's folder up to date, and makes the report for other guards."""
 
-    def __init__(self, own: OwnServer, state: Path) -> None:
-        self._own, self._state = own, state
-        self._saved_note = Mark.parse(disk.read(state / disk.NOTE))
-        self.memory, self.replaced = Memory(self._saved_note), disk.Replaced(state)
-        self._counts, self._free = (0, 0), -1
-        self._measured: tuple[object, ...] = ()
-        self._tail = UNKNOWN
+    def __init__(self, own: OwnServer, system: System) -> None:
+        self._own, self._system, self._disk = own, system, system.disk
+        self._saved_note = Mark.parse(self._disk.read(disk.NOTE))
+        self.memory = Memory(self._saved_note)
+        self._file = AppendOnlyFile(own, system)
+        self._kept_copies, self._alarms, self._free = 0, 0, -1
+        self._final_tail = UNKNOWN
+        """What the file had when the last process that took part in the set ended."""
 
     def observe(self, server: Server, now_s: float) -> None:
         """Follow the marks of the server."""
         if not server.is_loading:
-            is_rewriting = self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
-            self.memory.observe(server, now_s, is_rewriting=is_rewriting)
+            self.memory.observe(server, now_s, is_rewriting=self._is_file_behind)
+            if self.memory.latest:  # this process takes part now
+                self._final_tail = UNKNOWN
+
+    def observe_end(self) -> None:
+        """Remember what a process that has just ended leaves in its file."""
+        if self.memory.latest and self._final_tail == UNKNOWN and not self._is_file_behind:
+            self._final_tail = self._file.read(None)
+
+    @property
+    def _is_file_behind(self) -> bool:
+        return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
     def save(self) -> None:
         """Measure the disk, count the replaced data, and write the note if it is new."""
-        self._free = disk.free_percent(self._own.settings["dir"])
-        self._counts = self.replaced.counts()
+        self._free = self._disk.free_percent(self._own.settings)
+        self._kept_copies, self._alarms = self._system.replaced.counts()
         if (note := self.memory.note) != self._saved_note:
-            disk.write(self._state / disk.NOTE, f"{note}\n")
+            self._disk.write(disk.NOTE, f"{note}\n")
             self._saved_note = note
 
-    def report(self, server: Server, state: str, *, is_eligible: bool) -> Report:
+    def report(self, server: Server, state: str) -> Report:
         """Return the report. While writes arrive, it stays the same."""
-        had = self.memory.had(server)
         takes_writes = server.is_master and server.replicas >= self._own.min_replicas
-        is_moving = server.is_linked or server.is_loading or takes_writes
+        is_changing = server.is_linked or server.is_loading or takes_writes
+        last_mark = self.memory.last_mark(server)
+        mark = last_mark or server.stored_mark
+        self._file.follow(server, mark)
+        tail = UNKNOWN if is_changing else self._file.measure(server, mark)
+        if (in_file := self._file.tail.mark) and not reaches(mark, in_file):
+            last_mark = in_file
         has_joined = server.is_linked or (takes_writes and state == "master")
-        changes = 0 if is_moving else int(self._own.info[CHANGES])
-        origin = server.author, had or server.loaded
-        tail = UNKNOWN if is_moving else self._measure_tail(*origin)
-        if server.is_linked or self._measured[:2] != origin:
-            self._measured, self._tail = (), UNKNOWN
-        shown = self._tail.mark
-        return Report(
+        report = Report(
             state,
-            self.memory.lost(server),
-            shown if shown and not reaches(origin[1], shown) else had,
-            tail.size,
-            tail.is_exact,
-            is_eligible=is_eligible,
-            is_chosen=self._is_chosen(server.author, has_joined=has_joined),
-            kept=self._counts[0],
-            alarms=self._counts[1],
-            changes=LOADING if server.is_loading else changes,
-            least=max(0, self._tail.size),
+            last_mark=last_mark,
+            tail=tail.size,
+            is_exact=tail.is_exact,
+            is_chosen=self._is_chosen(server.run_id, has_joined=has_joined),
+            kept_copies=self._kept_copies,
+            alarms=self._alarms,
+            changes=self._changes(server, is_changing=is_changing),
+            min_tail=max(0, self._file.tail.size),
             free=self._free,
+            is_complete=self._final_tail.is_exact and self._file.tail == self._final_tail,
         )
+        return report._replace(lost_mark=self.memory.lost_mark(server._replace(report=report)))
 
-    def _measure_tail(self, author: str, mark: Mark | None) -> Tail:
-        info, is_rewriting = self._own.info, self._own.is_rewriting
-        if int(info.get("aof_buffer_length", 0)):
-            return UNKNOWN
-        files = author, mark, info[CHANGES], info.get("aof_current_size"), is_rewriting
-        if files != self._measured:
-            self._measured, self._tail = files, disk.measure_tail(self._own.settings, mark)
-        # The file that follows a full copy is not in the manifest before its rewrite has ended.
-        return UNKNOWN if is_rewriting and not self._tail.is_exact else self._tail
+    def _changes(self, server: Server, *, is_changing: bool) -> int:
+        if server.is_loading:
+            return LOADING
+        return 0 if is_changing else int(self._own.info[CHANGES])
 
-    def _is_chosen(self, author: str, *, has_joined: bool) -> bool:
+    def _is_chosen(self, run_id: str, *, has_joined: bool) -> bool:
         """An operator's choice holds for one Redis process, until it is master or replica."""
-        path = self._state / disk.CHOSEN
-        text = disk.read(path)
+        text = self._disk.read(disk.CHOSEN)
         if text is None:
             return False
-        if has_joined or text.strip() not in ("", author):
-            path.unlink(missing_ok=True)
+        if has_joined or text.strip() not in ("", run_id):
+            self._disk.remove(disk.CHOSEN)
             return False
         if not text.strip():
             with suppress(OSError):
-                disk.write(path, author)
+                self._disk.write(disk.CHOSEN, run_id)
         return True

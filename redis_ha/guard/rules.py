@@ -5,23 +5,24 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
-from . import compare
-from .compare import covers, enough, is_backed, successor
+from . import compare, terms
+from .compare import covers, is_backed, successor
 from .mark import Mark
-from .view import Server, View
-
-__all__ = ["Action", "Step", "covers", "decide", "enough", "is_backed", "successor"]
+from .risk import Risk, risk_of_copy
+from .view import PASSING, Server, View
 
 NEVER, PREFERRED, CANDIDATE = 0, 1, 100
 """Values of `replica-priority`. Among candidates, Sentinel selects the highest offset."""
 SETTLE_S = 0.5
-"""After a change of role, guards need this time to publish their reports again."""
+"""After a change of role or link, guards need this time to publish their reports again."""
+ELECTED_S = 1.0
+"""A master that the Sentinels do not name waits so long: a hand-over may still announce it."""
 BOOT_S = 3.0
 """After a stop of all servers, late ones get this time: they may have the last second."""
 LOAD_S = 10.0
 """The same for servers that already load their data."""
-SENTINEL_S = 2.5
-"""The time for the Sentinels' own failover, after `down-after-milliseconds`."""
+SENTINEL_S = 2.0
+"""The Sentinels get this time to elect a leader, and the leader for each step of its failover."""
 
 
 class Step(Enum):
@@ -31,10 +32,12 @@ class Step(Enum):
     FOLLOW = "is a replica"
     JOIN = "joins"
     COPY = "copies"
+    DROP_LINK = "drops its link"
     RESUME = "resumes as master"
+    TAKE_OVER = "takes over"
+    ANNOUNCE = "announces its server to the Sentinels"
     ASK = "asks for a failover"
-    RESET = "ends the failover of a Sentinel"
-    ANNOUNCE = "corrects the master of a Sentinel"
+    SHARE_DATA = "passes its data on"
     STEP_DOWN = "steps down"
     WAIT = "waits"
 
@@ -46,18 +49,14 @@ class Action(NamedTuple):
         priority: the `replica-priority` of the server, if it may become master.
         target: the master to join, the Sentinel to ask, or the reason.
         mark: the mark to write to the master, as soon as it has its replicas.
-        keeps: the copy may replace data that the master lacks.
-        alarms: confirmed writes may be among them.
-        epoch: the one to announce.
+        risk: what joining may replace.
     """
 
     step: Step
     priority: int = CANDIDATE
     target: str = ""
     mark: Mark | None = None
-    keeps: bool = False
-    alarms: bool = False
-    epoch: int = 0
+    risk: Risk = Risk.NOTHING
 
 
 def decide(view: View) -> Action:
@@ -66,133 +65,190 @@ def decide(view: View) -> Action:
     if own is None or own.is_loading:
         return Action(Step.WAIT, NEVER, "its Redis loads its data")
     if own.is_master:
-        return _correct_sentinel(view, own) or _as_master(view, own)
+        return _as_master(view, own)
     if own.is_linked:
-        return Action(Step.FOLLOW)
-    masters = [server for server in view.servers if server.is_master]
-    if not masters:
+        return _as_replica(view, own)
+    if not any(server.is_master for server in view.servers):
         return _without_master(view, own)
-    master = view.server(view.named or masters[0].address)
-    if master and master.is_master and may_lead(view, master):
+    if master := _master_to_join(view):
         return _join(view, own, master)
     return _wait(view, own, "too few intact servers back the master")
 
 
 def may_lead(view: View, master: Server) -> bool:
     """Say whether replicas may copy a master: enough servers back it, or have done so before."""
-    if is_backed(view, master) and not compare.is_outdone(view, master):
+    if is_backed(view, master) and not compare.has_better_successor(view, master):
         return True
     if compare.has_newer(view, master) or any(server.is_chosen for server in view.servers):
         return False
     is_named = view.has_majority and view.named == master.address
-    has_replicas = master.replicas >= max(1, view.min_replicas)
-    return is_named and (has_replicas or _has_reign(view, master))
+    return is_named and (has_replicas(view, master) or terms.has_term(view, master))
 
 
-def _has_reign(view: View, master: Server) -> bool:
-    """Say whether a master has written a mark since the Sentinels named it."""
-    mark = master.mark
-    return mark is not None and mark.author == master.author and mark.epoch >= view.epoch
-
-
-def is_due(mark: Mark, loaded: Mark | None) -> bool:
-    """Say whether a master needs a new mark although its data have not changed."""
-    return loaded is None or loaded._replace(time_ms=mark.time_ms) != mark
-
-
-def _correct_sentinel(view: View, own: Server) -> Action | None:
-    """A Sentinel keeps another master of the same epoch for ever.
-
-    Two failovers that overlap lead there. It also never ends one while the new master is down.
-    """
-    if own.replicas < max(1, view.min_replicas) or not _has_no_rival(view, own):
-        return None
-    is_busy = any(one.is_promoting or (one.replaces and not one.is_down) for one in view.sentinels)
-    for one in view.sentinels:
-        if one.epoch == view.epoch and one.master != own.address:
-            if one.replaces == own.address and view.named == own.address:
-                return Action(Step.RESET, target=one.name)
-            if not is_busy and one.replaces != own.address:
-                return Action(Step.ANNOUNCE, target=one.name, epoch=view.epoch + 1)
-    return None
-
-
-def _has_no_rival(view: View, own: Server) -> bool:
-    """Say whether the Sentinels name this master, one of its replicas, or a server that is down."""
-    if named := view.server(view.named):
-        return named is own or (named.is_linked and named.follows == own.address)
-    is_down = all(one.is_down for one in view.sentinels if one.master == view.named)
-    return is_down and view.has_majority and not compare.has_newer(view, own)
+def has_replicas(view: View, master: Server) -> bool:
+    """Say whether a master has the replicas that confirm a write."""
+    return master.replicas >= max(1, view.min_replicas)
 
 
 def is_agreed(view: View, master: Server) -> bool:
     """Say whether a master needs no further look at the Sentinels."""
     names = {sentinel.master for sentinel in view.sentinels}
-    return names == {master.address} and _has_reign(view, master)
+    has_rival = any(server.is_master and server is not master for server in view.servers)
+    is_replaced = any(sentinel.replaces == master.address for sentinel in view.sentinels)
+    is_contested = has_rival or is_replaced
+    return names == {master.address} and terms.has_term(view, master) and not is_contested
+
+
+# A master
 
 
 def _as_master(view: View, own: Server) -> Action:
-    """A master with its replicas never steps down: they may have confirmed its writes."""
+    if own.details.state == PASSING:
+        return _as_source(view, own)
     is_named = view.named == own.address
-    if own.replicas >= max(1, view.min_replicas):
+    if has_replicas(view, own):
+        return _with_replicas(view, own)
+    if view.has_majority and not is_named and _may_intervene(view, ELECTED_S):
+        return _without_name(view, own)
+    if not view.min_replicas and (is_named or view.size == 1 or terms.has_term(view, own)):
         return _lead(view, own)
-    may_step_down = view.waited_s >= SETTLE_S and not _is_promoting(view)
-    if may_step_down and view.has_majority and not is_named:
-        return Action(Step.STEP_DOWN, NEVER, "the Sentinels name another master")
-    if not view.min_replicas and (is_named or view.size == 1 or _has_reign(view, own)):
-        return _lead(view, own)
-    loaded = [server for server in view.servers if not server.is_loading]
-    lacks = not all(covers(own, other) and not other.is_chosen for other in loaded)
-    if may_step_down and lacks and not may_lead(view, own):
+    if _may_intervene(view) and _lacks_data(view, own) and not may_lead(view, own):
         return Action(Step.STEP_DOWN, NEVER, "another server has newer data")
     return Action(Step.WAIT, CANDIDATE, "this master has too few replicas")
 
 
+def _as_source(view: View, own: Server) -> Action:
+    """A replica sends no data without a master. So this server is one, but no Sentinel names it."""
+    if compare.source(view) is own:
+        return Action(Step.SHARE_DATA, NEVER)
+    return Action(Step.STEP_DOWN, NEVER, "another server can take over")
+
+
+def _with_replicas(view: View, own: Server) -> Action:
+    """A master with its replicas stays, because they may have confirmed its writes.
+
+    A Sentinel may still name another one: a failover has stopped halfway, or two have overlapped.
+    """
+    is_passed_over = any(
+        sentinel.epoch == view.epoch and sentinel.master != own.address
+        for sentinel in view.sentinels
+    )
+    if not is_passed_over or view.steady_s < SENTINEL_S or not _has_no_rival(view, own):
+        return _lead(view, own)
+    if view.may_announce and _is_reachable(view, own):
+        return Action(Step.ANNOUNCE)
+    if not view.may_announce and view.has_majority and view.named != own.address:
+        # Clients do not find it, and Sentinel promotes only replicas.
+        return Action(Step.STEP_DOWN, NEVER, "the Sentinels ignore its announcement")
+    return _lead(view, own)
+
+
+def _has_no_rival(view: View, own: Server) -> bool:
+    """Say whether no other master can take writes. After a partition, INFO lists old replicas."""
+    if sum(server.is_replica_of(own) for server in view.servers) < max(1, view.min_replicas):
+        return False
+    if view.has_guarantee:
+        return True
+    if named := view.server(view.named):
+        return named is own or not named.is_master
+    return _is_down(view, 0) and not compare.has_newer(view, own)
+
+
+def _without_name(view: View, own: Server) -> Action:
+    """The Sentinels name another master. This one stays only if that one cannot have the role."""
+    named = view.server(view.named)
+    is_vacant = not may_lead(view, named) if named and named.is_master else _is_gone(view, own)
+    if is_vacant and successor(view) is own and view.may_announce and _is_reachable(view, own):
+        return Action(Step.ANNOUNCE)
+    return Action(Step.STEP_DOWN, NEVER, "the Sentinels name another master")
+
+
+def _lacks_data(view: View, own: Server) -> bool:
+    loaded = (server for server in view.servers if not server.is_loading)
+    return any(other.is_chosen or not covers(own, other) for other in loaded)
+
+
 def _lead(view: View, own: Server) -> Action:
-    mark = compare.next_mark(view, own)
+    mark = terms.next_mark(view, own)
     return Action(Step.LEAD, mark=mark._replace(time_ms=max(mark.time_ms, view.now_ms)))
 
 
+# A replica
+
+
+def _as_replica(view: View, own: Server) -> Action:
+    """A link to a master that hangs stays up for a minute, unless a Sentinel's failover ends it."""
+    if not view.has_majority or view.server(own.follows):
+        return Action(Step.FOLLOW)
+    has_candidate = any(server.is_eligible for server in view.servers)
+    if view.named != own.follows or (has_candidate and _is_down(view, SENTINEL_S)):
+        return Action(Step.DROP_LINK, CANDIDATE, "its master does not answer")
+    return Action(Step.FOLLOW)
+
+
+def _master_to_join(view: View) -> Server | None:
+    """Return the master that the Sentinels name, or else one that is there only for the replicas.
+
+    Any other master has to be named first. So each term with writes gets a later epoch.
+    """
+    masters = [server for server in view.servers if server.is_master]
+    named = [server for server in masters if server.address == (view.named or masters[0].address)]
+    unnamed = [one for one in masters if one.is_elected or one.details.state == PASSING]
+    return next((master for master in named or unnamed if may_lead(view, master)), None)
+
+
 def _join(view: View, own: Server, master: Server) -> Action:
-    """The replica begins the master's reign: its first confirmation must not precede the mark."""
     is_copying = own.is_copying or any(own.address in one.syncing for one in view.servers)
     if is_copying and own.follows not in ("", master.address):
         # That copy may end at any moment, and confirm writes that this view does not show.
         return Action(Step.STEP_DOWN, NEVER, "it copies a former master")
-    is_new = master.replicas < view.min_replicas and not _has_reign(view, master)
-    mark = compare.next_mark(view, master) if is_new and master.is_running else None
+    mark = terms.next_mark(view, master) if _needs_first_mark(view, master) else None
     if own.follows == master.address and (own.is_copying or own.address in master.syncing):
         return Action(Step.COPY, NEVER, master.address, mark)
-    keeps, alarms = compare.replaced_writes(view, master, own)
-    return Action(Step.JOIN, _priority(view, own), master.address, mark, keeps, alarms)
+    risk = risk_of_copy(view, master, own)
+    return Action(Step.JOIN, _priority(view, own), master.address, mark, risk)
+
+
+def _needs_first_mark(view: View, master: Server) -> bool:
+    """The replica begins the master's term: its first confirmation must not precede the mark."""
+    if master.details.state == PASSING and compare.is_proven(view, master):
+        return False  # it takes no writes, and there is no doubt that a mark would have to record
+    is_new = master.replicas < view.min_replicas and not terms.has_term(view, master)
+    return is_new and master.has_replicated
+
+
+# No master
 
 
 def _without_master(view: View, own: Server) -> Action:
-    best = successor(view)
-    if best is None:
-        return _wait(view, own, "too few intact servers answer")
-    if best.address != own.address:
-        return _wait(view, own, f"{best.address} takes over")
-    return _take_over(view, own)
+    if best := successor(view):
+        is_own = best.address == own.address
+        return _take_over(view, own) if is_own else _wait(view, own, f"{best.address} takes over")
+    if compare.source(view) is own and _may_intervene(view) and not _obstacle(view, own):
+        return Action(Step.SHARE_DATA, NEVER)
+    return _wait(view, own, "too few intact servers answer")
 
 
 def _take_over(view: View, own: Server) -> Action:
     if view.size == 1:
         return Action(Step.RESUME)
     if obstacle := _obstacle(view, own):
-        return Action(Step.WAIT, CANDIDATE if own.is_running else NEVER, obstacle)
+        return Action(Step.WAIT, CANDIDATE if own.has_replicated else NEVER, obstacle)
     if view.named == own.address and not _is_promoting(view):
         return Action(Step.RESUME)
-    if sentinel := _sentinel_to_ask(view, own):
-        return Action(Step.ASK, PREFERRED, sentinel)
+    if _may_intervene(view) and _is_gone(view, own) and _is_reachable(view, own):
+        if view.may_announce:
+            return Action(Step.TAKE_OVER, PREFERRED, "the Sentinels have not replaced the master")
+        if sentinel := _sentinel_to_ask(view, own):
+            return Action(Step.ASK, PREFERRED, sentinel)
     return Action(Step.WAIT, PREFERRED, "it is the next master")
 
 
 def _obstacle(view: View, own: Server) -> str:
-    """Return why the successor does not take over yet."""
+    """Return why the server with the newest data does not become master yet."""
     if not view.has_majority:
         return "too few Sentinels answer"
-    if own.is_chosen or any(server.is_running for server in view.servers):
+    if own.is_chosen or any(server.has_replicated for server in view.servers):
         return ""
     if view.waited_s < BOOT_S and sum(bool(server.report) for server in view.servers) < view.size:
         return "other servers may start"
@@ -201,17 +257,8 @@ def _obstacle(view: View, own: Server) -> str:
     return ""
 
 
-def _is_promoting(view: View) -> bool:
-    return any(sentinel.is_promoting for sentinel in view.sentinels)
-
-
 def _sentinel_to_ask(view: View, own: Server) -> str:
-    """Return a Sentinel that would promote this server, if it is time for a failover.
-
-    Two failovers at the same time may get the same epoch.
-    """
-    if _is_promoting(view) or not _is_master_gone(view, own):
-        return ""
+    """Return a Sentinel that would promote this server."""
     if any(one.replaces == own.address and not one.is_down for one in view.sentinels):
         return ""  # that Sentinel would take the new epoch for its own failover
     ready = (
@@ -224,26 +271,52 @@ def _sentinel_to_ask(view: View, own: Server) -> str:
     return next(ready, "")
 
 
-def _is_master_gone(view: View, own: Server) -> bool:
-    """Say whether the master of the Sentinels will not resume soon."""
-    named = view.server(view.named)
-    if own.is_chosen or (named and named.report and not named.is_loading):
-        return True
-    if named and own.is_running and not compare.is_patient(view):
-        return view.waited_s >= view.down_after_s / 2
-    votes = sum(sentinel.is_down for sentinel in view.sentinels if sentinel.epoch == view.epoch)
-    is_down = votes >= view.sentinels[0].quorum
-    return is_down and view.waited_s >= view.down_after_s + SENTINEL_S
-
-
 def _wait(view: View, own: Server, reason: str) -> Action:
     return Action(Step.WAIT, _priority(view, own), reason)
 
 
 def _priority(view: View, own: Server) -> int:
     """A replica that has lost its link remains a candidate, unless others would not join it."""
-    if not own.is_running or not own.is_intact or own.is_copying:
+    if not own.has_replicated or not own.is_intact or own.is_copying:
         return NEVER
     others = [server for server in view.servers if not server.is_master and not server.is_loading]
     is_behind = not all(covers(own, other) for other in others)
     return NEVER if is_behind and not is_backed(view, own) else CANDIDATE
+
+
+# The Sentinels
+
+
+def _may_intervene(view: View, after_s: float = SETTLE_S) -> bool:
+    """Say whether the reports are up to date, and no Sentinel is about to name a new master."""
+    return view.waited_s >= after_s and not _is_promoting(view)
+
+
+def _is_promoting(view: View) -> bool:
+    """A leader waits until `failover-timeout` for a replica that has failed. A guard does not."""
+    return view.steady_s < SENTINEL_S and any(one.is_promoting for one in view.sentinels)
+
+
+def _is_reachable(view: View, own: Server) -> bool:
+    """Say whether most Sentinels reach the server. Otherwise they would replace it again."""
+    reaching = sum(own.address not in sentinel.unreachable for sentinel in view.sentinels)
+    return reaching > view.sentinel_count // 2
+
+
+def _is_down(view: View, duration_s: float) -> bool:
+    """Say whether a quorum has considered the named master down for some time."""
+    votes = sum(
+        one.master == view.named and one.is_down and one.down_s >= duration_s
+        for one in view.sentinels
+    )
+    return view.has_majority and votes >= view.sentinels[0].quorum
+
+
+def _is_gone(view: View, own: Server) -> bool:
+    """Say whether the named master will not resume soon."""
+    named = view.server(view.named)
+    if own.is_chosen or (named and named.report and not named.is_loading):
+        return True
+    if named and own.has_replicated and not view.expects_restart:
+        return view.waited_s >= view.down_after_s / 2
+    return _is_down(view, SENTINEL_S)

@@ -1,44 +1,46 @@
-"""The Redis of a guard's own node: read it, hold it, release it."""
+"""The Redis of a guard's own node: read it, hold it, release it, change its role, mark its data."""
 
 from __future__ import annotations
 
 import socket
-import time
 
 from . import disk, mark
 from .config import Config
-from .connection import Command, Connection, Refused, checked, pairs
+from .connection import Connection, checked, pairs
+from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
+from .system import System
 from .view import CHANGES, HELD, NO_MASTER, Report, Server, released_user
 
 SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
-HANDSHAKE_S = 1.0
-"""The longest time for which a server is released."""
 POLL_S = 0.005
 ENDS_WITHIN = 20
 """The attempts to connect after which a process that has ended must refuse connections."""
+PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
+DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
+"""Clients then look for the master again, and the server's guard wakes up."""
 
 
 class OwnServer:
     """Commands for the guard's own Redis. All raise `OSError` if it does not answer or refuses."""
 
-    def __init__(self, config: Config) -> None:
-        self.connection = Connection(config, config.address, config.port, config.redis)
+    def __init__(self, config: Config, system: System) -> None:
+        self.connection = Connection(config, system, (config.address, config.port), config.redis)
         self.info: dict[str, str] = {}
         self.settings: dict[str, str] = {}
-        self._config = config
-        self._online = 0
-        self._marked = "", 0
+        self._config, self._system = config, system
+        self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
 
     def read(self) -> Server:
         """Read its state and settings."""
+        self._system.beat()
         commands = (INFO, ("CONFIG", "GET", *SETTINGS), mark.READ)
         info, settings, reply = self.connection.pipeline(*commands)
         checked([info, settings])
         self.info, self.settings = parse_info(info), pairs(settings)
         server = parse_server(self._config.address, self.info, reply)
-        self._online = server.replicas
+        self._replicas = server.replicas
         return server
 
     def has_ended(self, error: OSError) -> bool:
@@ -58,7 +60,7 @@ class OwnServer:
     def publish(self, report: Report) -> None:
         """Tell the other guards a report, if it is new."""
         if (name := str(report)) != self.connection.name:
-            self.connection.call("CLIENT", "SETNAME", name)
+            self.connection.batch(("CLIENT", "SETNAME", name))
             self.connection.name = name
 
     def hold(self) -> None:
@@ -69,37 +71,51 @@ class OwnServer:
         if not password:  # without one it would not log in at all
             self.connection.call("CONFIG", "SET", "masterauth", HELD)
 
-    def release(self, *then: Command) -> None:
+    def release(self) -> None:
         """Let it log in to a master."""
+        self.connection.batch(self._release_command())
+
+    def _release_command(self) -> Command:
         user = released_user(self.settings["masteruser"], self._config.replica_user)
         password = ("masterauth", "") if self.settings["masterauth"] == HELD else ()
-        self.connection.transaction(("CONFIG", "SET", "masteruser", user, *password), *then)
+        return "CONFIG", "SET", "masteruser", user, *password
 
-    def join(self, address: str, compared: Server) -> None:
+    def join(self, address: str, compared: Server, timeout_s: float) -> bool:
         """Release it for one handshake with a master, unless it has changed since the comparison.
 
-        Only a change of master makes it connect at once. It keeps its replication history.
+        Returns false if the handshake has not ended in time.
         """
-        if self.read().position != compared.position:
-            return
-        self.release(("REPLICAOF", *NO_MASTER), ("REPLICAOF", address, self._config.port))
-        deadline_s = time.monotonic() + HANDSHAKE_S
-        while not self.connection.wait_closed(POLL_S) and time.monotonic() < deadline_s:
-            server = self.read()
-            if server.is_linked or server.is_copying or server.follows != address:
-                break
+        server = self.read()
+        if not server.has_role_of(compared) or server.offsets != compared.offsets:
+            return True
+        # Only a change of master makes it connect at once. It keeps its replication history.
+        follow = ("REPLICAOF", address, self._config.port)
+        self.connection.batch(DEMOTE, self._release_command(), follow)
+        is_in_time = self._wait_for_handshake(address, timeout_s)
         self.read()
         self.hold()
+        return is_in_time
 
-    def step_down(self) -> None:
-        """Make it a replica without a master, unless it has got its replicas meanwhile."""
-        if self.read().replicas < max(1, self.min_replicas):
+    def _wait_for_handshake(self, address: str, timeout_s: float) -> bool:
+        deadline_s = self._system.monotonic() + timeout_s
+        while self._system.monotonic() < deadline_s:
+            if self.connection.wait_closed(POLL_S):
+                return True
+            server = self.read()
+            if server.is_linked or server.is_copying or server.follows != address:
+                return True
+        return False
+
+    def step_down(self, compared: Server) -> None:
+        """Make it a replica without a master, unless it has got more replicas meanwhile."""
+        server = self.read()
+        if server.has_role_of(compared) and server.replicas <= compared.replicas:
             never = ("CONFIG", "SET", "replica-priority", 0)
-            self.connection.transaction(("REPLICAOF", *NO_MASTER), never, DROP_REPLICAS)
+            self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
 
     def forget_downtime(self) -> None:
         """Reset the time without a master: Sentinel does not promote a replica with a long one."""
-        self.connection.transaction(("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER))
+        self.connection.batch(PROMOTE, DEMOTE)
 
     @property
     def min_replicas(self) -> int:
@@ -111,14 +127,42 @@ class OwnServer:
 
         A copy has the mark in its base file, which hides later writes. A snapshot resets the count.
         """
-        changes, online = self._marked
-        return self.info[CHANGES] not in ("0", changes) or self._online != online
+        has_writes = self.info[CHANGES] not in ("0", self._changes_at_mark)
+        return has_writes or self._replicas != self._replicas_at_mark
 
     @property
     def is_rewriting(self) -> bool:
         return "1" in (self.info["aof_rewrite_in_progress"], self.info["aof_rewrite_scheduled"])
 
-    def write_mark(self, new: mark.Mark) -> None:
-        """Write a mark."""
-        _, info = checked(self.connection.pipeline(new.command, ("INFO", "persistence")))
-        self._marked = parse_info(info)[CHANGES], self._online
+    def write_mark(self, new: mark.Mark) -> bool:
+        """Write a mark; say whether the server is full."""
+        read_changes = ("INFO", "persistence")
+        self.connection.send(new.command, read_changes)
+        reply, info = self.connection.receive(2)
+        if is_full := is_out_of_memory(reply):
+            write_mark_when_full(self.connection, new)
+            reply, info = None, self.connection.call(*read_changes)
+        checked([reply, info])
+        self._changes_at_mark, self._replicas_at_mark = parse_info(info)[CHANGES], self._replicas
+        return is_full
+
+
+def is_out_of_memory(reply: object) -> bool:
+    """Say whether a server has refused a command because it is full."""
+    return isinstance(reply, Refused) and str(reply).startswith("OOM")
+
+
+def write_mark_when_full(master: Connection, new: mark.Mark) -> None:
+    """Lift `maxmemory` for one command. A full master still confirms deletions, which need a mark.
+
+    Redis runs a packet in one go, unless `CLIENT PAUSE` holds one of its writes. So the packet
+    begins with a write. If the connection closes during a pause, nothing has changed yet.
+    """
+    get_limit = ("CONFIG", "GET", "maxmemory")
+    set_limit = ("CONFIG", "SET", "maxmemory")
+    ((_, limit),) = master.batch(get_limit)
+    master.send(new.command, get_limit, (*set_limit, 0), new.command, (*set_limit, limit))
+    _, (_, actual_limit), *replies = master.receive(5)
+    if actual_limit != limit:  # an operator has just changed it
+        master.call(*set_limit, actual_limit)
+    checked(replies)

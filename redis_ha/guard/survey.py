@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import re
 import socket
-import threading
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import partial
+from threading import Thread
 from typing import Any
 
 from . import mark
-from .config import Config
+from .config import Config, Login
 from .connection import Connection, checked, pairs
-from .election import hello
-from .rules import PREFERRED, Action, Step
-from .view import NAME, Sentinel, Server
+from .rules import PREFERRED
+from .system import System
+from .view import ELECTED, NAME, Sentinel, Server, View
 
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
 REPORTS = re.compile(rf" name=({NAME}:\S+)")
+PING_MS = 1000
+"""Sentinel pings each server once in this time."""
 
 
 def parse_info(text: str) -> dict[str, str]:
@@ -39,6 +41,7 @@ def parse_server(address: str, info: dict[str, str], reply: object, clients: str
         follows=_address(server.follows),
         syncing=tuple(map(_address, server.syncing)),
         is_loading=server.is_loading or str(reply).startswith("LOADING"),
+        is_elected=f" name={ELECTED} " in clients,
     )
 
 
@@ -55,28 +58,27 @@ def _address(host: str) -> str:
 class Peer:
     """A server or Sentinel, which a thread asks."""
 
-    def __init__(self, name: str, connection: Connection, read: Callable[[Peer], Any]) -> None:
-        self.name, self.connection, self._read = name, connection, read
+    def __init__(self, system: System, connection: Connection, read: Callable[[], Any]) -> None:
+        self.connection, self._system, self._read = connection, system, read
         self._answers: list[Any] = []
         self._is_silent = False
-        self._thread: threading.Thread | None = None
+        self._thread: Thread | None = None
 
     def ask(self) -> None:
         """Begin a new question, unless the last one is open: its answer would be too old."""
         self._answers = []
         if not (self._thread and self._thread.is_alive()):
-            self._thread = threading.Thread(target=self._run, args=(self._answers,), daemon=True)
-            self._thread.start()
+            self._thread = self._system.start_thread(partial(self._run, self._answers))
 
     def answers(self, deadline_s: float) -> list[Any]:
         """Return its answer, or none. One that did not answer the last time gets no time."""
         if self._thread and not self._is_silent:
-            self._thread.join(max(0, deadline_s - time.monotonic()))
+            self._thread.join(max(0, deadline_s - self._system.monotonic()))
         return list(self._answers)
 
     def _run(self, answers: list[Any]) -> None:
         try:
-            answers.append(self._read(self))
+            answers.append(self._read())
             self._is_silent = False
         except OSError as error:
             self._is_silent = isinstance(error, socket.timeout)
@@ -85,71 +87,97 @@ class Peer:
 class Survey:
     """The other servers and all Sentinels."""
 
-    def __init__(self, config: Config) -> None:
-        self._config = config
-        self._servers = [
-            Peer(address, Connection(config, address, config.port, config.redis), _read_server)
+    def __init__(self, config: Config, system: System) -> None:
+        self._config, self._system = config, system
+        self._servers = {
+            address: self._peer(address, (address, config.port), config.redis, self.read_server)
             for address in config.servers
             if address != config.address
-        ]
-        self._sentinels = [
-            Peer(name, Connection(config, host, int(port), config.sentinel), self._read_sentinel)
+        }
+        self._sentinels = {
+            name: self._peer(name, _place(name), config.sentinel, self._read_sentinel)
             for name in config.sentinels
-            for host, _, port in [name.rpartition(":")]
-        ]
+        }
+        self._peers = {**self._servers, **self._sentinels}
+
+    def _peer(
+        self, name: str, place: tuple[str, int], login: Login, read: Callable[[str], Any]
+    ) -> Peer:
+        connection = Connection(self._config, self._system, place, login)
+        return Peer(self._system, connection, partial(read, name))
+
+    def empty_view(self, min_replicas: int) -> View:
+        """Return a view with the settings, and without any answer."""
+        config = self._config
+        return View(
+            servers=(),
+            size=len(config.servers),
+            min_replicas=min_replicas,
+            sentinel_count=len(config.sentinels),
+            address=config.address,
+            down_after_s=config.down_after_ms / 1000,
+            now_ms=int(self._system.time() * 1000),
+            is_durable=config.is_durable,
+        )
 
     def begin(self) -> None:
         """Ask all."""
-        for peer in (*self._servers, *self._sentinels):
+        for peer in self._peers.values():
             peer.ask()
 
     def collect(self, timeout_s: float) -> tuple[list[Server], list[Sentinel]]:
         """Return the answers that arrive within a time."""
-        deadline_s = time.monotonic() + timeout_s
+        deadline_s = self._system.monotonic() + timeout_s
         return (
-            [answer for peer in self._servers for answer in peer.answers(deadline_s)],
-            [answer for peer in self._sentinels for answer in peer.answers(deadline_s)],
+            [answer for peer in self._servers.values() for answer in peer.answers(deadline_s)],
+            [answer for peer in self._sentinels.values() for answer in peer.answers(deadline_s)],
         )
 
     def connection(self, name: str) -> Connection:
         """Return the connection of a server or Sentinel that has answered."""
-        peers = (*self._servers, *self._sentinels)
-        return next(peer.connection for peer in peers if peer.name == name)
+        return self._peers[name].connection
 
-    def correct(self, action: Action) -> None:
-        """End the failover of a Sentinel, or tell it of this master as another Sentinel would."""
-        config, sentinel = self._config, self.connection(action.target)
-        if action.step is Step.RESET:
-            sentinel.call("SENTINEL", "RESET", config.master_name)
-            return
-        for sender in sentinel.call("SENTINEL", "SENTINELS", config.master_name)[:1]:
-            sentinel.call(*hello(config, sender, config.address, action.epoch))
+    def read_server(self, address: str) -> Server:
+        """Ask one server."""
+        clients = ("CLIENT", "LIST", "TYPE", "normal")
+        info, reply, names = self.connection(address).pipeline(INFO, mark.READ, clients)
+        checked([info, names])
+        return parse_server(address, parse_info(info), reply, names)
 
-    def _read_sentinel(self, peer: Peer) -> Sentinel:
+    def _read_sentinel(self, name: str) -> Sentinel:
         questions = ("MASTER", "GET-MASTER-ADDR-BY-NAME", "REPLICAS")
         commands = [("SENTINEL", question, self._config.master_name) for question in questions]
-        fields, named, replicas = checked(peer.connection.pipeline(*commands))
-        master, replicas = pairs(fields), list(map(pairs, replicas))
-        flags = {server["ip"]: server["flags"].split(",") for server in (*replicas, master)}
-        is_busy = "failover_in_progress" in flags[master["ip"]]
+        fields, (named, _), replicas = checked(self.connection(name).pipeline(*commands))
+        master = pairs(fields)
+        servers = {_address(one["ip"]): one for one in (*map(pairs, replicas), master)}
+        # During a failover, Sentinel names the promoted replica, and still lists the old master.
+        named_fields = servers.get(_address(named), {})
         return Sentinel(
-            name=peer.name,
-            master=_address(named[0]),
+            name=name,
+            master=_address(named),
             epoch=int(master["config-epoch"]),
-            is_down="s_down" in flags.get(named[0], ()),
-            replaces=_address(master["ip"]) if is_busy else "",
-            is_patient=int(master["down-after-milliseconds"]) > self._config.down_after_ms,
+            is_down="s-down-time" in named_fields,
+            down_s=int(named_fields.get("s-down-time", 0)) / 1000,
+            replaces=_address(master["ip"]) if "failover-state" in master else "",
+            is_candidate=master.get("failover-state") == "wait_start",
+            expects_restart=int(master["down-after-milliseconds"]) > self._config.down_after_ms,
             preferred=tuple(
-                _address(replica["ip"])
-                for replica in replicas
-                if replica.get("slave-priority") == str(PREFERRED)
+                address
+                for address, server in servers.items()
+                if server.get("slave-priority") == str(PREFERRED)
+            ),
+            unreachable=tuple(
+                address for address, server in servers.items() if not self._has_answered(server)
             ),
             quorum=int(master["quorum"]),
         )
 
+    def _has_answered(self, server: Mapping[str, str]) -> bool:
+        """Say whether a server answers a Sentinel. One in TILT does not update its flags."""
+        limit_ms = PING_MS + self._config.down_after_ms
+        return bool(server["runid"]) and int(server["last-ok-ping-reply"]) < limit_ms
 
-def _read_server(peer: Peer) -> Server:
-    clients = ("CLIENT", "LIST", "TYPE", "normal")
-    info, reply, names = peer.connection.pipeline(INFO, mark.READ, clients)
-    checked([info, names])
-    return parse_server(peer.name, parse_info(info), reply, names)
+
+def _place(name: str) -> tuple[str, int]:
+    host, _, port = name.rpartition(":")
+    return host, int(port)

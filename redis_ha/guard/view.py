@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from .mark import Mark, reaches
@@ -13,6 +14,11 @@ NO_MASTER = ("127.0.0.1", "0")
 """The master with which a server starts. No program can listen on this port."""
 NAME = "redis-ha-guard"
 """The beginning of the names of a guard's connections."""
+PEER = f"{NAME}-peer"
+ELECTED = f"{NAME}-elected"
+"""The name of the connection on which a hand-over has promoted a server, until it is announced."""
+PASSING = "passing"
+"""The state of a guard whose server is master only to pass its data on."""
 CHANGES = "rdb_changes_since_last_save"
 LOADING = -1
 LARGE_BYTES = 32 << 20
@@ -26,38 +32,65 @@ def released_user(masteruser: str, default: str = "") -> str:
     return default if masteruser == HELD else masteruser.removeprefix(f"{HELD}:")
 
 
+def _flag(text: str) -> bool:
+    return text == "True"
+
+
+REPORT_WORDS: dict[str, Callable[[str], Any]] = {
+    "state": str,
+    "note": Mark.parse,
+    "had": Mark.parse,
+    "tail": int,
+    "is_exact": _flag,
+    "is_eligible": _flag,
+    "is_chosen": _flag,
+    "kept": int,
+    "alarms": int,
+    "changes": int,
+    "least": int,
+    "free": int,
+    "maintenance": str,
+    "is_complete": _flag,
+}
+"""The word and the parser for each field of `Report`. Guards of all releases read these words."""
+REQUIRED_WORDS = 11
+"""The first guards sent no more."""
+
+
 class Report(NamedTuple):
     """What a guard tells the others, by the name of its connection.
 
     Args:
-        state: what it does, for display.
-        note: the mark that its server had before, if it has lost data.
-        had: the mark of its data, if a client or a late first mark has removed or replaced it.
+        state: what it does.
+        lost_mark: its note, if its server has lost data since.
+        last_mark: the mark of its data, if a client or a late first mark has replaced it.
         tail: the bytes of writes after the mark, -1 while the server takes writes.
         is_exact: the append-only file has the mark. Otherwise there may be more than `tail`.
         is_eligible: the server may become master.
         is_chosen: an operator has selected its data.
-        kept: the number of replaced data sets on the node.
+        kept_copies: the number of replaced data sets on the node.
         alarms: how many of them may have confirmed writes, and are not acknowledged.
         changes: `CHANGES` when the tail was measured, or `LOADING`.
-        least: the last `tail` after this mark. It remains true as a lower limit.
+        min_tail: the last `tail` after this mark. It remains true as a lower limit.
         free: the free space of the disk with the data in whole percent, -1 if unknown.
         maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
+        is_complete: the guard saw the last process end, and this one has loaded all its writes.
     """
 
     state: str = "waiting"
-    note: Mark | None = None
-    had: Mark | None = None
+    lost_mark: Mark | None = None
+    last_mark: Mark | None = None
     tail: int = -1
     is_exact: bool = False
     is_eligible: bool = True
     is_chosen: bool = False
-    kept: int = 0
+    kept_copies: int = 0
     alarms: int = 0
     changes: int = 0
-    least: int = 0
+    min_tail: int = 0
     free: int = -1
     maintenance: str = ""
+    is_complete: bool = False
 
     @property
     def in_maintenance(self) -> set[str]:
@@ -69,56 +102,54 @@ class Report(NamedTuple):
             return self
         return None if self.changes == LOADING else self._replace(tail=-1, is_exact=False)
 
-    @classmethod
-    def parse(cls, name: str) -> Report | None:
+    @staticmethod
+    @lru_cache(maxsize=64)
+    def parse(name: str) -> Report | None:
         """Return the report in the name of a connection, None for other names."""
         if not name.startswith(f"{NAME}:"):
             return None
         try:
-            words = dict(word.split("=") for word in name.partition(":")[2].split(","))
-            return cls(
-                words["state"],
-                Mark.parse(words["note"]),
-                Mark.parse(words["had"]),
-                int(words["tail"]),
-                words["is_exact"] == "True",
-                words["is_eligible"] == "True",
-                words["is_chosen"] == "True",
-                int(words["kept"]),
-                int(words["alarms"]),
-                int(words["changes"]),
-                int(words["least"]),
-                int(words.get("free", -1)),
-                words.get("maintenance", ""),
-            )
-        except (KeyError, ValueError):
+            texts = dict(pair.split("=") for pair in name.partition(":")[2].split(","))
+            values = {
+                field: parse(texts[word])
+                for field, (word, parse) in zip(Report._fields, REPORT_WORDS.items())
+                if word in texts
+            }
+        except ValueError:
             return None
+        return Report(**values) if len(values) >= REQUIRED_WORDS else None
 
     def __str__(self) -> str:
-        return f"{NAME}:" + ",".join(f"{name}={value}" for name, value in self._asdict().items())
+        return f"{NAME}:" + ",".join(f"{word}={value}" for word, value in zip(REPORT_WORDS, self))
+
+
+NO_REPORT = Report(is_eligible=False)
 
 
 class Server(NamedTuple):
     """A Redis that answers.
 
     Args:
-        author: the beginning of its `run_id`.
-        loaded: the mark in its data.
+        run_id: the beginning of its `run_id`.
+        stored_mark: the mark in its data. `mark` corrects it by the report.
         follows: the address of its master; empty if it has none.
         is_linked: its link to that master is up.
         is_copying: it receives a full copy.
         replicas: the number of its replicas that are online.
         syncing: the addresses of those that wait for a full copy, or receive it.
         offsets: how far it has each replication history, the present one first.
-        is_running: it has taken part in replication since its start.
+        has_replicated: it has had a master or a replica since its start.
         report: None if it has no guard.
+        version: the major and the minor version.
+        silence_s: the time since its master last sent anything on the link.
+        is_elected: a hand-over has promoted it, and has not announced it yet.
     """
 
     address: str
-    author: str = ""
+    run_id: str = ""
     is_master: bool = False
     is_loading: bool = False
-    loaded: Mark | None = None
+    stored_mark: Mark | None = None
     has_keys: bool = False
     is_large: bool = False
     follows: str = ""
@@ -127,8 +158,11 @@ class Server(NamedTuple):
     replicas: int = 0
     syncing: tuple[str, ...] = ()
     offsets: tuple[tuple[str, int], ...] = ()
-    is_running: bool = False
+    has_replicated: bool = False
     report: Report | None = None
+    version: tuple[int, ...] = ()
+    silence_s: int = 0
+    is_elected: bool = False
 
     @classmethod
     def of(
@@ -143,12 +177,13 @@ class Server(NamedTuple):
         )
         is_loading = bool(int(info["loading"]) or int(info.get("async_loading", 0)))
         report = next(filter(None, map(Report.parse, names)), None)
+        version = str(info.get("valkey_version") or info["redis_version"])
         return cls(
             address=address,
-            author=str(info["run_id"])[:8],
+            run_id=str(info["run_id"])[:8],
             is_master=info["role"] == "master",
             is_loading=is_loading,
-            loaded=Mark.parse(mark),
+            stored_mark=Mark.parse(mark),
             has_keys=any(name.startswith("db") for name in info),
             is_large=int(info["used_memory_dataset"]) > LARGE_BYTES,
             follows=info["master_host"] if int(info.get("master_port", 0)) else "",
@@ -157,25 +192,27 @@ class Server(NamedTuple):
             replicas=sum(replica["state"] == "online" for replica in replicas),
             syncing=tuple(replica["ip"] for replica in replicas if replica["state"] != "online"),
             offsets=tuple(point for point in offsets if point[1] > 0),
-            is_running=bool(int(info["repl_backlog_active"])),
+            has_replicated=bool(int(info["repl_backlog_active"])),
             report=report and report.at(LOADING if is_loading else int(info.get(CHANGES, 0))),
+            version=tuple(map(int, version.split(".")[:2])),
+            silence_s=int(info.get("master_last_io_seconds_ago", 0)),
         )
+
+    @property
+    def details(self) -> Report:
+        """Return its report, or one that shows nothing."""
+        return self.report or NO_REPORT
 
     @property
     def mark(self) -> Mark | None:
         """Return the age of its data."""
-        had = self.report.had if self.report else None
-        return had if had and not reaches(self.loaded, had) else self.loaded
+        last = self.details.last_mark
+        return last if last and not reaches(self.stored_mark, last) else self.stored_mark
 
     @property
-    def note(self) -> Mark | None:
+    def lost_mark(self) -> Mark | None:
         """Return the mark that it had before, if it has lost data."""
-        return self.report.note if self.report else None
-
-    @property
-    def position(self) -> tuple[object, ...]:
-        """Return what changes with a restart, a promotion or a write."""
-        return self.author, self.is_master, self.offsets
+        return self.details.lost_mark
 
     @property
     def is_empty(self) -> bool:
@@ -183,14 +220,26 @@ class Server(NamedTuple):
 
     @property
     def is_chosen(self) -> bool:
-        return self.report is not None and self.report.is_chosen
+        return self.details.is_chosen
+
+    @property
+    def is_eligible(self) -> bool:
+        return self.details.is_eligible
 
     @property
     def is_intact(self) -> bool:
-        """Say whether it still has all writes that it has confirmed."""
-        if self.is_loading or self.note:
+        """Say whether it still has all writes that it has confirmed, but for a power cut."""
+        if self.is_loading or self.lost_mark:
             return False
-        return self.is_running or (self.report is not None and self.mark is not None)
+        return self.has_replicated or (self.report is not None and self.mark is not None)
+
+    def is_replica_of(self, master: Server) -> bool:
+        """Say whether it has a link to this master."""
+        return self.is_linked and self.follows == master.address
+
+    def has_role_of(self, earlier: Server) -> bool:
+        """Say whether it is the same process as at an earlier look, with the same role."""
+        return (self.run_id, self.is_master) == (earlier.run_id, earlier.is_master)
 
 
 def _fields(entry: str | Mapping[str, str]) -> Mapping[str, str]:
@@ -208,24 +257,35 @@ class Sentinel(NamedTuple):
         master: the address of the master that it names.
         epoch: the configuration epoch of that master.
         is_down: it considers that master down.
+        down_s: for how long it has done so.
         replaces: the old master, while it runs a failover.
-        is_patient: it waits longer than the inventory says, because the master restarts in place.
+        is_candidate: it still waits for the votes for that failover. A loser waits for 10 s.
+        expects_restart: it waits longer than the inventory says, as the master restarts in place.
         preferred: the addresses of the replicas of which it has read the priority 1.
+        unreachable: the addresses of the servers that do not answer it.
     """
 
     name: str
     master: str
     epoch: int
     is_down: bool = False
+    down_s: float = 0
     replaces: str = ""
-    is_patient: bool = False
+    is_candidate: bool = False
+    expects_restart: bool = False
     preferred: tuple[str, ...] = ()
+    unreachable: tuple[str, ...] = ()
     quorum: int = 2
 
     @property
+    def is_leader(self) -> bool:
+        """Say whether it runs a failover, and has won its election."""
+        return bool(self.replaces) and not self.is_candidate
+
+    @property
     def is_promoting(self) -> bool:
-        """Say whether it runs a failover, and has not promoted a replica yet."""
-        return self.replaces == self.master
+        """Say whether it is a leader that has not promoted a replica yet."""
+        return self.is_leader and self.replaces == self.master
 
 
 class View(NamedTuple):
@@ -238,8 +298,10 @@ class View(NamedTuple):
         sentinels: those that answer.
         sentinel_count: the number of Sentinels in the set.
         address: that of the guard's own server.
-        waited_s: the time since that server was loaded, or changed its role, or lost its link.
+        waited_s: the time since that server was loaded, or its role or its links changed.
         is_durable: the servers have an append-only file.
+        steady_s: the time since the guard saw a Sentinel name a master, or take a step as leader.
+        may_announce: false if the Sentinels have ignored an announcement of this guard.
     """
 
     servers: tuple[Server, ...]
@@ -252,6 +314,8 @@ class View(NamedTuple):
     down_after_s: float = 2
     now_ms: int = 0
     is_durable: bool = True
+    steady_s: float = 0
+    may_announce: bool = True
 
     def server(self, address: str) -> Server | None:
         """Return a server if it answers."""
@@ -269,11 +333,21 @@ class View(NamedTuple):
         """Return the master of most Sentinels with the newest epoch; empty if none answers."""
         epoch = self.epoch
         newest = [sentinel for sentinel in self.sentinels if sentinel.epoch == epoch]
-        calm = [sentinel for sentinel in newest if not sentinel.replaces]
-        names = sorted(sentinel.master for sentinel in calm or newest)
+        idle = [sentinel for sentinel in newest if not sentinel.replaces]
+        names = sorted(sentinel.master for sentinel in idle or newest)
         return max(names, key=names.count, default="")
 
     @property
     def has_majority(self) -> bool:
         """Say whether most Sentinels answer."""
         return len(self.sentinels) > self.sentinel_count // 2
+
+    @property
+    def has_guarantee(self) -> bool:
+        """Say whether a write needs so many replicas that only one master can confirm it."""
+        return self.min_replicas >= max(1, self.size // 2)
+
+    @property
+    def expects_restart(self) -> bool:
+        """Say whether the master restarts in place."""
+        return any(sentinel.expects_restart for sentinel in self.sentinels)

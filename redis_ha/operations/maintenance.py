@@ -12,7 +12,7 @@ from redis_ha.cluster.maintenance import PAUSED, is_paused
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
-from redis_ha.guard.priority import MAINTENANCE
+from redis_ha.guard.disk import MAINTENANCE
 from redis_ha.guard.view import ALL
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment

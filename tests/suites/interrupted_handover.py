@@ -11,8 +11,9 @@ STEPS = {
     "pause": (Handover, "_election"),
     "step-down": (Election, "win"),
     "votes": (Handover, "_make_master"),
-    "promotion": (Election, "announce"),
-    "announcement": (Handover, "_wake"),
+    "promotion": (Handover, "_wake_guards"),
+    "first replicas": (Election, "announce"),
+    "announcement": (Handover, "_release_clients"),
 }
 """The method that follows each step."""
 

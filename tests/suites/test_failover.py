@@ -25,7 +25,7 @@ from redis_ha.drill.record import Drill, Round
 from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
 from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
-from redis_ha.guard.handover import STAY
+from redis_ha.guard.disk import STAY
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import PowerControl, loses_cache

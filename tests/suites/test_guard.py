@@ -13,6 +13,7 @@ import pytest
 
 from redis_ha.guard.config import Config
 from redis_ha.guard.server import OwnServer
+from redis_ha.guard.system import System
 from redis_ha.wait import now_s, pause_until, poll, wait_until
 from tests.soak.disk import Disk, read_only_configuration
 from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, SENTINEL, Nodes, Setup, started
@@ -323,11 +324,12 @@ def test_replaced_master_restarts_alone_in_a_set_that_needs_no_replica(case: Cas
 
 def test_decision_from_before_a_promotion_has_no_effect(case: Case) -> None:
     nodes, (name, other) = case.nodes, case.replicas
-    own = OwnServer(Config.read(Disk(nodes, name).configuration / "guard.conf"))
+    config = Config.read(Disk(nodes, name).configuration / "guard.conf")
+    own = OwnServer(config, System(config))
     server = own.read()
-    own.join(nodes.address(other), server._replace(is_master=True))
+    own.join(nodes.address(other), server._replace(is_master=True), timeout_s=1)
     nodes.ask(name, "CLIENT", "KILL", "TYPE", "normal")  # as a promotion does
     with pytest.raises(ConnectionError):
-        own.release(("REPLICAOF", nodes.address(other), 6379))
+        own.connection.batch(("REPLICAOF", nodes.address(other), 6379))
     assert own.read().follows == nodes.address(case.master)
     own.connection.close()

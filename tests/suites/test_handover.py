@@ -61,7 +61,8 @@ def crash(case: Case) -> tuple[str, float]:
 
     def decision() -> str:
         lines = (line.partition(" * ")[2] for line in log.read_text()[known:].splitlines())
-        return next((line for line in lines if line.startswith(("hands", "leaves"))), "")
+        decisions = (line for line in lines if line.startswith(("[hands]", "[leaves]")))
+        return next(decisions, "").partition(" ")[2]
 
     return wait_until(decision, what="a decision", timeout_s=RETURNS_S, interval_s=0.02), start_s
 

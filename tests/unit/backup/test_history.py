@@ -52,7 +52,7 @@ class Data:
     def look(self, *, is_linked=True, is_rewriting=False):
         info = {"aof_enabled": "1"}
         own = SimpleNamespace(info=info, settings=self.settings, is_rewriting=is_rewriting)
-        server = SimpleNamespace(author="a", is_master=False, is_linked=is_linked, is_loading=False)
+        server = SimpleNamespace(run_id="a", is_master=False, is_linked=is_linked, is_loading=False)
         self.kept.follow(own, server)
 
     @property

@@ -6,8 +6,8 @@ import time
 import pytest
 
 from redis_ha.guard import disk
-from redis_ha.guard.disk import Replaced
-from redis_ha.guard.mark import Mark, Tail
+from redis_ha.guard.mark import Mark, Tail, tail_after
+from redis_ha.guard.replaced import KEPT_COUNT, KEPT_S, Replaced
 from tests.unit import resp
 
 MARK = Mark("set", 1, 2, 3, "author")
@@ -32,6 +32,10 @@ def settings(tmp_path):
     }
 
 
+def measure_tail(settings, mark):
+    return tail_after(mark, disk.Disk(None).marks(settings))
+
+
 def append_only(folder, *files):
     lines = ["file a.1.base.rdb seq 1 type b"]
     for number, content in enumerate(files):
@@ -54,10 +58,10 @@ def append_only(folder, *files):
 )
 def test_tail_is_the_writes_after_the_mark(files, tail, settings, tmp_path):
     append_only(tmp_path, *files)
-    assert disk.measure_tail(settings, MARK)[:2] == tail
+    assert measure_tail(settings, MARK)[:2] == tail
 
 
-FIRST = Mark("set", 2, 3, 4, "next", parent_reign=2, parent_ms=3, parent_tail=-1)
+FIRST = Mark("set", 2, 3, 4, "next", parent_term=2, parent_ms=3, parent_tail=-1)
 LATER = FIRST._replace(time_ms=9)
 
 
@@ -73,12 +77,13 @@ LATER = FIRST._replace(time_ms=9)
 )
 def test_late_first_mark_hides_no_write(marks, tail, settings, tmp_path):
     append_only(tmp_path, b"".join(command(*mark.command) + WRITE for mark in marks))
-    assert disk.measure_tail(settings, FIRST) == tail
+    assert measure_tail(settings, FIRST) == tail
 
 
-def test_tail_is_unknown_without_an_append_only_file(settings, tmp_path):
-    append_only(tmp_path, command(*MARK.command))
-    assert disk.measure_tail({**settings, "appendonly": "no"}, MARK) == Tail()
+def test_file_shows_the_mark_that_a_client_has_removed(settings, tmp_path):
+    flush = command("FUNCTION", "FLUSH")
+    append_only(tmp_path, command(*FIRST.command) + command(*LATER.command) + flush + WRITE)
+    assert measure_tail(settings, None) == Tail(len(flush + WRITE), True, LATER)
 
 
 @pytest.fixture
@@ -101,15 +106,15 @@ def test_snapshot_is_kept_without_an_append_only_file(settings, tmp_path):
 
 
 def test_only_the_newest_stay_and_those_with_an_alarm(keep, tmp_path):
-    alarm, oldest, *newest = keep(alarms=True), *(keep() for _ in range(disk.KEPT_COUNT + 1))
+    alarm, oldest, *newest = keep(alarms=True), *(keep() for _ in range(KEPT_COUNT + 1))
     assert list(Replaced(tmp_path).prune()) == [oldest]
     assert sorted(tmp_path.glob("*.replaced-*")) == [alarm, *newest]
-    assert Replaced(tmp_path).counts() == (disk.KEPT_COUNT + 1, 1)
+    assert Replaced(tmp_path).counts() == (KEPT_COUNT + 1, 1)
 
 
 def test_old_files_are_removed(keep, tmp_path):
     old, _ = keep(), keep()
-    os.utime(tmp_path / disk.REPLACED / old.name, (0, time.time() - disk.KEPT_S - 1))
+    os.utime(tmp_path / disk.REPLACED / old.name, (0, time.time() - KEPT_S - 1))
     assert list(Replaced(tmp_path).prune()) == [old]
 
 

@@ -6,14 +6,14 @@ from redis_ha.guard import heir
 from redis_ha.guard.heir import Declined, NotYet
 from redis_ha.guard.view import Report, Sentinel, Server, View
 
-HISTORY, REIGN_S = "history", 60
+HISTORY, MASTER_S = "history", 60
 SENTINELS = tuple(Sentinel(name, "a", 4) for name in "xyz")
 MASTER = Server("a", is_master=True, offsets=((HISTORY, 100),))
 
 
 def replica(address, offset=100, **changes):
     offsets = ((HISTORY, offset),)
-    server = Server(address, follows="a", offsets=offsets, is_running=True, report=Report())
+    server = Server(address, follows="a", offsets=offsets, has_replicated=True, report=Report())
     return server._replace(**changes)
 
 
@@ -36,7 +36,7 @@ def one_sentinel(**changes):
     ],
 )
 def test_first_replica_with_all_data_takes_over(state, expected):
-    assert heir.after_crash(state, HISTORY, REIGN_S) == expected
+    assert heir.after_crash(state, HISTORY, MASTER_S) == expected
     assert heir.before_stop(state, MASTER) == expected
 
 
@@ -50,14 +50,14 @@ def test_first_replica_with_all_data_takes_over(state, expected):
         (one_sentinel(epoch=5), "do not agree"),
         (one_sentinel(replaces="a"), "under way"),
         (one_sentinel(is_down=True), "under way"),
-        (one_sentinel(is_patient=True), "in place"),
+        (one_sentinel(expects_restart=True), "in place"),
         (view(replica("b"), replica("c", is_master=True)), "another server is master"),
         (view(*(replica(name, report=Report(is_eligible=False)) for name in "bc")), "no replica"),
     ],
 )
 def test_both_kinds_leave_an_unclear_state_to_sentinel(state, reason):
     with pytest.raises(Declined, match=reason):
-        heir.after_crash(state, HISTORY, REIGN_S)
+        heir.after_crash(state, HISTORY, MASTER_S)
     with pytest.raises(Declined, match=reason):
         heir.before_stop(state, MASTER)
 
@@ -67,7 +67,7 @@ def test_both_kinds_leave_an_unclear_state_to_sentinel(state, reason):
     [
         (),
         (replica("c", report=None),),
-        (replica("c", is_running=False),),
+        (replica("c", has_replicated=False),),
         (replica("c", is_copying=True),),
         (replica("c", follows="b"),),
         (replica("c", offsets=(("another", 100),)),),
@@ -76,27 +76,27 @@ def test_both_kinds_leave_an_unclear_state_to_sentinel(state, reason):
 def test_crash_needs_every_replica_and_a_stop_only_one(others):
     state = view(replica("b"), *others)
     with pytest.raises(Declined, match="a replica does not answer"):
-        heir.after_crash(state, HISTORY, REIGN_S)
+        heir.after_crash(state, HISTORY, MASTER_S)
     assert heir.before_stop(state, MASTER) == "b"
 
 
 @pytest.mark.parametrize(
-    ("state", "reign_s", "reason"),
+    ("state", "master_s", "reason"),
     [
         (view(), 1, "master for less than"),
-        (view(waited_s=1.1), REIGN_S, "will notice"),
-        (view(min_replicas=2), REIGN_S, "too few replicas"),
-        (view(replica("b"), replica("c", is_linked=True)), REIGN_S, "still has its link"),
+        (view(waited_s=1.1), MASTER_S, "will notice"),
+        (view(min_replicas=2), MASTER_S, "too few replicas"),
+        (view(replica("b"), replica("c", is_linked=True)), MASTER_S, "still has its link"),
         (
             view(replica("b", 99), replica("c", report=Report(is_eligible=False))),
-            REIGN_S,
+            MASTER_S,
             "has all writes",
         ),
     ],
 )
-def test_crash_has_more_conditions(state, reign_s, reason):
+def test_crash_has_more_conditions(state, master_s, reason):
     with pytest.raises(Declined, match=reason):
-        heir.after_crash(state, HISTORY, reign_s)
+        heir.after_crash(state, HISTORY, master_s)
 
 
 def test_stop_waits_for_the_wanted_replica():
@@ -110,7 +110,8 @@ def test_stop_needs_the_servers_that_back_a_new_master():
         heir.before_stop(view(replica("b"), size=5), MASTER)
 
 
-def test_only_drilled_versions_hand_over():
-    assert heir.is_drilled("Redis", "7.0.15")
-    assert not heir.is_drilled("Valkey", "7.0.15")
-    assert not heir.is_drilled("Redis", "99.0.1")
+def test_older_version_takes_over_if_it_has_all_data():
+    """It could never load a full copy from the newer one."""
+    newer = replica("b", version=(8, 8))
+    assert heir.after_crash(view(newer, replica("c", version=(7, 0))), HISTORY, MASTER_S) == "c"
+    assert heir.after_crash(view(newer, replica("c", 99, version=(7, 0))), HISTORY, MASTER_S) == "b"

@@ -10,11 +10,11 @@ def mark(second):
 
 
 def linked(loaded):
-    return Server("a", "first", loaded=loaded, is_linked=True, is_running=True)
+    return Server("a", "first", stored_mark=loaded, is_linked=True, has_replicated=True)
 
 
 def restarted(loaded):
-    return Server("a", "second", loaded=loaded)
+    return Server("a", "second", stored_mark=loaded)
 
 
 def watched(seconds):
@@ -26,7 +26,7 @@ def watched(seconds):
 
 def lost(memory, server):
     memory.observe(server, 100)
-    return memory.lost(server)
+    return memory.lost_mark(server)
 
 
 def test_new_guard_accepts_the_loss_of_two_seconds():
@@ -53,13 +53,29 @@ def test_full_copy_is_noted_before_it_is_on_the_disk():
 def test_mark_outlives_function_flush():
     memory = watched(10)
     assert not lost(memory, linked(None))
-    assert memory.had(linked(None)) == memory.had(linked(mark(2))) == mark(10)
+    assert memory.last_mark(linked(None)) == memory.last_mark(linked(mark(2))) == mark(10)
+
+
+def test_mark_of_another_set_counts_only_if_it_goes_on_rising():
+    memory, foreign = watched(10), mark(50)._replace(set_id="other")
+    for second in (11, 20):
+        memory.observe(linked(foreign), second)
+    assert memory.last_mark(linked(foreign)) == memory.note == mark(10)
+    memory.observe(linked(later := foreign._replace(time_ms=51_000)), 21)
+    assert memory.last_mark(linked(later)) is None
+
+
+def test_report_has_the_words_that_released_guards_read():
+    assert str(Report(last_mark=mark(1), kept_copies=2, min_tail=3)).startswith(
+        f"redis-ha-guard:state=waiting,note=None,had={mark(1)},tail=-1,is_exact=False,"
+        "is_eligible=True,is_chosen=False,kept=2,alarms=0,changes=0,least=3,free=-1,maintenance="
+    )
 
 
 def test_report_survives_as_the_name_of_a_connection():
     report = Report("waiting", mark(1), None, 12, True, False, True, 2, 1, 7)
     assert Report.parse(str(report)) == report
-    assert Report.parse(str(report).removesuffix(",free=-1")) == report  # of an older guard
+    assert Report.parse(str(report).partition(",free=")[0]) == report  # of an older guard
     assert Report.parse(str(report._replace(free=4))).free == 4
     assert " " not in str(report)
     assert Report.parse("redis-ha-guard:state=") is Report.parse("redis-ha-guard-peer") is None

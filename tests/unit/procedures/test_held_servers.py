@@ -61,7 +61,7 @@ def test_emptied_master_copies_the_newest_replica(fake):
     assert verdict(fake) == "healthy: redis2 is master"
 
 
-def test_node_with_priority_0_becomes_master_if_only_it_has_all_data(fake):
+def test_node_with_priority_0_passes_its_data_on(fake):
     nodes = (
         replace(one, priority=0) if one.name == "redis2" else one for one in fake.topology.nodes
     )
@@ -69,8 +69,8 @@ def test_node_with_priority_0_becomes_master_if_only_it_has_all_data(fake):
     fake.provision()
     with_write_on_two(fake).machine("redis1").remove(DATA)
     boot(fake, *NAMES)
-    assert "redis2 has the newest data and does not take over: `./inv up`" in verdict(fake)
-    assert (up(fake).snapshot.master, fake.keys()) == ("redis2", [NEWER] * 3)
+    assert (verdict(fake), fake.keys()) == ("healthy: redis1 is master", [NEWER] * 3)
+    assert "promotes redis2" not in fake.restarts()
 
 
 def test_up_tells_sentinels_of_a_successor_that_they_do_not_know(fake):

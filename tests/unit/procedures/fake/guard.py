@@ -1,174 +1,208 @@
-"""A fake guard. It has the rules and the memory of the real one, and needs no connections."""
+"""The real guard on a fake machine. Only its `System` is a double."""
 
+import json
+from collections import deque
+from contextlib import contextmanager
+from functools import cache
+
+from redis_ha.guard import main, stream
+from redis_ha.guard.config import Config
+from redis_ha.guard.disk import ALARM
+from redis_ha.guard.loop import Guard
 from redis_ha.guard.mark import Mark
-from redis_ha.guard.memory import Memory
-from redis_ha.guard.priority import MAINTENANCE
-from redis_ha.guard.rules import NEVER, PREFERRED, Step, decide
-from redis_ha.guard.view import ALL, HELD, NO_MASTER, Report, Sentinel, Server, View, released_user
-from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, NOTE, REPLACED, STATE
+from redis_ha.guard.rules import Step
+from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, REPLACED, STATE
+from tests.unit.procedures.fake.world import Refused
 
 GUARD_CONFIGS = (CONFIG, ADOPTED_CONFIG)
-NOWHERE = (NO_MASTER[0], int(NO_MASTER[1]))
+WAIT_S = 0.25
+"""The fake reacts at once. So each wait of a guard counts as this long, to end its loops soon."""
 
 
-def hold(redis):
-    if not redis.is_held:
-        redis.settings["masteruser"] = f"{HELD}:{redis.settings['masteruser']}"
-    redis.settings["masterauth"] = redis.settings["masterauth"] or HELD
+def config_of(machine):
+    return _parse(next(filter(None, map(machine.text, GUARD_CONFIGS))))
 
 
-def seen(redis):
-    names = [client.name for client in redis.clients]
-    return Server.of(redis.machine.address, redis.info(), redis.mark, names)
+_parse = cache(Config.parse)
 
 
-class Guard:
+def hand_over(machine, wanted):
+    """Return the output of `redis-guard CONFIG hand-over`."""
+    system = System(machine, is_command=True)
+    result = main.try_handover(config_of(machine), system, wanted)
+    system.close()
+    machine.world.react()
+    return json.dumps(result)
+
+
+class GuardProcess:
     def __init__(self, machine):
-        text = next(filter(None, map(machine.text, GUARD_CONFIGS)))
-        self.machine, self.world, self.client = machine, machine.world, None
-        self.settings = dict(line.partition(" ")[::2] for line in text.splitlines())
-        self.memory = Memory(Mark.parse(machine.text(NOTE)))
-        self.situation = self.since_s = self.step = self.wanted = self.calm = None
+        self.machine, self.world, self.system = machine, machine.world, System(machine)
+        self.guard, self._calm = Guard(config_of(machine), self.system), None
 
     def tick(self):
-        """Look, decide and act; say whether anything has changed."""
-        redis = self.machine.running.get("redis")
-        if not redis or not self._is_connected(redis) or self.calm == self._state(redis):
+        """Say whether anything has changed. A guard in a state that lasts is spared the look."""
+        before = self._state()
+        if self.machine.is_locked or before == self._calm:
             return False
-        before = self._state(redis)
-        hold(redis)
-        own = self._observe(redis)
-        action = decide(self._view(redis, own))
-        self.step, may_lead = action.step, own.report.is_eligible or own.is_chosen
-        if self.wanted != (wanted := (redis.pid, action.priority if may_lead else NEVER)):
-            self.wanted, redis.settings["replica-priority"] = wanted, str(wanted[1])
-        self._act(redis, action)
-        after = self._state(redis)
-        self.calm = after if before == after and self.step in (Step.LEAD, Step.FOLLOW) else None
+        self.guard.tick()
+        if before and not self.system.has_own_connection:  # it may try with or without TLS now
+            self.guard.tick()
+        after = self._state()
+        is_calm = self.guard.action.step in (Step.LEAD, Step.FOLLOW) or not after
+        self._calm = after if before == after and is_calm else None
         return before != after
 
-    def _state(self, redis):
+    def _state(self):
+        if not (redis := self.machine.running.get("redis")):
+            return ()
         names = ("masteruser", "masterauth", "replica-priority", "replicaof")
         sentinels = [one.epoch for one in self.world.servers() if one.role == "sentinel"]
-        links = redis.is_linked, len(redis.replicas), self.client.name
-        moment = int(self.world.now_s), CHOSEN in self.machine.files
+        links = redis.is_linked, len(redis.replicas), self.system.own_name
+        moment = int(self.world.now_s), CHOSEN in self.machine.files, self.guard.action.step
         return [*map(redis.settings.get, names)], redis.offset, links, sentinels, moment
 
     def stop(self):
-        if self.client and self.client.is_open:
-            if self.client.server.is_linked or self.step is Step.LEAD:
-                self._release(self.client.server)
-            self.client.close()
+        self.guard.end()
+        self.system.close()
 
-    def _is_connected(self, redis):
-        if not (self.client and self.client.is_open):
-            login = self.settings.get("user"), self.settings["password"]
-            is_able = self._speaks_to(redis)
-            self.client = redis.accept(self.machine.address, *login) if is_able else None
-        return self.client is not None
 
-    def _speaks_to(self, server):
-        return "ca" in self.settings if server.has_tls else self.settings.get("tls") != "only"
+class System:
+    """It is also the disk, the kept files and the history, which keeps nothing."""
 
-    def _observe(self, redis):
-        """Write the note and publish the report; return the server with it."""
-        own, files = seen(redis), self.machine.files
-        if (situation := (redis.pid, own.is_master, own.is_linked)) != self.situation:
-            self.situation, self.since_s = situation, self.world.now_s
-        self.memory.observe(own, self.world.now_s)
-        if self.memory.note:
-            files[NOTE] = str(self.memory.note).encode()
-        if own.is_linked or (self.step is Step.LEAD and own.replicas):
-            files.pop(CHOSEN, None)
-        entries = sorted(
-            path.rpartition("/")[2] for path in self.machine.below(f"{STATE}/{MAINTENANCE}")
-        )
-        is_moving = own.is_linked or own.replicas
-        report = Report(
-            tail=-1 if is_moving else 0,  # each write has its mark at once
-            is_exact=not is_moving,
-            note=self.memory.lost(own),
-            had=self.memory.had(own),
-            is_eligible=self.settings["priority"] != "0" and not {ALL, own.address} & {*entries},
-            maintenance="+".join(entries),
-            is_chosen=CHOSEN in files,
-        )
-        self.client.name = str(report)
-        return own._replace(report=report)
+    def __init__(self, machine, *, is_command=False):
+        self.machine, self.world, self._is_command = machine, machine.world, is_command
+        self.disk = self.replaced = self.history = self
+        self.streams, self._waited_s = {}, 0
 
-    def _reached(self, places, prefix=""):
-        """Yield the servers that accept its login."""
-        user = self.settings.get(f"{prefix}user", "default")
-        for place in places:
-            server = self.world.server_at(*place.split(":"))
-            if server and self._speaks_to(server) and user in server.users:  # noqa: SIM102
-                if server.users[user].accepts(self.settings[f"{prefix}password"]):
-                    yield server
+    @property
+    def own_name(self):
+        own = self.streams.get(self.machine.running.get("redis"))
+        return own.client.name if own and own.client.is_open else None
 
-    def _view(self, redis, own):
-        settings = self.settings
-        places = [f"{address}:{settings['port']}" for address in settings["servers"].split()]
-        sentinels = settings["sentinels"].split()
-        others = () if own.is_linked else self._reached(places)
-        servers = (own, *(seen(other) for other in others if other is not redis))
-        order = settings["servers"].split().index
-        return View(
-            servers=tuple(sorted(servers, key=lambda server: order(server.address))),
-            size=len(places),
-            min_replicas=int(redis.settings["min-replicas-to-write"]),
-            sentinels=tuple(map(self._sentinel, self._reached(sentinels, "sentinel_"))),
-            sentinel_count=len(sentinels),
-            address=own.address,
-            waited_s=self.world.now_s - self.since_s,
-            down_after_s=int(settings["down_after_ms"]) / 1000,
-            now_ms=int(self.world.epoch_s * 1000),
-            is_durable=settings["appendonly"] == "yes",
-        )
+    @property
+    def has_own_connection(self):
+        return self.own_name is not None
 
-    def _sentinel(self, sentinel):
-        down_after_ms = int(sentinel.options["down-after-milliseconds"])
-        priorities = sentinel.replicas.items()
-        return Sentinel(
-            f"{sentinel.machine.address}:{sentinel.port}",
-            sentinel.master[0],
-            sentinel.epoch,
-            is_down=sentinel.sees_master_down(),
-            is_patient=down_after_ms > int(self.settings["down_after_ms"]),
-            preferred=tuple(place[0] for place, priority in priorities if priority == PREFERRED),
-        )
+    def close(self):
+        for one in self.streams.values():
+            one.close()
 
-    def _act(self, redis, action):
-        if action.step is Step.LEAD:
-            old = Mark.parse(redis.mark)
-            if (
-                redis.is_dirty
-                or not old
-                or old._replace(time_ms=action.mark.time_ms) != action.mark
-            ):
-                redis.write_mark(str(action.mark))
-        elif action.step is Step.JOIN:
-            self._join(redis, action)
-        elif action.step in (Step.RESUME, Step.STEP_DOWN):
-            redis.follow(None if action.step is Step.RESUME else NOWHERE)
-        elif action.step is Step.ASK:
-            command = ["SENTINEL", "FAILOVER", self.settings["master_name"]]
-            self.world.server_at(*action.target.split(":")).answer(None, command)
+    def monotonic(self):
+        return self.world.now_s + self._waited_s
 
-    def _join(self, redis, action):
-        files, old = self.machine.files, self.machine.files.get(redis.data_path)
-        self.memory.join()
-        self._release(redis)
-        redis.follow((action.target, int(self.settings["port"])))
-        redis.tick()
-        hold(redis)
-        if redis.is_linked and action.keeps:
-            name = f"appendonlydir.replaced-{self.world.next_id()}"
-            files[f"{redis.settings['dir']}/{name}"], files[f"{REPLACED}/{name}"] = old, b""
-            files |= {f"{REPLACED}/{name}.alarm": b""} if action.alarms else {}
-        if redis.is_linked and action.mark:
-            self.world.server_at(*redis.follows).write_mark(str(action.mark))
+    def time(self):
+        return self.world.epoch_s
 
-    def _release(self, redis):
-        settings, user = redis.settings, self.settings.get("replica_user", "")
-        settings["masteruser"] = released_user(settings["masteruser"], user)
-        settings["masterauth"] = "" if settings["masterauth"] == HELD else settings["masterauth"]
+    def sleep(self, seconds):
+        self._waited_s += WAIT_S if seconds else 0
+        if self._is_command:
+            self.world.settle()
+        elif redis := self.machine.running.get("redis"):
+            redis.tick()
+
+    def connect(self, place, ca, timeout_s):
+        if not (server := self.world.server_at(*place)):
+            raise ConnectionRefusedError("Connection refused")
+        if server.has_tls != bool(ca):
+            raise ConnectionResetError("Connection reset by peer")
+        self.streams = {other: one for other, one in self.streams.items() if one.client.is_open}
+        self.streams[server] = Stream(self, server.open(self.machine.address))
+        return self.streams[server]
+
+    def start_thread(self, work):
+        work()
+
+    def random_id(self):
+        return str(self.world.next_id())
+
+    @contextmanager
+    def lock(self):
+        self.machine.is_locked = True
+        try:
+            yield
+        finally:
+            self.machine.is_locked = False
+
+    def log(self, message, event=""):
+        self.machine.guard_log.append(message)
+
+    def _nothing(self, *_):
+        return ()
+
+    beat = follow = interrupt = prune = _nothing
+
+    # The disk
+
+    def read(self, name):
+        return self.machine.text(f"{STATE}/{name}")
+
+    def write(self, name, text):
+        self.machine.files[f"{STATE}/{name}"] = text.encode()
+
+    def remove(self, name):
+        self.machine.files.pop(f"{STATE}/{name}", None)
+
+    def names(self, folder):
+        start = f"{STATE}/{folder}/"
+        return [path.removeprefix(start) for path in self.machine.files if path.startswith(start)]
+
+    def age_s(self, name):
+        return 0
+
+    def free_percent(self, settings):
+        return -1
+
+    def marks(self, settings):
+        """In the fake, each write has its mark at once."""
+        redis = self.machine.running.get("redis")
+        return [(Mark.parse(redis and redis.mark), 0), (None, 0)]
+
+    def keep(self, settings, *, alarms):
+        files, name = self.machine.files, f"appendonlydir.replaced-{self.world.next_id()}"
+        files[f"{settings['dir']}/{name}"] = files[self.machine.running["redis"].data_path]
+        files[f"{REPLACED}/{name}"] = b""
+        if alarms:
+            files[f"{REPLACED}/{name}{ALARM}"] = b""
+        return name
+
+    def counts(self):
+        names = self.names(REPLACED.rpartition("/")[2])
+        alarms = sum(name.endswith(ALARM) for name in names)
+        return len(names) - alarms, alarms
+
+
+class Stream:
+    """A connection of a guard. Its commands are no events of the world."""
+
+    def __init__(self, system, client):
+        self._system, self.client = system, client
+        self._commands, self._replies = deque(), deque()
+
+    def send(self, commands):
+        self._commands.extend(commands)
+        if commands[0][0] != "WAIT":  # it blocks until the guard wants its reply
+            self._execute()
+
+    def _execute(self):
+        while self._commands and self.client.is_open:
+            words = [*map(str, self._commands.popleft())]
+            with self._system.world.unrecorded():
+                try:
+                    self._replies.append(self.client.server.execute(self.client, words))
+                except Refused as error:
+                    self._replies.append(stream.Refused(str(error)))
+
+    def receive(self, count, timeout_s):
+        self._execute()
+        if len(self._replies) < count:
+            raise ConnectionError("the server has closed the connection")
+        return [self._replies.popleft() for _ in range(count)]
+
+    def wait_closed(self, timeout_s):
+        if timeout_s:
+            self._system.sleep(timeout_s)
+        return not self.client.is_open
+
+    def close(self):
+        self.client.close()

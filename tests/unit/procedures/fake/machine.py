@@ -20,6 +20,7 @@ class Machine:
         log: why a process did not start, by its name.
         is_reachable: whether it takes commands.
         is_behind: its replica keeps its link, and gets no new writes.
+        is_locked: a guard or a hand-over has the lock.
         has_update: there is a newer package of Redis.
     """
 
@@ -27,7 +28,8 @@ class Machine:
         self.world, self.name, self.address = world, name, address
         self.files, self.running, self.log = {}, {}, {}
         self.has_packages, self.is_reachable = False, True
-        self.is_behind = self.has_update = False
+        self.is_behind = self.has_update = self.is_locked = False
+        self.guard_log = []
         self.free_mib, self.written_s = 1000, world.epoch_s
 
     def record(self, *words):
@@ -68,7 +70,7 @@ class Machine:
 
     def _program(self, process):
         if process == "guard":
-            return guard.Guard(self)
+            return guard.GuardProcess(self)
         if process != "redis" and not process.startswith("sentinel"):
             return None
         if (text := self.text(self.config_path(process))) is None:
@@ -79,7 +81,7 @@ class Machine:
         if any(path.endswith(DROP_IN) for path in self.files):
             redis.settings |= {"replica-priority": "0", "replicaof": "127.0.0.1 0"}
             if HOLD in self.files:
-                guard.hold(redis)
+                redis.hold()
             else:
                 redis.settings["masteruser"] = "held"
         redis.save()

@@ -8,7 +8,7 @@ from io import BytesIO
 from redis_ha.errors import Diagnosis, NotStarted, Unreachable
 from redis_ha.nodes import Node, NodeMarks
 from redis_ha.proc import Result
-from tests.unit.procedures.fake import rdb
+from tests.unit.procedures.fake import guard, rdb
 from tests.unit.procedures.fake.machine import DATA
 from tests.unit.procedures.fake.scripts import SCRIPTS, Call
 from tests.unit.procedures.fake.server import VERSION
@@ -82,6 +82,8 @@ class FakeNode(Node):
                 return run(self.machine, Call(words, self._uploads))
             case ["/usr/bin/python3", "-I", program, *_, path] if "temporary_server" in program:
                 return [json.dumps(temporary_server(self.machine.files[path]))]
+            case ["setpriv", *_, "hand-over", wanted]:
+                return [guard.hand_over(self.machine, wanted)]
             case ["dd", target, *_]:
                 command.stdin(content := BytesIO())
                 self.machine.files[target.removeprefix("of=")] = content.getvalue()

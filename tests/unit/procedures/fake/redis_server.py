@@ -1,7 +1,7 @@
 """A fake Redis: settings, keys and replication. A replica with a link has all data at once."""
 # ruff: noqa: C901, PLR0911, PLR0912 - one branch for each command
 
-from fnmatch import fnmatch
+import fnmatch
 
 from tests.unit.procedures.fake import config, rdb
 from tests.unit.procedures.fake.server import Server
@@ -20,7 +20,7 @@ class Redis(Server):
             raise Refused("Can't handle RDB format version")
         self.history, self.offset, self.parent = self._new_history(), 0, (NO_HISTORY, -1)
         self.has_synced, self.paused_until_s = False, 0
-        self.mark, self.is_dirty, self.has_backlog = rdb.mark_of(content), False, False
+        self.mark, self.changes, self.has_backlog = rdb.mark_of(content), 0, False
 
     def _new_history(self):
         return f"f{self.world.next_id():039}"
@@ -53,6 +53,12 @@ class Redis(Server):
     @property
     def is_held(self):
         return self.settings["masteruser"].partition(":")[0] == "held"
+
+    def hold(self):
+        """Do what `hold.sh` does to an adopted server."""
+        if not self.is_held:
+            self.settings["masteruser"] = f"held:{self.settings['masteruser']}"
+        self.settings["masterauth"] = self.settings["masterauth"] or "held"
 
     @property
     def replicas(self):
@@ -87,16 +93,18 @@ class Redis(Server):
         return True
 
     def write(self, key, value):
+        self._require_writes()
+        self.keys[key] = value
+        self.write_mark(self.mark)
+
+    def _require_writes(self):
         if self.follows:
             raise Refused("READONLY You can't write against a read only replica.")
         if len(self.replicas) < int(self.settings["min-replicas-to-write"]):
             raise Refused("NOREPLICAS Not enough good replicas to write.")
-        self.keys[key] = value
-        self.write_mark(self.mark)
-        self.is_dirty = True
 
     def write_mark(self, mark):
-        self.mark, self.is_dirty = mark, False
+        self.mark, self.changes = mark, self.changes + 1
         self.offset += WRITE_BYTES
         self.save()
 
@@ -113,9 +121,9 @@ class Redis(Server):
             case ["EXEC"]:
                 commands, client.queued = client.queued, None
                 return [self._reply_or_error(client, command) for command in commands]
-            case ["CONFIG", "GET", pattern]:
-                settings = self.settings.items()
-                return [word for pair in settings if fnmatch(pair[0], pattern) for word in pair]
+            case ["CONFIG", "GET", *patterns]:
+                names = [name for pattern in patterns for name in self._names(pattern)]
+                return [word for name in names for word in (name, self.settings[name])]
             case ["CONFIG", "SET", *pairs]:
                 self._config_set(dict(zip(pairs[::2], pairs[1::2], strict=True)))
             case ["CONFIG", "REWRITE"]:
@@ -133,6 +141,13 @@ class Redis(Server):
             case ["SET", key, value]:
                 self.write(key, value)
                 self.record("SET", key)
+            case ["FUNCTION", "LOAD", "REPLACE", code]:
+                self._require_writes()
+                self.write_mark(code.split("return '")[1].split("'")[0])
+                return "redis_ha"
+            case ["CLIENT", "KILL", "TYPE", "master"]:
+                self.close_links()
+                return 1
             case ["FUNCTION", "DELETE", "redis_ha"]:
                 self.write_mark(None)
                 self.record(*words)
@@ -154,6 +169,8 @@ class Redis(Server):
             case ["ROLE"]:
                 place = str(self.port), str(self.offset)
                 return ["master", self.offset, [[one.address, *place] for one in self.replicas]]
+            case ["WAIT", _, _]:
+                return len(self.replicas)
             case ["PUBSUB", "NUMSUB", channel]:
                 return [channel, sum(one.flags == "P" for one in self.clients)]
             case ["FCALL_RO", "redis_ha_mark", "0"]:
@@ -168,6 +185,9 @@ class Redis(Server):
                 self.record("SYNC")
                 return rdb.dump(self.keys, self.mark)
         return super().answer(client, words)
+
+    def _names(self, pattern):
+        return [pattern] if pattern in self.settings else fnmatch.filter(self.settings, pattern)
 
     def _reply_or_error(self, client, words):
         try:
@@ -210,6 +230,8 @@ class Redis(Server):
             "used_memory_dataset": 0,
             "repl_backlog_active": int(self.has_backlog),
             "loading": 0,
+            "rdb_changes_since_last_save": self.changes,
+            "aof_enabled": int(self.settings["appendonly"] == "yes"),
             **dict.fromkeys(("aof_rewrite_in_progress", "aof_rewrite_scheduled"), 0),
             **dict.fromkeys(("aof_last_bgrewrite_status", "rdb_last_bgsave_status"), "ok"),
             "rdb_bgsave_in_progress": 0,

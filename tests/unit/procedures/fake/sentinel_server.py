@@ -1,5 +1,5 @@
 """A fake Sentinel of one master. It learns at once, and fails over after `down-after`."""
-# ruff: noqa: C901 - one branch for each command
+# ruff: noqa: C901, PLR0911, PLR0912 - one branch for each command
 
 from tests.unit.procedures.fake.config import quoted
 from tests.unit.procedures.fake.server import Server
@@ -35,7 +35,7 @@ class Sentinel(Server):
     def __init__(self, machine, process, text):
         self.options, self.replicas, self.peers = dict(DEFAULTS), {}, {}
         self.name = self.master = self.quorum = self.down_since_s = None
-        self.promoted_s = 0
+        self.promoted_s, self.vote = 0, ("*", 0)
         super().__init__(machine, process, text)
         self.options["myid"] = self.options["myid"] or f"e{self.pid:039}"
 
@@ -144,8 +144,11 @@ class Sentinel(Server):
             self._promote()
 
     def sees_master_down(self):
-        down_s = self.world.now_s - (self.down_since_s or self.world.now_s)
-        return down_s * 1000 >= int(self.options["down-after-milliseconds"])
+        return self._down_ms() >= 0
+
+    def _down_ms(self):
+        silence_s = self.world.now_s - (self.down_since_s or self.world.now_s)
+        return int(silence_s * 1000) - int(self.options["down-after-milliseconds"])
 
     def _promote(self):
         """Make the best replica master; say whether there is one."""
@@ -160,6 +163,13 @@ class Sentinel(Server):
         self.record("promotes", new.machine.name)
         self._switch(min(ranks)[2], self.epoch + 1)
         return True
+
+    def _hear(self, address, port, epoch):
+        master = address, int(port)
+        if all(voter.master != master for voter in self.voters()):
+            self.record("promotes", self.world.server_at(*master).machine.name)
+        if int(epoch) > self.epoch:
+            self._switch(master, int(epoch))
 
     def _switch(self, master, epoch):
         self.replicas[self.master] = 100
@@ -185,6 +195,13 @@ class Sentinel(Server):
                     self.record("FLUSHCONFIG")
             case ["SENTINEL", "DEBUG", "INFO-PERIOD", _]:
                 pass
+            case ["SENTINEL", "IS-MASTER-DOWN-BY-ADDR", _, _, epoch, candidate]:
+                if int(epoch) > self.vote[1]:
+                    self.vote = candidate, int(epoch)
+                return [str(int(self.sees_master_down())), *map(str, self.vote)]
+            case ["PUBLISH", "__sentinel__:hello", message]:
+                self._hear(*message.split(",")[-3:])
+                return 1
             case ["SENTINEL", command, name, *rest] if command not in ("MONITOR", "REMOVE"):
                 if name != self.name:
                     raise Refused("ERR No such master with that name")
@@ -244,6 +261,7 @@ class Sentinel(Server):
                 "quorum": self.quorum,
                 "num-other-sentinels": len(self.peers),
                 **{name: self.options[name] for name in SHOWN},
+                **({"s-down-time": self._down_ms()} if self.sees_master_down() else {}),
             },
         )
 
@@ -258,4 +276,5 @@ class Sentinel(Server):
 def _entry(place, kind, is_reached, more):
     flags = kind if is_reached else f"s_down,{kind},disconnected"
     fields = {"name": "{}:{}".format(*place), "ip": place[0], "port": place[1], "flags": flags}
+    fields |= {"runid": "known", "last-ok-ping-reply": 0 if is_reached else 60_000}
     return [str(word) for pair in {**fields, **more}.items() for word in pair]

@@ -1,4 +1,5 @@
 """What a fake Redis and a fake Sentinel share: the file, logins, users, clients and TLS."""
+# ruff: noqa: C901 - one branch for each command
 
 from tests.unit.procedures.fake import config, tls
 from tests.unit.procedures.fake.acl import User
@@ -67,7 +68,8 @@ class Server:
         return type(self)(self.machine, self.process, text)
 
     def record(self, *words, subject=""):
-        self.world.record(" ".join([self.machine.name, self.process, *words]), subject)
+        if self.world.records_commands or words[0] == "promotes":
+            self.world.record(" ".join([self.machine.name, self.process, *words]), subject)
 
     def stop(self):
         self.clients.clear()
@@ -223,9 +225,16 @@ class Server:
                 return "OK"
             case ["LIST"]:
                 return "".join(map(self._client_line, self.clients))
-            case ["LIST", "TYPE", "replica" | "pubsub" as kind]:
-                flags = "S" if kind == "replica" else "P"
-                return "".join(self._client_line(one) for one in self.clients if one.flags == flags)
+            case ["NO-EVICT", "on"]:
+                return "OK"
+            case ["LIST", "TYPE", kind]:
+                return "".join(map(self._client_line, self._clients_of(kind)))
+            case ["KILL", "TYPE", kind]:
+                killed = [client for client in self._clients_of(kind) if client is not own]
+                for client in killed:
+                    client.close()
+                self.record("CLIENT KILL", subject=kind)
+                return len(killed)
             case ["KILL", "ID", number]:
                 killed = [client for client in self.clients if client.id == int(number)]
                 for client in killed:
@@ -233,6 +242,10 @@ class Server:
                     self.record("CLIENT KILL", subject=client.address)
                 return len(killed)
         raise Unknown(f"CLIENT {' '.join(words)}")
+
+    def _clients_of(self, kind):
+        flags = {"normal": "N", "replica": "S", "pubsub": "P"}[kind]
+        return [client for client in self.clients if client.flags == flags]
 
     def _client_line(self, client):
         return (

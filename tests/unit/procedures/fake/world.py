@@ -1,5 +1,6 @@
 """The machines of a fake set, their clock, and the record of what happens to them."""
 
+from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import count
 
@@ -54,7 +55,7 @@ class World:
         self.events, self.refused_logins = [], []
         self.now_s, self.interrupt_at = 1000.0, None
         self.changes = self._last_id = 0
-        self.actions = {}
+        self.actions, self.records_commands = {}, True
 
     @property
     def epoch_s(self):
@@ -79,6 +80,15 @@ class World:
             event = self.events.pop()
         self.events.append(f"{event} {subject}".rstrip())
 
+    @contextmanager
+    def unrecorded(self):
+        """Let commands be no events: those of guards would hide those of the procedure."""
+        self.records_commands = False
+        try:
+            yield
+        finally:
+            self.records_commands = True
+
     def react(self):
         """Let all programs react to a change; then Ctrl-C may come."""
         self.settle()
@@ -98,7 +108,7 @@ class World:
         machines = self.machines.values()
         programs = [program for machine in machines for program in machine.running.values()]
         for turn in count():
-            assert turn < 10, "the programs of the fake do not come to rest"
+            assert turn < 15, "the programs of the fake do not come to rest"
             results = [program.tick() for program in (*programs, *self.applications) if program]
             if not any(results):
                 return

@@ -1,0 +1,167 @@
+"""Carry out the decisions of a guard."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from . import terms
+from .config import Config
+from .connection import LONGEST_TIMEOUT_S
+from .election import Announcer
+from .mark import Mark
+from .reporter import Reporter
+from .risk import Risk
+from .rules import Action, Step
+from .server import DROP_REPLICAS, PROMOTE, OwnServer, is_out_of_memory, write_mark_when_full
+from .survey import Survey
+from .system import System
+from .view import Server, View
+
+FULL_S = 1.0
+"""The time between two marks on a full master. Redis logs a warning for each."""
+HANDSHAKE_S = 1.0
+"""For how long a server is released, if its master answers at once."""
+HANDSHAKE_TRIPS = 5
+"""A handshake needs this many round trips."""
+ATTACH_S = 0.2
+"""How long the first mark of a term waits for the replicas, if the master answers at once."""
+IGNORED_S = 60
+"""After the Sentinels have ignored an announcement, the guard asks for failovers for this time."""
+ASKED_S = 0.3
+"""In this time a Sentinel begins the failover that it was asked for."""
+
+
+class Actions:
+    """The steps that change a server or a Sentinel.
+
+    Attributes:
+        marked_s: the time of the last mark.
+        round_trip_s: how long the last survey took.
+    """
+
+    def __init__(
+        self, config: Config, system: System, own: OwnServer, survey: Survey, reporter: Reporter
+    ) -> None:
+        self._config, self._system, self._own = config, system, own
+        self._survey, self._reporter = survey, reporter
+        self.marked_s = self.round_trip_s = 0.0
+        self._is_full = False
+        self._handshake_s = HANDSHAKE_S
+        self._ignored_until_s = 0.0
+        self._kept_data: object = None
+        self._steps: dict[Step, Callable[[Action, View, Server], None]] = {
+            Step.LEAD: self._lead,
+            Step.JOIN: self._join,
+            Step.COPY: self._join,
+            Step.DROP_LINK: self._drop_link,
+            Step.RESUME: self._promote,
+            Step.SHARE_DATA: self._promote,
+            Step.TAKE_OVER: self._take_over,
+            Step.ANNOUNCE: self._announce,
+            Step.ASK: self._ask,
+            Step.STEP_DOWN: self._step_down,
+            Step.WAIT: self._wait,
+        }
+
+    @property
+    def may_announce(self) -> bool:
+        return self._system.monotonic() >= self._ignored_until_s
+
+    def run(self, action: Action, view: View, own: Server) -> None:
+        """Do what the guard has decided on this view."""
+        if step := self._steps.get(action.step):
+            step(action, view, own)
+
+    def _lead(self, action: Action, _: View, own: Server) -> None:
+        if action.mark is None:
+            return
+        may_repeat = not self._is_full or self._system.monotonic() - self.marked_s >= FULL_S
+        if terms.is_due(action.mark, own.stored_mark) or (self._own.has_changed and may_repeat):
+            self._is_full = self._own.write_mark(action.mark)
+            self.marked_s = self._system.monotonic()
+            self._reporter.observe(own._replace(stored_mark=action.mark), self.marked_s)
+
+    def _join(self, action: Action, _: View, own: Server) -> None:
+        self._system.history.interrupt()
+        self._keep_data(action.risk, own)
+        master = self._survey.connection(action.target)
+        slowness_s = min(HANDSHAKE_TRIPS * self.round_trip_s, LONGEST_TIMEOUT_S)
+        attach_s = ATTACH_S + slowness_s
+        if action.mark:  # WAIT ends when the replicas are linked, before they confirm any write
+            master.send(("WAIT", self._own.min_replicas, int(attach_s * 1000)), action.mark.command)
+        try:
+            if action.step is Step.JOIN:
+                self._shake_hands(action.target, own, slowness_s)
+        finally:
+            if action.mark:
+                self._finish_first_mark(action.target, action.mark, attach_s)
+
+    def _shake_hands(self, master: str, own: Server, slowness_s: float) -> None:
+        self._reporter.memory.join()
+        self._own.publish(own.details._replace(state="joining", tail=-1, is_exact=False))
+        if self._own.join(master, own, self._handshake_s + slowness_s):
+            self._handshake_s = HANDSHAKE_S
+        else:
+            self._handshake_s = min(2 * self._handshake_s, LONGEST_TIMEOUT_S)
+
+    def _finish_first_mark(self, master: str, mark: Mark, attach_s: float) -> None:
+        """After any other refusal, the master has too few replicas and takes no writes either."""
+        connection = self._survey.connection(master)
+        _, reply = connection.receive(2, attach_s)
+        if is_out_of_memory(reply):
+            write_mark_when_full(connection, mark)
+
+    def _keep_data(self, risk: Risk, own: Server) -> None:
+        data = own.run_id, own.stored_mark, own.details.tail
+        if risk is Risk.NOTHING or data == self._kept_data:  # a join may need several attempts
+            return
+        alarms = risk is Risk.CONFIRMED
+        try:
+            path = self._system.replaced.keep(self._own.settings, alarms=alarms)
+        except OSError as error:
+            if alarms:
+                raise
+            # Without an alarm, the copy is more important than the old files.
+            self._system.log(f"cannot keep its data: {error}")
+            path = None
+        self._kept_data = data
+        if path:
+            warning = ": confirmed writes may be among them" if alarms else ""
+            self._system.log(f"keeps its data as {path}{warning}", "keeps")
+
+    def _drop_link(self, *_: object) -> None:
+        self._own.connection.batch(("CLIENT", "KILL", "TYPE", "master"))
+
+    def _promote(self, *_: object) -> None:
+        self._own.connection.batch(PROMOTE)
+
+    def _take_over(self, action: Action, view: View, own: Server) -> None:
+        self._promote()
+        self._announce(action, view, own)
+
+    def _announce(self, _: Action, view: View, own: Server) -> None:
+        connections = {one: self._survey.connection(one.name) for one in view.sentinels}
+        announcer, epoch = Announcer(self._config, connections.values()), view.epoch + 1
+        # A leader that replaces this server ignores its address, and would take the new epoch for
+        # its own failover. The address of its promoted replica ends that failover first.
+        leaders = [one for one in connections if one.replaces == own.address != one.master]
+        for leader in leaders:
+            announcer.announce(leader.master, epoch, only=connections[leader])
+        if not announcer.announce(own.address, epoch + 1 if leaders else epoch):
+            self._ignored_until_s = self._system.monotonic() + IGNORED_S
+            self._system.log("the Sentinels ignore its announcement")
+
+    def _ask(self, action: Action, *_: object) -> None:
+        command = ("SENTINEL", "FAILOVER", self._config.master_name)
+        (reply,) = self._survey.connection(action.target).pipeline(command)
+        down_s = int(self._own.info.get("master_link_down_since_seconds", 0))
+        if str(reply).startswith("NOGOODSLAVE") and down_s * 1000 > 5 * self._config.down_after_ms:
+            self._own.forget_downtime()
+        self._own.connection.wait_closed(ASKED_S)
+
+    def _step_down(self, _: Action, __: View, own: Server) -> None:
+        self._own.step_down(own)
+
+    def _wait(self, _: Action, __: View, own: Server) -> None:
+        if own.replicas and not own.is_master:
+            self._own.connection.batch(DROP_REPLICAS)  # their guards see only a link that is up

@@ -1,0 +1,253 @@
+"""The loop of a guard: look, decide, act."""
+
+from __future__ import annotations
+
+import math
+from contextlib import nullcontext, suppress
+
+from . import rules
+from .actions import Actions
+from .config import Config
+from .connection import LONGEST_TIMEOUT_S
+from .handover import Handover
+from .heir import Declined
+from .priority import Priority
+from .reporter import Reporter
+from .rules import NEVER, Action, Step
+from .server import DROP_CLIENTS, OwnServer
+from .survey import Survey
+from .system import System
+from .view import PASSING, Server, View
+
+TICK_S = 0.1
+"""The time between two looks at the own server, and between two marks."""
+IDLE_S = 0.25
+"""The same for a replica with a link, and for a master without writes."""
+SLOW_S = 1.0
+"""The time between two notes, and between two surveys in a state that lasts."""
+LASTING_S = 60
+"""A state lasts if it is this old."""
+CALM_S = 3
+"""The time between two surveys of a master on which the Sentinels agree."""
+HELLO_S = 2
+"""A master sends the hello message of each Sentinel to its replicas once in this time."""
+STALE_S = 1.0
+"""A guard that needed this long for a decision checks it again before it acts."""
+QUICK_S, ANSWER_S = 0.03, 0.4
+"""How long a survey waits before a decision to join, and before any other step."""
+STATES = {
+    Step.LEAD: "master",
+    Step.FOLLOW: "replica",
+    Step.JOIN: "joining",
+    Step.COPY: "joining",
+    Step.RESUME: "taking-over",
+    Step.TAKE_OVER: "taking-over",
+    Step.ASK: "taking-over",
+    Step.SHARE_DATA: PASSING,
+}
+EVENTS = {
+    Step.RESUME: "resumes",
+    Step.TAKE_OVER: "takes",
+    Step.ANNOUNCE: "announces",
+    Step.ASK: "asks",
+    Step.SHARE_DATA: "passes",
+    Step.STEP_DOWN: "steps",
+}
+
+
+class Guard:
+    """The guard of one server."""
+
+    def __init__(self, config: Config, system: System) -> None:
+        self._config, self._system = config, system
+        self._own, self._survey = OwnServer(config, system), Survey(config, system)
+        self._reporter = Reporter(self._own, system)
+        self._priority = Priority(self._own, system.disk)
+        self._actions = Actions(config, system, self._own, self._survey, self._reporter)
+        self.action = Action(Step.WAIT, target="it starts")
+        self._error = ""
+        self._server: Server | None = None
+        """The own server at the last look; None after its process has ended."""
+        self._is_agreed = False
+        self._has_stray_clients = False
+        """Clients may take the server for the master, although it is a replica."""
+        self._opinions: set[tuple[str, int, bool]] = set()
+        # The times of the last look, survey and note, and of the last changes that it has seen
+        self._looked_s = self._surveyed_s = self._saved_s = 0.0
+        self._new_role_s = self._new_links_s = self._new_opinion_s = 0.0
+
+    def tick(self) -> None:
+        """Look, decide and act once; log an error if it is new."""
+        try:
+            with self._system.lock() if self._config.hands_over else nullcontext():
+                self._tick()
+            self._error = ""
+        except OSError as error:
+            if self._server and self._own.has_ended(error):
+                self._after_crash(self._server)
+            if str(error) != self._error:
+                self._system.log(f"cannot go on: {error}")
+            self._error = str(error)
+
+    def pause(self) -> None:
+        """Wait for the next tick. It comes at once if the server closes the connection."""
+        step, now_s = self.action.step, self._system.monotonic()
+        is_idle = step is Step.LEAD and now_s - self._actions.marked_s > SLOW_S
+        is_calm = not self._error and (is_idle or step is Step.FOLLOW)
+        self._own.connection.wait_closed(IDLE_S if is_calm else TICK_S)
+
+    def end(self) -> None:
+        """Release a server that is part of the set: then it fails over as with Sentinel alone."""
+        with suppress(OSError):
+            server = self._own.read()
+            if server.is_linked or (server.is_master and self.action.step is Step.LEAD):
+                self._own.release()
+                self._system.log("ends, and has released its server")
+
+    def _after_crash(self, server: Server) -> None:
+        self._server = None
+        is_recent = self._system.monotonic() - self._looked_s < STALE_S
+        if self._config.hands_over and server.is_master and self.action.step is Step.LEAD:
+            handover = Handover(self._config, self._system, self._own, self._survey)
+            try:
+                master = handover.after_crash(self._new_role_s, self._looked_s)
+                self._system.log(f"hands over to {master}: Redis has ended", "hands")
+            except (Declined, OSError) as reason:
+                self._system.log(f"leaves the failover to the Sentinels: {reason}", "leaves")
+        if is_recent:
+            self._reporter.observe_end()
+
+    def _tick(self) -> None:
+        start_s, server = self._system.monotonic(), self._own.read()
+        self._observe(server)
+        self._own.hold()
+        self._keep_house(server)
+        own = self._with_report(server)
+        view, action = self._decide(own)
+        self._log(action)
+        self.action = action
+        self._priority.set(action.priority if own.is_eligible or own.is_chosen else NEVER)
+        self._close_stray_clients(view, own)
+        if self._is_still_right(action, view, own, start_s):
+            self._actions.run(action, view, own)
+
+    def _observe(self, server: Server) -> None:
+        now_s, last = self._system.monotonic(), self._server
+        if last is None or not server.has_role_of(last) or server.is_loading != last.is_loading:
+            self._new_role_s = self._new_links_s = now_s
+            self._is_agreed, self._saved_s = False, 0
+            was_master = last.is_master and last.run_id == server.run_id if last else False
+            # A new guard does not know whether the server has stepped down.
+            self._has_stray_clients = (was_master or server.has_replicated) and not server.follows
+        elif self._links(server) != self._links(last):
+            self._new_links_s, self._saved_s = now_s, 0
+        if last and (server.replicas != last.replicas or now_s - self._looked_s > STALE_S):
+            self._is_agreed = False  # a Sentinel may have promoted a replica
+        self._server, self._looked_s = server, now_s
+        self._priority.observe(server)
+        self._reporter.observe(server, now_s)
+
+    def _links(self, server: Server) -> tuple[bool, bool]:
+        return server.is_linked, server.replicas >= max(1, self._own.min_replicas)
+
+    def _keep_house(self, server: Server) -> None:
+        """Look after the files. A full disk must not stop the guard."""
+        system = self._system
+        with suppress(OSError):
+            system.history.follow(self._own, server)
+        if self._looked_s - self._saved_s < SLOW_S:
+            return
+        self._saved_s = self._looked_s
+        with suppress(OSError):
+            for path in system.replaced.prune():
+                system.log(f"removes {path}", "removes")
+        with suppress(OSError):
+            system.history.prune(self._own.settings)
+        with suppress(OSError):
+            self._reporter.save()
+
+    def _with_report(self, server: Server) -> Server:
+        report = self._reporter.report(server, STATES.get(self.action.step, "waiting"))._replace(
+            is_eligible=self._config.is_eligible and self._priority.is_eligible,
+            maintenance=self._priority.maintenance,
+        )
+        self._own.publish(report)
+        return server._replace(report=report)
+
+    def _decide(self, own: Server) -> tuple[View, Action]:
+        """Ask the others only if the own server alone does not tell that all is well."""
+        now_s = self._system.monotonic()
+        view = self._survey.empty_view(self._own.min_replicas)._replace(
+            servers=(own,),
+            waited_s=now_s - self._new_links_s,
+            may_announce=self._actions.may_announce,
+        )
+        action = rules.decide(view)
+        if now_s - self._surveyed_s >= self._survey_interval_s(action, view, own):
+            self._surveyed_s = now_s
+            return self._decide_by_survey(view, own)
+        is_same_wait = self.action.step is action.step is Step.WAIT and not own.is_loading
+        return view, self.action if is_same_wait else action
+
+    def _survey_interval_s(self, action: Action, view: View, own: Server) -> float:
+        if action.step is Step.FOLLOW:
+            is_master_silent = own.silence_s > max(HELLO_S, view.down_after_s)
+            return 0 if is_master_silent or self._has_stray_clients else math.inf
+        if action.step is Step.LEAD and self._is_agreed:
+            return CALM_S
+        is_lasting = view.waited_s > LASTING_S and action.step is self.action.step
+        return SLOW_S if is_lasting or own.is_loading else 0
+
+    def _decide_by_survey(self, view: View, own: Server) -> tuple[View, Action]:
+        """Wait for more answers in three stages, until there is something to do."""
+        self._survey.begin()
+        view, action = self._collect(view, own, QUICK_S)
+        if not (action.step is Step.JOIN and view.has_majority):
+            view, action = self._collect(view, own, ANSWER_S)
+        if action.step is Step.WAIT:
+            view, action = self._collect(view, own, LONGEST_TIMEOUT_S)
+        self._is_agreed = own.is_master and rules.is_agreed(view, own)
+        self._actions.round_trip_s = self._system.monotonic() - self._surveyed_s
+        return view, action
+
+    def _collect(self, view: View, own: Server, timeout_s: float) -> tuple[View, Action]:
+        servers, sentinels = self._survey.collect(timeout_s)
+        now_s, order = self._system.monotonic(), self._config.servers.index
+        opinions = {(one.master, one.epoch, one.is_leader) for one in sentinels}
+        if opinions - self._opinions:
+            self._new_opinion_s = now_s
+        self._opinions = opinions
+        view = view._replace(
+            servers=tuple(sorted((own, *servers), key=lambda server: order(server.address))),
+            sentinels=tuple(sentinels),
+            steady_s=now_s - self._new_opinion_s,
+        )
+        return view, rules.decide(view)
+
+    def _log(self, action: Action) -> None:
+        if (action.step, action.target) != (self.action.step, self.action.target):
+            separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
+            message = separator.join(filter(None, (action.step.value, action.target)))
+            self._system.log(message, EVENTS.get(action.step, ""))
+
+    def _close_stray_clients(self, view: View, own: Server) -> None:
+        """Some clients look for the master only when their connection closes.
+
+        As long as a Sentinel names this server, they would come back.
+        """
+        is_named = any(sentinel.master == own.address for sentinel in view.sentinels)
+        if own.is_master or (is_named and not own.follows):
+            self._has_stray_clients = not own.is_master
+        elif self._has_stray_clients and view.has_majority and not is_named:
+            self._own.connection.batch(*DROP_CLIENTS)
+            self._has_stray_clients = False
+
+    def _is_still_right(self, action: Action, view: View, own: Server, start_s: float) -> bool:
+        """A slow machine needs more time. Then the servers must still have the same roles."""
+        age_s = self._system.monotonic() - start_s
+        if age_s < STALE_S:
+            return True
+        if age_s > STALE_S + LONGEST_TIMEOUT_S or not self._own.read().has_role_of(own):
+            return False
+        master = view.server(action.target)
+        return master is None or self._survey.read_server(master.address).has_role_of(master)

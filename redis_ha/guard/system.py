@@ -1,0 +1,72 @@
+"""All that a guard uses of its machine: clock, network, threads, lock, log and disk.
+
+The other modules get it as a parameter. So the simulation and the fake set run the real guard.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+from .config import Config
+from .disk import Disk
+from .history import History
+from .replaced import Replaced
+from .stream import Stream
+
+
+class System:
+    """The real machine.
+
+    Args:
+        beat: tells the watchdog that the guard works.
+    """
+
+    monotonic = staticmethod(time.monotonic)
+    sleep = staticmethod(time.sleep)
+    time = staticmethod(time.time)
+    connect = Stream
+
+    def __init__(self, config: Config, beat: Callable[[], None] = lambda: None) -> None:
+        self.disk, self.replaced = Disk(config.state), Replaced(config.state)
+        self.history = History(config.history_hours)
+        self.beat = beat
+        self._lock_path = config.path
+
+    def start_thread(self, work: Callable[[], None]) -> threading.Thread:
+        """Return a thread that runs a function."""
+        thread = threading.Thread(target=work, daemon=True)
+        thread.start()
+        return thread
+
+    def random_id(self) -> str:
+        """Return a text that no other call returns."""
+        return os.urandom(8).hex()
+
+    @contextmanager
+    def lock(self) -> Iterator[None]:
+        """Let one process of a node act: the guard would resume a master that is being handed over.
+
+        The lock is that of the configuration file, which other accounts cannot open.
+        """
+        with ExitStack() as stack:
+            with suppress(FileNotFoundError):  # without it, no other process starts
+                fcntl.flock(stack.enter_context(self._lock_path.open()), fcntl.LOCK_EX)
+            yield
+
+    def log(self, message: str, event: str = "") -> None:
+        """Write a line in the format of Redis, so that logs can be merged by time.
+
+        Args:
+            event: its name for `events`. These names are released: `events --json` prints them.
+        """
+        seconds, milliseconds = divmod(int(time.time() * 1000), 1000)
+        stamp = time.strftime(f"%d %b %Y %H:%M:%S.{milliseconds:03}", time.localtime(seconds))
+        text = f"[{event}] {message}" if event else message
+        sys.stdout.write(f"{os.getpid()}:G {stamp} * {text}\n")
+        sys.stdout.flush()

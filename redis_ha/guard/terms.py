@@ -1,0 +1,94 @@
+"""Which mark a master gets next: one of its present term, or the first one of a new term."""
+
+from __future__ import annotations
+
+from . import compare
+from .mark import NOWHERE, Mark
+from .view import Server, View
+
+
+def has_term(view: View, master: Server) -> bool:
+    """Say whether a master has written a mark since the Sentinels named it."""
+    mark = master.mark
+    return mark is not None and mark.master_id == master.run_id and mark.epoch >= view.epoch
+
+
+def next_mark(view: View, master: Server) -> Mark:
+    """Return the mark that follows a master's, without a new time."""
+    old = master.mark
+    if old is None or not _continues_term(view, master, old):
+        return _first_mark(view, master)
+    mark = old._replace(epoch=max(old.epoch, _epoch(view, master)), time_ms=old.time_ms + 1)
+    has_all_replicas = master.replicas >= view.size - 1  # so each has compared its data
+    return mark.with_unproven(NOWHERE) if has_all_replicas else mark
+
+
+def is_due(mark: Mark, stored: Mark | None) -> bool:
+    """Say whether a master needs a new mark although its data have not changed."""
+    return stored is None or stored._replace(time_ms=mark.time_ms) != mark
+
+
+def _epoch(view: View, master: Server) -> int:
+    return view.epoch if view.named == master.address else 0
+
+
+def _continues_term(view: View, master: Server, mark: Mark) -> bool:
+    if mark.master_id != master.run_id or master.lost_mark:
+        return False
+    epoch = _epoch(view, master)
+    if view.min_replicas:  # one that is promoted again gets a first mark from its replicas
+        return epoch <= mark.epoch or master.replicas >= view.min_replicas
+    # Two failovers may get the same epoch. Without a guarantee, the master that is named stays.
+    return not (epoch and compare.has_newer(view, master))
+
+
+def _first_mark(view: View, master: Server) -> Mark:
+    remembered, parent = _remembered_mark(view, master), master.mark
+    if parent and remembered and parent.set_id != remembered.set_id:
+        parent = None  # a client has restored the functions of another set
+    base = parent or remembered or Mark(master.run_id, 0, 0, 0, "")
+    marks = compare.marks_of(list(view.servers))
+    known = [base, *(mark for mark in marks if mark.set_id == base.set_id)]
+    mark = Mark(
+        set_id=base.set_id,
+        epoch=max(_first_epoch(view, master, base), *(mark.epoch for mark in known)),
+        term=max(mark.term for mark in known) + 1,
+        time_ms=base.time_ms + 1,
+        master_id=master.run_id,
+        parent_term=parent.term if parent else 0,
+        parent_ms=parent.time_ms if parent else 0,
+        parent_tail=_tail(view, master),
+        is_proven=int(compare.is_proven(view, master)),
+        parent_master_id=parent.master_id if parent else "",
+    )
+    if parent and (parent.unproven != NOWHERE or mark.is_proven):
+        return mark.with_unproven(parent.unproven)
+    return mark.with_unproven(mark.start)
+
+
+def _remembered_mark(view: View, master: Server) -> Mark | None:
+    """Return a mark that the data have had, and that only a guard knows.
+
+    A promotion closes the connection of the master's guard, so another guard may report it first.
+    """
+    last_marks = (server.details.last_mark for server in view.servers)
+    return master.lost_mark or next(filter(None, last_marks), None)
+
+
+def _first_epoch(view: View, master: Server, base: Mark) -> int:
+    if view.named != master.address:
+        # It may never be named. Then a later master of this epoch must get the newer marks.
+        return view.epoch
+    if len(view.sentinels) < view.sentinel_count and view.epoch <= base.epoch:
+        return view.epoch + 1  # an absent Sentinel may have promoted a server that is absent too
+    return view.epoch
+
+
+def _tail(view: View, master: Server) -> int:
+    """Return a lower limit for the master's tail. Its own guard may not have measured it yet."""
+    tails = (
+        other.details.tail
+        for other in view.servers
+        if other.mark == master.mark and compare.covers_by_offsets(master, other)
+    )
+    return max(master.details.tail, master.details.min_tail, *tails)

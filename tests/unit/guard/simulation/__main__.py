@@ -1,0 +1,38 @@
+"""Run the real guard against random sequences of faults.
+
+`python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds. It prints
+the first violation with its steps and its log, and the others in one line.
+"""
+
+import sys
+from collections import Counter
+
+from tests.unit.guard.simulation.sequences import play_random
+from tests.unit.guard.simulation.world import Violation
+
+PROGRESS = 1000
+
+
+def main(first, count):
+    outcomes = Counter(sequences=count, violations=0)
+    for seed in range(first, first + count):
+        try:
+            outcomes += play_random(seed).outcomes
+        except Violation as violation:
+            text = str(violation)
+            say(f"seed {seed}: {text.splitlines()[0] if outcomes['violations'] else text}")
+            outcomes["violations"] += 1
+        if (done := seed - first + 1) % PROGRESS == 0:
+            say(f"{done} of {count} sequences, {outcomes['violations']} violations")
+    for name, number in outcomes.items():
+        say(f"{number:7} {name}")
+    return outcomes["violations"] > 0
+
+
+def say(text):
+    sys.stdout.write(f"{text}\n")
+    sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(int, sys.argv[1:])))

@@ -1,0 +1,253 @@
+"""What must hold in a simulated set. The limits come from the manual, not from the guard's code."""
+
+from collections import Counter
+
+from tests.unit.guard.simulation import faults
+from tests.unit.guard.simulation.redis_server import LIMIT
+from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S
+from tests.unit.guard.simulation.world import Violation
+
+OUTAGE_S = DOWN_AFTER_S + 5
+LOOK_S = 0.25
+UP_S = 60
+EXCUSES = ("chosen", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
+"""The limits of the guard in docs/design.md."""
+
+
+def is_working(node):
+    """Say whether a node's Redis and guard run at normal speed, and the network reaches them."""
+    redis = node.redis
+    is_impaired = node.is_slow or node.lags or node.cut >= set(node.world.nodes) - {node} != set()
+    return redis.is_alive and not (redis.is_frozen or is_impaired)
+
+
+def is_out_of_the_way(node):
+    """Say whether a node is plainly absent: the others need not guess about it."""
+    is_cut_off = len(node.cut) == len(node.world.sentinel_nodes) - 1 > 0
+    return not node.redis.is_alive or node.redis.is_frozen or is_cut_off
+
+
+def could_take_writes(world):
+    """Say whether enough intact servers and Sentinels work, and nothing has to be waited for."""
+    setup = world.setup
+    present = [node for node in world.nodes if not is_out_of_the_way(node)]
+    intact = [node for node in present if not node.is_damaged and node.redis.data.mark]
+    sentinels = [
+        node
+        for node in world.sentinel_nodes
+        if node.sentinel.is_alive and not (node.sentinel.is_frozen or node.sentinel.is_in_tilt)
+        if not node.is_slow and not node.cut & {*present}
+    ]
+    needed = setup.size - setup.min_replicas
+    if not setup.has_guarantee:
+        needed = setup.size
+    return (
+        not world.is_idle
+        and len(intact) >= needed
+        and len(present) > setup.min_replicas
+        and len(sentinels) > len(world.sentinel_nodes) // 2
+        and any(node not in world.in_maintenance and node.name != setup.excluded for node in intact)
+        and all(_is_ready(node, present) for node in present)
+        and not any(node.cut and node.sentinel.is_alive for node in world.sentinel_nodes)
+    )
+
+
+def _is_ready(node, present):
+    redis = node.redis
+    is_copying = redis.link and not redis.is_linked
+    has_guard = not node.world.is_without_guard(node)
+    is_impaired = node.is_slow or node.lags or node.cut & {*present}
+    return has_guard and not (is_impaired or redis.is_loading or is_copying)
+
+
+class Watch:
+    """Lets time pass, and checks meanwhile what must always hold."""
+
+    def __init__(self, world):
+        self.world, self.able_since_s = world, world.clock.now
+        self.longest_outage_s = 0
+
+    def restart_count(self):
+        """A new fault begins a new outage."""
+        self.able_since_s = self.world.clock.now
+
+    def run(self, seconds):
+        world, clock = self.world, self.world.clock
+        end_s, world.interrupted = clock.now + seconds, None
+        while clock.now < end_s - 1e-9 and not world.interrupted:
+            clock.run(min(LOOK_S, end_s - clock.now))
+            self._check()
+
+    def run_until(self, is_done, timeout_s):
+        deadline_s = self.world.clock.now + timeout_s
+        while not is_done(self.world):
+            if self.world.clock.now > deadline_s:
+                return False
+            self.run(LOOK_S)
+        return True
+
+    def _check(self):
+        world, now = self.world, self.world.clock.now
+        if world.violations:
+            raise Violation(world.violations[0])
+        if not could_take_writes(world):
+            self.able_since_s = now
+        outage_s = now - max(self.able_since_s, world.served_s)
+        self.longest_outage_s = max(self.longest_outage_s, outage_s)
+        if outage_s > OUTAGE_S and not world.setup.sentinels:
+            raise Violation(
+                f"enough intact servers run, and none confirms a write for {OUTAGE_S} s"
+            )
+        for node in world.nodes:
+            self._check_node(node)
+
+    def _check_node(self, node):
+        redis, world = node.redis, self.world
+        if not redis.is_alive:
+            return
+        if redis.settings["maxmemory"] != LIMIT:
+            raise Violation(f"{node} keeps another maxmemory")
+        file, data = node.file, redis.data
+        is_compared = not redis.is_linked and not (redis.is_master and redis.links)
+        if is_compared and (redis.is_rewriting or data.unmarked & file.base.writes):
+            world.excused["rewritten"] |= data.unmarked
+
+
+def serves(world):
+    return world.clock.now - world.served_s < LOOK_S
+
+
+def is_healthy(world):
+    """Say what `status` would say."""
+    master = world.sentinel_nodes[0].sentinel.named
+    sentinels = [node.sentinel for node in world.sentinel_nodes]
+    replicas = [node.redis for node in world.nodes if node is not master]
+    return (
+        master.redis.is_master
+        and master.redis.data.mark is not None
+        and all(one.named is master and not one.state for one in sentinels)
+        and all(one.is_linked and one.follows is master for one in replicas)
+        and all(one.data is master.redis.data for one in replicas)
+    )
+
+
+def check_a_failover_comes(watch):
+    """The faults last, but for those of the network."""
+    world = watch.world
+    world.log("the faults stay")
+    world.is_idle = False
+    faults.mend_network(world.nodes[0])
+    watch.restart_count()
+    watch.run(0.5)
+    watch.run_until(lambda _: serves(world) or not could_take_writes(world), 40)
+    world.log("all that runs works again")
+    for node in world.sentinel_nodes:
+        faults.wake(node)
+        node.sentinel.tilt_until_s = min(getattr(node.sentinel, "tilt_until_s", 0), world.clock.now)
+    watch.restart_count()
+    watch.run(0.5)
+    watch.run_until(lambda _: serves(world) or not could_take_writes(world), 40)
+
+
+def check_up_ends_it(watch, outcomes):
+    world = watch.world
+    world.log("up")
+    faults.end_maintenance(world.nodes[0])
+    for node in world.nodes:
+        node.version = 8
+        if node.redis.is_alive:
+            node.redis.version = 8
+        faults.boot(node)
+    watch.restart_count()
+    if watch.run_until(is_healthy, UP_S):
+        return
+    sets = [node.redis.data.writes for node in world.nodes]
+    has_diverged = any(one & ~other and other & ~one for one in sets for other in sets)
+    intact = sum(not node.is_damaged and bool(node.redis.data.mark) for node in world.nodes)
+    needed = world.setup.size - world.setup.min_replicas
+    if intact >= needed and not (has_diverged and not world.setup.has_guarantee):
+        raise Violation("up asks, although enough servers are intact")
+    outcomes["up asked"] += 1
+    _choose_data(watch, world.random.choice(world.nodes))
+
+
+def _choose_data(watch, node):
+    world, writes = watch.world, node.file.data.writes
+    world.log(f"up --data-from {node}")
+    world.excused["chosen"] |= world.confirmed & ~writes
+    world.is_idle = True
+    for each in world.nodes:
+        faults.crash(each)
+        each.start_redis()
+    node.files["chosen"] = ""
+    if not watch.run_until(is_healthy, UP_S) or _master(world).data.writes != writes:
+        raise Violation("up --data-from does not end the wait with these data")
+    world.is_idle = False
+
+
+def _master(world):
+    return world.sentinel_nodes[0].sentinel.named.redis
+
+
+def check_writes(world, outcomes):
+    """A confirmed write is lost only within the limits, with its files kept and an alarm."""
+    if not world.setup.has_guarantee:
+        return
+    lost = world.confirmed & ~_master(world).data.writes & ~world.excused["destroyed"]
+    alarms = [writes for node in world.nodes for writes in node.kept_files.alarms]
+    if alarms and not any(writes & lost for writes in alarms) and not outcomes["up asked"]:
+        outcomes["false alarm"] += 1
+    reasons = Counter()
+    for reason in EXCUSES:
+        if excused := lost & world.excused[reason]:
+            outcomes[f"lost: {reason}"] += 1
+            reasons[reason], lost = excused, lost & ~excused
+    if lost:
+        raise Violation(f"the confirmed write {lost.bit_length()} is lost")
+    for reason, writes in reasons.items():
+        _check_alarm(world, reason, writes, alarms, outcomes)
+
+
+def _check_alarm(world, reason, writes, alarms, outcomes):
+    if reason == "released":  # its guard did not run
+        return
+    for node in world.nodes:
+        writes_kept = node.kept_files.writes
+        writes &= ~writes_kept if reason == "chosen" else ~0
+    kept = 0
+    for node in world.nodes:
+        kept |= node.kept_files.writes
+    if writes & ~kept:
+        raise Violation(f"a copy replaced write {(writes & ~kept).bit_length()}, and kept no files")
+    if reason != "chosen" and not any(writes & alarm for alarm in alarms):
+        if writes & ~(world.excused["rewritten"] | world.excused["unmarked"]):
+            raise Violation(f"the confirmed write {writes.bit_length()} is lost without an alarm")
+        outcomes["lost without an alarm"] += 1
+
+
+def check_clients(watch):
+    """A client that keeps its connection must not stay with a replica."""
+    world = watch.world
+
+    def is_released(_):
+        redis, kills = world.kept_connection or (None, 0)
+        is_open = redis and redis.is_alive and redis.client_kills == kills
+        return not is_open or redis.is_master or redis in world.unwatched_clients
+
+    if not watch.run_until(is_released, 1):
+        raise Violation("a client that keeps its connection gets READONLY for good")
+
+
+def check_healthy_is_true(watch):
+    world = watch.world
+    if len(world.nodes) - 1 <= world.setup.min_replicas or not world.setup.has_guarantee:
+        return
+    master = _master(world).node
+    world.log(f"crash {master}, the master of a healthy set")
+    for node in world.sentinel_nodes:
+        node.sentinel.tilt_until_s = 0
+    faults.crash(master)
+    watch.restart_count()
+    watch.run(0.5)
+    if not watch.run_until(serves, 40):
+        raise Violation("the set was healthy, and no new master takes writes")

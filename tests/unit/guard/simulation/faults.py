@@ -1,0 +1,273 @@
+"""The faults and repairs that can happen to a node."""
+
+from tests.unit.guard.simulation.data import File
+from tests.unit.guard.simulation.sentinel import TILT_S, Saved
+
+UNSYNCED_S = 2
+"""With `appendfsync everysec`, a power cut takes at most so much from the end of the file."""
+FOREIGN_MARK = "foreign.90.90.9000000.foreign.89.1.0.1.former.0.0.0"
+
+
+def _kill(*processes):
+    for process in processes:
+        if process.is_alive:
+            process.kill()
+
+
+def _freeze(*processes):
+    for process in processes:
+        process.is_frozen = process.is_alive
+
+
+def _lose_end(node, keep):
+    """Let a file lose states. Its guard can only notice the loss of marks that it has watched."""
+    before = node.file.data.writes
+    del node.file.states[keep:]
+    node.world.excused["unnoticed"] |= before & ~node.file.data.writes & ~node.noted
+
+
+def _running(node):
+    redis = node.redis
+    return redis if redis.is_alive and not redis.is_frozen and not redis.is_loading else None
+
+
+# Processes and machines
+
+
+def crash(node):
+    redis = node.redis
+    if redis.is_alive:
+        redis.kill()
+        # A full copy is on the disk only after the rewrite that follows it.
+        node.world.excused["unsaved copy"] |= redis.data.writes & ~node.file.data.writes
+        node.is_damaged |= bool(redis.is_rewriting)
+
+
+def restart(node):
+    crash(node)
+    loading_s = node.world.random.choice((0, 0, 1, 5))
+    node.world.clock.after(node.world.random.choice((0.001, 0.1)), node.start_redis, loading_s)
+
+
+def crash_all(node):
+    for each in node.world.nodes:
+        crash(each)
+
+
+def stop_machine(node):
+    crash(node)
+    _kill(*node.processes)
+
+
+def cut_power(node):
+    """The end of the data and the last note are lost independently."""
+    world, states, was_running = node.world, node.file.states, node.redis.is_alive
+    node.has_power = False
+    stop_machine(node)
+    if not was_running or world.setup.syncs_always:
+        return
+    synced_s = world.clock.now - world.random.uniform(0, UNSYNCED_S)
+    _lose_end(node, max(1, sum(state.at_s <= synced_s for state in states)))
+
+
+def cut_all_power(node):
+    for each in node.world.nodes:
+        each.has_power = False
+    for each in node.world.nodes:
+        cut_power(each)
+
+
+def boot(node):
+    node.has_power = True
+    node.start_redis(node.world.random.choice((0, 0, 0, 1, 5)))
+    node.start_guard()
+    node.start_sentinel()
+
+
+def boot_with_wrong_clock(node):
+    if not node.processes:
+        node.clock_error_s = node.world.random.choice((-900, 900))
+    boot(node)
+
+
+def hang(node):
+    _freeze(node.redis)
+
+
+def hang_machine(node):
+    _freeze(*node.processes)
+
+
+def lag(node):
+    node.lags = True
+
+
+def slow_down(node):
+    node.is_slow = True
+
+
+def slow_down_all(node):
+    for each in node.world.sentinel_nodes:
+        slow_down(each)
+
+
+def wake(node):
+    node.lags = node.is_slow = False
+    for process in node.processes:
+        process.thaw()
+    if node.redis.is_alive:
+        node.start_guard()
+
+
+def kill_guard(node):
+    _kill(node.guard, node.handover)
+
+
+def restart_guard(node):
+    kill_guard(node)
+    node.world.clock.after(1, node.start_guard)
+
+
+def hang_guard(node):
+    _freeze(node.guard, node.handover)
+
+
+# Disks
+
+
+def empty_disk(node):
+    crash(node)
+    _lose_end(node, 1)
+    node.file, node.is_damaged = File(), True
+
+
+def set_disk_back(node):
+    crash(node)
+    _lose_end(node, node.world.random.randint(1, len(node.file.states)))
+    node.is_damaged = True
+
+
+def lose_note(node):
+    kill_guard(node)
+    node.files.pop("note", None)
+    node.world.excused["unnoticed"] |= node.noted & ~node.file.data.writes
+    node.noted = 0
+
+
+def reinstall(node):
+    stop_machine(node)
+    lose_note(node)
+    empty_disk(node)
+
+
+def rewrite_file(node):
+    if (redis := _running(node)) and not redis.is_rewriting:
+        node.file.rewrite(node.world.clock.now, redis.data)
+
+
+# The network
+
+
+def _cut(node, others):
+    for other in others:
+        if other is not node:
+            node.cut.add(other)
+            other.cut.add(node)
+
+
+def cut_off(node):
+    _cut(node, node.world.sentinel_nodes)
+
+
+def cut_one_link(node):
+    _cut(node, [node.world.random.choice(node.world.nodes)])
+
+
+def mend_network(node):
+    for each in node.world.sentinel_nodes:
+        each.cut.clear()
+
+
+# Applications and operators
+
+
+def _change_functions(node, mark):
+    redis = _running(node)
+    if redis and not redis.refusal() and not redis.is_paused:
+        redis.append(redis.data.with_functions(mark))
+
+
+def flush_functions(node):
+    _change_functions(node, None)
+
+
+def restore_foreign_mark(node):
+    _change_functions(node, FOREIGN_MARK)
+
+
+def fill_up(node):
+    """Clients go on with writes that a full server takes, such as `DEL`."""
+    node.world.is_full = True
+
+
+def pause_clients(node):
+    node.world.is_idle = not node.world.is_idle
+
+
+def maintain(node):
+    node.world.in_maintenance[:] = [node]
+
+
+def end_maintenance(node):
+    node.world.in_maintenance.clear()
+
+
+def hand_over(node):
+    node.start_handover()
+
+
+def force_failover(node):
+    sentinel = node.sentinel
+    if sentinel.is_alive:
+        sentinel.soon(sentinel.force_failover)
+
+
+def tilt_sentinel(node):
+    node.sentinel.tilt_until_s = node.world.clock.now + TILT_S
+
+
+def tilt_sentinels(node):
+    for each in node.world.sentinel_nodes:
+        tilt_sentinel(each)
+
+
+def reset_sentinels(node):
+    """All lose their files, and get new ones that name this node."""
+    for each in node.world.sentinel_nodes:
+        was_running = each.sentinel.is_alive
+        _kill(each.sentinel)
+        each.saved = Saved(node)
+        if was_running:
+            each.start_sentinel()
+
+
+def wait(node):
+    pass
+
+
+WEIGHTS = {
+    **dict.fromkeys((crash, restart, hang, lag), 8),
+    **dict.fromkeys((stop_machine, cut_power, hand_over), 6),
+    **dict.fromkeys((cut_all_power, empty_disk, set_disk_back, cut_off, hang_machine), 3),
+    **dict.fromkeys((crash_all, reinstall, kill_guard, restart_guard, hang_guard), 2),
+    **dict.fromkeys((cut_one_link, rewrite_file, boot_with_wrong_clock, slow_down), 2),
+    **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
+    **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),
+    **dict.fromkeys((pause_clients, end_maintenance, force_failover), 1),
+    boot: 36,
+    wake: 18,
+    mend_network: 6,
+}
+"""How often each one is drawn."""
+REPAIRS = (boot, boot_with_wrong_clock, wake)
+BY_NAME = {fault.__name__: fault for fault in (*WEIGHTS, wait)}

@@ -1,0 +1,182 @@
+"""The nodes of a simulated set, two clients, and the record of their writes."""
+
+from collections import Counter
+from dataclasses import dataclass
+from random import Random
+
+from redis_ha.guard.mark import Mark
+from tests.unit.guard.simulation.clock import Clock
+from tests.unit.guard.simulation.node import Node
+
+NOTICED_S = 5
+"""By Design, a guard notices the loss of a mark that it has watched for this long."""
+
+
+class Violation(AssertionError):
+    pass
+
+
+@dataclass(frozen=True)
+class Setup:
+    """A set.
+
+    Args:
+        excluded: the node with `priority = 0`.
+        upgraded: the node with a newer version of Redis.
+        syncs_always: `appendfsync always`.
+        sentinels: `refuse` the votes of guards, or `ignore` their announcements.
+        timing: the seed of all delays.
+    """
+
+    size: int = 3
+    min_replicas: int = 1
+    hands_over: bool = False
+    is_large: bool = False
+    excluded: str = ""
+    upgraded: str = ""
+    syncs_always: bool = False
+    sentinels: str = ""
+    timing: int = 0
+
+    @property
+    def has_guarantee(self):
+        return self.min_replicas >= max(1, self.size // 2)
+
+
+class World:
+    """Everything but the code of the guards.
+
+    Attributes:
+        is_rough: packets and guards are sometimes late.
+        excused: by reason, the confirmed writes that may be lost.
+        errors: the error replies that the client of the Sentinels has got.
+        unwatched_clients: the servers that have refused a client while they had no guard.
+        served_s: when that client last got a confirmation.
+    """
+
+    def __init__(self, setup):
+        self.setup, self.random, self.clock = setup, Random(setup.timing), Clock()
+        everything = [Node(self, number + 1) for number in range(setup.size | 1)]
+        self.nodes, self.sentinel_nodes = everything[: setup.size], everything
+        self.by_address = {node.address: node for node in everything}
+        self.by_name = {node.name: node for node in everything}
+        self.is_rough = self.is_full = self.is_idle = False
+        self.in_maintenance, self.lines, self.violations = [], [], []
+        self.confirmed = self.served_s = self.handovers = 0
+        self.excused, self.errors, self.unwatched_clients = Counter(), Counter(), set()
+        self.countdown = self.interrupted = self.kept_connection = None
+        self._ids, self._next_write, self._followed_write = 0, 1, 0
+        if setup.upgraded:
+            self.by_name[setup.upgraded].version = 8
+        self.clock.after(0, self._run_clients)
+
+    def log(self, text):
+        self.lines.append((self.clock.now, text))
+
+    def new_id(self):
+        self._ids += 1
+        return f"{self._ids:08}"
+
+    def stop(self):
+        for node in self.sentinel_nodes:
+            for process in node.processes:
+                process.kill()
+
+    def is_due(self, program, is_change):
+        """Count the moments between two commands of guards; stop the clock at the wanted one."""
+        if self.countdown is None or not (is_change or self.countdown.counts_reads):
+            return False
+        self.countdown.left -= 1
+        if self.countdown.left > 0:
+            return False
+        self.countdown, self.interrupted = None, program.node
+        self.clock.interrupt()
+        return True
+
+    # Clients
+
+    def _run_clients(self):
+        self.clock.after(self.random.uniform(0.02, 0.3), self._run_clients)
+        self._watch_marks()
+        if not self.is_idle:
+            self.write()
+
+    def write(self):
+        """One client asks a Sentinel for each write. Another one keeps its connection."""
+        sentinels = [node.sentinel for node in self.sentinel_nodes if node.sentinel.is_alive]
+        sentinels = [one for one in sentinels if not one.is_frozen]
+        named = self.random.choice(sentinels).named.redis if sentinels else None
+        if named and named.is_alive:
+            self._followed_write |= self._next_write
+            named.soon(self._write, named, named.client_kills, self._next_write)
+            self._next_write <<= 1
+        kept, kills = self.kept_connection or (None, 0)
+        if not (kept and kept.is_alive and kept.client_kills == kills):
+            self.kept_connection = (named, named.client_kills) if named and named.is_alive else None
+        elif kept is not named and not kept.is_frozen:
+            kept.soon(self._write, kept, kills, self._next_write)
+            self._next_write <<= 1
+
+    def _write(self, redis, kills, bit):
+        if redis.client_kills != kills:
+            return
+        if redis.is_paused:
+            redis.after(0.02, self._write, redis, kills, bit)
+        elif refusal := redis.refusal():
+            self.errors[refusal] += bool(bit & self._followed_write)
+            if self.is_without_guard(redis.node):
+                self.unwatched_clients.add(redis)
+        else:
+            redis.unconfirmed |= bit
+            mark = Mark.parse(redis.data.mark)
+            if self.is_without_guard(redis.node) and (not mark or mark.master_id != redis.run_id):
+                self.excused["unmarked"] |= bit
+            redis.append(redis.data.with_write(bit))
+
+    def confirm(self, master, writes):
+        self.confirmed |= writes
+        if writes & self._followed_write:
+            self.served_s = self.clock.now
+        self.log(f"  {master.node} confirms write {writes.bit_length()}")
+
+    # What the checks need to know
+
+    def is_without_guard(self, node):
+        return not node.guard.is_alive or node.guard.is_frozen
+
+    def _watch_marks(self):
+        now = self.clock.now
+        for node in self.nodes:
+            redis = node.redis
+            if self.is_without_guard(node) or not redis.is_alive or not redis.is_running:
+                node.watched.clear()
+            elif redis.is_linked or (redis.is_master and not redis.refusal()):
+                node.watched.append((now, redis.data.marked))
+                while node.watched[0][0] < now - NOTICED_S:
+                    node.noted = node.watched.popleft()[1]
+            else:
+                node.watched.clear()
+
+    def record_copy(self, replica, master):
+        self.log(f"  {replica.node} loads a copy of {master.node}")
+        replica.node.noted = 0
+        replica.node.watched.clear()
+        if self.is_without_guard(replica.node):
+            self.excused["released"] |= replica.data.writes & ~master.data.writes
+
+    def record_promotion(self, redis, by_node):
+        """Check a hand-over."""
+        if by_node is redis.node or redis.is_master:
+            return
+        self.handovers += 1
+        old = by_node.redis
+        votes = sum(
+            node.saved.voted_epoch > node.saved.epoch for node in self.sentinel_nodes if node.saved
+        )
+        if votes <= len(self.sentinel_nodes) // 2 and not self.is_rough:
+            self.violations.append(f"{by_node} hands over without the votes of the Sentinels")
+        lacking = self.confirmed & old.data.writes & ~redis.data.writes
+        if lacking and self.setup.min_replicas:
+            self.violations.append(
+                f"{by_node} hands over to a replica that lacks a confirmed write"
+            )
