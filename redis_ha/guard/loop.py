@@ -14,7 +14,7 @@ from .heir import Declined
 from .priority import Priority
 from .reporter import Reporter
 from .rules import NEVER, Action, Step
-from .server import DROP_CLIENTS, OwnServer
+from .server import OwnServer
 from .survey import Survey
 from .system import System
 from .view import PASSING, Server, View
@@ -34,7 +34,7 @@ HELLO_S = 2
 STALE_S = 1.0
 """A guard that needed this long for a decision checks it again before it acts."""
 QUICK_S, ANSWER_S = 0.03, 0.4
-"""How long a survey waits before a decision to join, and before any other step."""
+"""How long a survey waits before a decision to join or to follow, and before any other step."""
 STATES = {
     Step.LEAD: "master",
     Step.FOLLOW: "replica",
@@ -136,9 +136,6 @@ class Guard:
         if last is None or not server.has_role_of(last) or server.is_loading != last.is_loading:
             self._new_role_s = self._new_links_s = now_s
             self._is_agreed, self._saved_s = False, 0
-            was_master = last.is_master and last.run_id == server.run_id if last else False
-            # A new guard does not know whether the server has stepped down.
-            self._has_stray_clients = (was_master or server.has_replicated) and not server.follows
         elif self._links(server) != self._links(last):
             self._new_links_s, self._saved_s = now_s, 0
         if last and (server.replicas != last.replicas or now_s - self._looked_s > STALE_S):
@@ -202,7 +199,7 @@ class Guard:
         """Wait for more answers in three stages, until there is something to do."""
         self._survey.begin()
         view, action = self._collect(view, own, QUICK_S)
-        if not (action.step is Step.JOIN and view.has_majority):
+        if not (action.step in (Step.JOIN, Step.FOLLOW) and view.has_majority):
             view, action = self._collect(view, own, ANSWER_S)
         if action.step is Step.WAIT:
             view, action = self._collect(view, own, LONGEST_TIMEOUT_S)
@@ -233,13 +230,14 @@ class Guard:
     def _close_stray_clients(self, view: View, own: Server) -> None:
         """Some clients look for the master only when their connection closes.
 
-        As long as a Sentinel names this server, they would come back.
+        A server that has started or stepped down may have such clients. They would come back as
+        long as a Sentinel names it.
         """
         is_named = any(sentinel.master == own.address for sentinel in view.sentinels)
-        if own.is_master or (is_named and not own.follows):
+        if own.is_master or not own.follows:
             self._has_stray_clients = not own.is_master
         elif self._has_stray_clients and view.has_majority and not is_named:
-            self._own.connection.batch(*DROP_CLIENTS)
+            self._own.drop_applications()
             self._has_stray_clients = False
 
     def _is_still_right(self, action: Action, view: View, own: Server, start_s: float) -> bool:

@@ -213,8 +213,7 @@ def _needs_first_mark(view: View, master: Server) -> bool:
     """The replica begins the master's term: its first confirmation must not precede the mark."""
     if master.details.state == PASSING and compare.is_proven(view, master):
         return False  # it takes no writes, and there is no doubt that a mark would have to record
-    is_new = master.replicas < view.min_replicas and not terms.has_term(view, master)
-    return is_new and master.has_replicated
+    return master.replicas < view.min_replicas and not terms.has_term(view, master)
 
 
 # No master

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 
 from . import disk, mark
@@ -20,6 +21,8 @@ PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Clients then look for the master again, and the server's guard wakes up."""
+APPLICATION = re.compile(r" name=(?!redis-ha[ -]|sentinel-)\S* .* flags=[^MS]")
+"""A line of `CLIENT LIST` that is not of redis-ha, a Sentinel, a master or a replica."""
 
 
 class OwnServer:
@@ -112,6 +115,12 @@ class OwnServer:
         if server.has_role_of(compared) and server.replicas <= compared.replicas:
             never = ("CONFIG", "SET", "replica-priority", 0)
             self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
+
+    def drop_applications(self) -> None:
+        """Close the connections of all clients, if an application is among them."""
+        (clients,) = self.connection.batch(("CLIENT", "LIST"))
+        if APPLICATION.search(clients):
+            self.connection.batch(*DROP_CLIENTS)
 
     def forget_downtime(self) -> None:
         """Reset the time without a master: Sentinel does not promote a replica with a long one."""

@@ -127,7 +127,7 @@ def is_healthy(world):
         and master.redis.data.mark is not None
         and all(one.named is master and not one.state for one in sentinels)
         and all(one.is_linked and one.follows is master for one in replicas)
-        and all(one.data is master.redis.data for one in replicas)
+        and all(one.data is master.redis.data and not one.node.is_damaged for one in replicas)
     )
 
 
@@ -230,9 +230,7 @@ def check_clients(watch):
     world = watch.world
 
     def is_released(_):
-        redis, kills = world.kept_connection or (None, 0)
-        is_open = redis and redis.is_alive and redis.client_kills == kills
-        return not is_open or redis.is_master or redis in world.unwatched_clients
+        return not any(world.has_client(one.redis) and one.redis.follows for one in world.nodes)
 
     if not watch.run_until(is_released, 1):
         raise Violation("a client that keeps its connection gets READONLY for good")

@@ -147,6 +147,13 @@ def set_disk_back(node):
     node.is_damaged = True
 
 
+def restore_old_disk(node):
+    crash(node)
+    until_s = node.world.clock.now - 7
+    _lose_end(node, max(1, sum(state.at_s <= until_s for state in node.file.states)))
+    node.is_damaged = True
+
+
 def lose_note(node):
     kill_guard(node)
     node.files.pop("note", None)
@@ -259,7 +266,7 @@ WEIGHTS = {
     **dict.fromkeys((crash, restart, hang, lag), 8),
     **dict.fromkeys((stop_machine, cut_power, hand_over), 6),
     **dict.fromkeys((cut_all_power, empty_disk, set_disk_back, cut_off, hang_machine), 3),
-    **dict.fromkeys((crash_all, reinstall, kill_guard, restart_guard, hang_guard), 2),
+    **dict.fromkeys((crash_all, restore_old_disk, reinstall, kill_guard, restart_guard, hang_guard), 2),
     **dict.fromkeys((cut_one_link, rewrite_file, boot_with_wrong_clock, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),

@@ -270,7 +270,6 @@ class Redis(Server):
             return
         link.is_online, link.ack_s = True, self.clock.now
         link.replica.link_down_s, link.replica.last_io_s = None, self.clock.now
-        link.replica.node.is_damaged = False
         self.world.log(f"  {link.replica.node} is linked to {self.node}")
         self._feed(link)
         self._unblock()
@@ -292,7 +291,8 @@ class Redis(Server):
             case ("CONFIG", "SET", *words):
                 self.settings.update(zip(words[::2], map(str, words[1::2]), strict=True))
             case ("CLIENT", "LIST", *_):
-                return "".join(f"id=1 name={one.name} age=1\n" for one in self.streams)
+                names = [one.name for one in self.streams] + [""] * self.world.has_client(self)
+                return "".join(f"id=1 name={name} age=1 flags=N\n" for name in names)
             case ("CLIENT", "KILL", "TYPE", kind):
                 self._kill_clients(kind, stream)
             case ("CLIENT", "PAUSE", duration_ms, "WRITE"):

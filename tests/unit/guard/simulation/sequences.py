@@ -1,6 +1,6 @@
 """Sequences of faults: draw one, save it as text, and play it.
 
-In the text, the first line has the set. Each other line has the seconds to wait, a fault and its
+In the text, `#` begins a comment, and the first line has the set. Each other line has the seconds to wait, a fault and its
 node. With `after=N`, the fault falls at the Nth moment between two commands of guards that change
 something; `after-any=N` also counts those that read. The node `acting` is that of the last command.
 """
@@ -45,7 +45,7 @@ class Sequence:
 
     @classmethod
     def parse(cls, text):
-        first, *lines = (line.split() for line in text.strip().splitlines())
+        first, *lines = (line.split() for line in text.strip().splitlines() if line[0] != "#")
         values = {name: literal_eval(value) for name, value in (word.split("=") for word in first)}
         return cls(Setup(**values), [Step(float(wait_s), *rest) for wait_s, *rest in lines])
 
@@ -143,6 +143,7 @@ class Run:
         if not self.watch.run_until(checks.is_healthy, checks.UP_S):
             raise Violation("a new set does not start")
         self.watch.run(world.random.choice((0.3, 3.5, 6)))
+        world.errors.clear()
 
     def _inject(self, step):
         world, watch = self.world, self.watch
@@ -183,8 +184,17 @@ def play(text):
     return Run(sequence.setup).play(sequence.steps)
 
 
-def play_random(seed, weights=faults.WEIGHTS):
+def draw_weights(random):
+    """Most sequences have only a few kinds of faults: then these meet each other more often."""
+    if random.random() < 0.3:
+        return faults.WEIGHTS
+    kinds = [fault for fault in faults.WEIGHTS if fault not in faults.REPAIRS]
+    chosen = random.choices(kinds, [faults.WEIGHTS[fault] ** 0.5 for fault in kinds], k=4)
+    return dict.fromkeys(chosen, 2) | {faults.boot: 3, faults.wake: 1.5, faults.lag: 1}
+
+
+def play_random(seed):
     """Draw a sequence and play it."""
     random = Random(seed)
     run = Run(draw_setup(random))
-    return run.play(draw_steps(run.world, random, weights))
+    return run.play(draw_steps(run.world, random, draw_weights(random)))

@@ -50,7 +50,6 @@ class World:
         is_rough: packets and guards are sometimes late.
         excused: by reason, the confirmed writes that may be lost.
         errors: the error replies that the client of the Sentinels has got.
-        unwatched_clients: the servers that have refused a client while they had no guard.
         served_s: when that client last got a confirmation.
     """
 
@@ -63,7 +62,7 @@ class World:
         self.is_rough = self.is_full = self.is_idle = False
         self.in_maintenance, self.lines, self.violations = [], [], []
         self.confirmed = self.served_s = self.handovers = 0
-        self.excused, self.errors, self.unwatched_clients = Counter(), Counter(), set()
+        self.excused, self.errors = Counter(), Counter()
         self.countdown = self.interrupted = self.kept_connection = None
         self._ids, self._next_write, self._followed_write = 0, 1, 0
         if setup.upgraded:
@@ -111,11 +110,18 @@ class World:
             named.soon(self._write, named, named.client_kills, self._next_write)
             self._next_write <<= 1
         kept, kills = self.kept_connection or (None, 0)
-        if not (kept and kept.is_alive and kept.client_kills == kills):
+        if not self.has_client(kept):
             self.kept_connection = (named, named.client_kills) if named and named.is_alive else None
         elif kept is not named and not kept.is_frozen:
             kept.soon(self._write, kept, kills, self._next_write)
             self._next_write <<= 1
+
+    def has_client(self, redis):
+        """Say whether the client that keeps its connection has one to this server."""
+        return bool(redis and redis.is_alive) and self.kept_connection == (
+            redis,
+            redis.client_kills,
+        )
 
     def _write(self, redis, kills, bit):
         if redis.client_kills != kills:
@@ -124,8 +130,6 @@ class World:
             redis.after(0.02, self._write, redis, kills, bit)
         elif refusal := redis.refusal():
             self.errors[refusal] += bool(bit & self._followed_write)
-            if self.is_without_guard(redis.node):
-                self.unwatched_clients.add(redis)
         else:
             redis.unconfirmed |= bit
             mark = Mark.parse(redis.data.mark)
@@ -152,6 +156,7 @@ class World:
                 node.watched.clear()
             elif redis.is_linked or (redis.is_master and not redis.refusal()):
                 node.watched.append((now, redis.data.marked))
+                node.is_damaged &= node.watched[0][0] > now - 0.5  # its guard has seen the link
                 while node.watched[0][0] < now - NOTICED_S:
                     node.noted = node.watched.popleft()[1]
             else:
