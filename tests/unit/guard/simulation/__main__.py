@@ -7,6 +7,7 @@ the first violation with its steps and its log, and the others in one line.
 import sys
 from collections import Counter
 
+from tests.unit.guard.simulation.checks import exceeded_limits
 from tests.unit.guard.simulation.sequences import play_random
 from tests.unit.guard.simulation.world import Violation
 
@@ -26,7 +27,10 @@ def main(first, count):
             say(f"{done} of {count} sequences, {outcomes['violations']} violations")
     for name, number in outcomes.items():
         say(f"{number:7} {name}")
-    return outcomes["violations"] > 0
+    exceeded = list(exceeded_limits(outcomes))
+    for name in exceeded:
+        say(f"too frequent: {name}")
+    return bool(outcomes["violations"] or exceeded)
 
 
 def say(text):

@@ -1,6 +1,8 @@
 """What must hold in a simulated set. The limits come from the manual, not from the guard's code."""
 
 from collections import Counter
+from functools import reduce
+from operator import or_
 
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.redis_server import LIMIT
@@ -10,8 +12,29 @@ from tests.unit.guard.simulation.world import Violation
 OUTAGE_S = DOWN_AFTER_S + 5
 LOOK_S = 0.25
 UP_S = 60
+WATCHDOG_S = 13
+"""It waits 15 s, and hears from the guard every 2 s."""
 EXCUSES = ("chosen", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
 """The limits of the guard in docs/design.md."""
+LIMITS = {
+    "lost: chosen": 0.01,
+    "lost: unnoticed": 0.02,
+    "lost: rewritten": 0.002,
+    "lost: unmarked": 0.001,
+    "lost: released": 0.001,
+    "lost: unsaved copy": 0.001,
+    "lost without an alarm": 0.001,
+    "false alarm": 0.02,
+    "up asked": 0.03,
+}
+"""The share of the sequences in a series that may have each outcome."""
+
+
+def exceeded_limits(outcomes):
+    """Yield the outcomes of a series that are too frequent. One of each may always occur."""
+    for name, share in LIMITS.items():
+        if outcomes[name] > 1 + share * outcomes["sequences"]:
+            yield name
 
 
 def is_working(node):
@@ -65,7 +88,6 @@ class Watch:
 
     def __init__(self, world):
         self.world, self.able_since_s = world, world.clock.now
-        self.longest_outage_s = 0
 
     def restart_count(self):
         """A new fault begins a new outage."""
@@ -92,9 +114,7 @@ class Watch:
             raise Violation(world.violations[0])
         if not could_take_writes(world):
             self.able_since_s = now
-        outage_s = now - max(self.able_since_s, world.served_s)
-        self.longest_outage_s = max(self.longest_outage_s, outage_s)
-        if outage_s > OUTAGE_S and not world.setup.sentinels:
+        if now - max(self.able_since_s, world.served_s) > OUTAGE_S and not world.setup.sentinels:
             raise Violation(
                 f"enough intact servers run, and none confirms a write for {OUTAGE_S} s"
             )
@@ -102,7 +122,11 @@ class Watch:
             self._check_node(node)
 
     def _check_node(self, node):
-        redis, world = node.redis, self.world
+        redis, world, guard = node.redis, self.world, node.guard
+        if world.is_without_guard(node) or node.lock_owner not in (None, guard) or node.is_slow:
+            guard.beat_s = world.clock.now
+        elif world.clock.now - guard.beat_s > WATCHDOG_S:
+            raise Violation(f"the watchdog kills the guard of {node}")
         if not redis.is_alive:
             return
         if redis.settings["maxmemory"] != LIMIT:
@@ -211,12 +235,7 @@ def check_writes(world, outcomes):
 def _check_alarm(world, reason, writes, alarms, outcomes):
     if reason == "released":  # its guard did not run
         return
-    for node in world.nodes:
-        writes_kept = node.kept_files.writes
-        writes &= ~writes_kept if reason == "chosen" else ~0
-    kept = 0
-    for node in world.nodes:
-        kept |= node.kept_files.writes
+    kept = reduce(or_, (node.kept_files.writes for node in world.nodes))
     if writes & ~kept:
         raise Violation(f"a copy replaced write {(writes & ~kept).bit_length()}, and kept no files")
     if reason != "chosen" and not any(writes & alarm for alarm in alarms):

@@ -84,10 +84,12 @@ def boot(node):
     node.start_sentinel()
 
 
-def boot_with_wrong_clock(node):
-    if not node.processes:
-        node.clock_error_s = node.world.random.choice((-900, 900))
-    boot(node)
+def set_clock_back(node):
+    node.clock_error_s -= 900
+
+
+def set_clock_ahead(node):
+    node.clock_error_s += 900
 
 
 def hang(node):
@@ -267,14 +269,15 @@ WEIGHTS = {
     **dict.fromkeys((stop_machine, cut_power, hand_over), 6),
     **dict.fromkeys((cut_all_power, empty_disk, set_disk_back, cut_off, hang_machine), 3),
     **dict.fromkeys((crash_all, restore_old_disk, reinstall, kill_guard, restart_guard, hang_guard), 2),
-    **dict.fromkeys((cut_one_link, rewrite_file, boot_with_wrong_clock, slow_down), 2),
+    **dict.fromkeys((cut_one_link, rewrite_file, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),
     **dict.fromkeys((pause_clients, end_maintenance, force_failover), 1),
+    **dict.fromkeys((set_clock_back, set_clock_ahead), 1),
     boot: 36,
     wake: 18,
     mend_network: 6,
 }
 """How often each one is drawn."""
-REPAIRS = (boot, boot_with_wrong_clock, wake)
+REPAIRS = (boot, wake)
 BY_NAME = {fault.__name__: fault for fault in (*WEIGHTS, wait)}

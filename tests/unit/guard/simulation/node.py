@@ -111,6 +111,8 @@ class Program(Process):
         super().__init__(node)
         self.disk, self.replaced, self.streams = Disk(self), node.kept_files, []
         self.beat_s = self.clock.now
+        self.voters = set()
+        """The Sentinels that have voted for it in its last election."""
 
     def start(self, work):
         self.start_thread(partial(work, self))
@@ -132,6 +134,7 @@ class Program(Process):
         return Stream(self, self.world.by_address[address], program, timeout_s)
 
     def random_id(self):
+        self.voters.clear()
         return self.world.new_id()
 
     def beat(self):

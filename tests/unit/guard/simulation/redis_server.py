@@ -311,7 +311,7 @@ class Redis(Server):
             case ("WAIT", needed, timeout_ms):
                 return self._wait(stream, needed, timeout_ms / 1000)
             case ("REPLICAOF", "NO", "ONE"):
-                self.world.record_promotion(self, stream.client.node)
+                self.world.record_promotion(self, stream.client)
                 self.promote()
             case ("REPLICAOF", address, _):
                 self.follow(self.world.by_address.get(address))

@@ -306,6 +306,8 @@ class Sentinel(Server):
                 if self.world.setup.sentinels == "refuse":
                     raise Refused("NOPERM")
                 reply = self.is_master_down(self.world.by_address[address], epoch, candidate)
+                if reply[1] == candidate:
+                    stream.client.voters.add(self.node)
                 return [f"{reply[0]:d}", reply[1], str(reply[2])]
             case ("SENTINEL", "FAILOVER", _):
                 return self.force_failover()

@@ -2,18 +2,21 @@
 
 In the text, `#` begins a comment, and the first line has the set. Each other line has the seconds to wait, a fault and its
 node. With `after=N`, the fault falls at the Nth moment between two commands of guards that change
-something; `after-any=N` also counts those that read. The node `acting` is that of the last command.
+something; `after-any=N` also counts those that read. The node `acting` is that of the last command,
+and `master` is the present master.
 """
 
 from ast import literal_eval
 from collections import Counter
 from dataclasses import asdict, dataclass
+from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
 from tests.unit.guard.simulation import checks, faults
 from tests.unit.guard.simulation.world import Setup, Violation, World
 
+SAVED = Path(__file__).parent.with_name("sequences")
 SETS = ((3, 1),) * 12 + ((5, 2), (5, 2), (3, 2), (2, 1), (2, 0), (1, 0), (3, 0), (5, 1), (4, 2))
 """The number of nodes, and `min-replicas-to-write`."""
 FAULT_COUNT = 9
@@ -78,8 +81,7 @@ def draw_steps(world, random, weights):
             likely += [node for node in world.nodes if world.is_without_guard(node)]
         else:
             is_aimed = fault is faults.hand_over or random.random() < 0.45
-            masters = (node for node in world.nodes if getattr(node.redis, "is_master", False))
-            likely = [node for node in masters if is_aimed and node.redis.is_alive]
+            likely = world.masters if is_aimed else []
         step = Step(
             random.choice(WAITS_S), fault.__name__, random.choice(likely or world.nodes).name
         )
@@ -97,14 +99,19 @@ class Run:
     Attributes:
         sequence: the steps so far.
         outcomes: how it has ended.
+        errors, longest_pause_s: what the client of the Sentinels has seen until the repair.
     """
 
     def __init__(self, setup):
         self.world, self.sequence, self.outcomes = World(setup), Sequence(setup, []), Counter()
         self.watch = checks.Watch(self.world)
+        self.errors, self.longest_pause_s = Counter(), 0
 
-    def play(self, steps):
+    def play(self, steps, *, is_short=False):
         """Start the set, inject the faults, repair it, and check it.
+
+        Args:
+            is_short: there is no last crash, which checks that "healthy" is true.
 
         Raises:
             Violation: with the sequence and its log.
@@ -116,6 +123,8 @@ class Run:
                 self._inject(step)
             self.world.is_rough = False
             self._check()
+            if not is_short:
+                checks.check_healthy_is_true(self.watch)
         except Violation as violation:
             raise Violation(f"{violation}\n\n{self.sequence}\n\n{self.log}") from None
         finally:
@@ -154,7 +163,7 @@ class Run:
             world.countdown = Countdown(int(number), kind == "after-any")
             watch.run(COUNTDOWN_S)
             world.countdown = None
-        node = world.by_name.get(step.node) or world.interrupted or world.nodes[0]
+        node = self._find(step.node)
         if not world.is_idle:
             world.write()
         world.log(f"{step.fault} {node}")
@@ -162,6 +171,11 @@ class Run:
         faults.BY_NAME[step.fault](node)
         world.excused["destroyed"] |= before & ~self._existing_writes()
         watch.restart_count()
+
+    def _find(self, name):
+        world = self.world
+        roles = {"acting": world.interrupted, "master": next(iter(world.masters), None)}
+        return world.by_name.get(name) or roles[name] or world.nodes[0]
 
     def _existing_writes(self):
         writes = 0
@@ -171,17 +185,20 @@ class Run:
 
     def _check(self):
         checks.check_a_failover_comes(self.watch)
+        self.errors, self.longest_pause_s = self.world.errors.copy(), self.world.longest_pause_s
         checks.check_up_ends_it(self.watch, self.outcomes)
         checks.check_writes(self.world, self.outcomes)
         checks.check_clients(self.watch)
-        checks.check_healthy_is_true(self.watch)
         self.outcomes["hand-overs"] += self.world.handovers
 
 
-def play(text):
-    """Play a saved sequence."""
+def play(text, **options):
     sequence = Sequence.parse(text)
-    return Run(sequence.setup).play(sequence.steps)
+    return Run(sequence.setup).play(sequence.steps, **options)
+
+
+def play_saved(name):
+    return play((SAVED / f"{name}.txt").read_text())
 
 
 def draw_weights(random):

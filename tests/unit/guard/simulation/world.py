@@ -61,13 +61,17 @@ class World:
         self.by_name = {node.name: node for node in everything}
         self.is_rough = self.is_full = self.is_idle = False
         self.in_maintenance, self.lines, self.violations = [], [], []
-        self.confirmed = self.served_s = self.handovers = 0
+        self.confirmed = self.served_s = self.longest_pause_s = self.handovers = 0
         self.excused, self.errors = Counter(), Counter()
         self.countdown = self.interrupted = self.kept_connection = None
         self._ids, self._next_write, self._followed_write = 0, 1, 0
         if setup.upgraded:
             self.by_name[setup.upgraded].version = 8
         self.clock.after(0, self._run_clients)
+
+    @property
+    def masters(self):
+        return [node for node in self.nodes if node.redis.is_alive and node.redis.is_master]
 
     def log(self, text):
         self.lines.append((self.clock.now, text))
@@ -111,7 +115,9 @@ class World:
             self._next_write <<= 1
         kept, kills = self.kept_connection or (None, 0)
         if not self.has_client(kept):
-            self.kept_connection = (named, named.client_kills) if named and named.is_alive else None
+            # With Sentinel alone too, a client stays with a replica that a late Sentinel names.
+            is_usable = named and named.is_alive and not named.follows
+            self.kept_connection = (named, named.client_kills) if is_usable else None
         elif kept is not named and not kept.is_frozen:
             kept.soon(self._write, kept, kills, self._next_write)
             self._next_write <<= 1
@@ -140,7 +146,8 @@ class World:
     def confirm(self, master, writes):
         self.confirmed |= writes
         if writes & self._followed_write:
-            self.served_s = self.clock.now
+            pause_s = self.clock.now - (self.served_s or self.clock.now)
+            self.served_s, self.longest_pause_s = self.clock.now, max(pause_s, self.longest_pause_s)
         self.log(f"  {master.node} confirms write {writes.bit_length()}")
 
     # What the checks need to know
@@ -169,16 +176,14 @@ class World:
         if self.is_without_guard(replica.node):
             self.excused["released"] |= replica.data.writes & ~master.data.writes
 
-    def record_promotion(self, redis, by_node):
+    def record_promotion(self, redis, program):
         """Check a hand-over."""
+        by_node = program.node
         if by_node is redis.node or redis.is_master:
             return
         self.handovers += 1
         old = by_node.redis
-        votes = sum(
-            node.saved.voted_epoch > node.saved.epoch for node in self.sentinel_nodes if node.saved
-        )
-        if votes <= len(self.sentinel_nodes) // 2 and not self.is_rough:
+        if len(program.voters) <= len(self.sentinel_nodes) // 2:
             self.violations.append(f"{by_node} hands over without the votes of the Sentinels")
         lacking = self.confirmed & old.data.writes & ~redis.data.writes
         if lacking and self.setup.min_replicas:
