@@ -246,9 +246,9 @@ EVENT = re.compile(
 GUARD_LINE = re.compile(
     r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* (?:\[(?P<name>[\w-]+)\] )?(?P<detail>.*)$"
 )
-"""A log line of a guard: `[NAME] MESSAGE`. Guards of earlier releases write no name."""
-GUARD_EVENTS = frozenset({"keeps", "removes", "resumes", "asks", "steps", "hands", "leaves"})
-"""The names of the messages about a change of master, or about replaced data."""
+"""A log line of a guard. One about a change of master or about replaced data has a name."""
+FORMER_EVENT = re.compile(r"(keeps|removes|resumes|asks|steps|hands|leaves) ")
+"""Guards of earlier releases write no name. Their events begin with these words."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
 """Sentinel's words for servers, and those of this tool."""
 
@@ -351,8 +351,9 @@ def _guard_event(node: str, line: str) -> SentinelEvent | None:
     if match is None:
         return None
     detail = match["detail"]
-    name = match["name"] or detail.partition(" ")[0]  # in earlier releases, the first word
-    if name not in GUARD_EVENTS:
+    former = FORMER_EVENT.match(detail)
+    name = match["name"] or (former[1] if former else None)
+    if name is None:
         return None
     at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
     return SentinelEvent(at, node, f"guard-{name}", detail, f"its guard {detail}")

@@ -197,10 +197,11 @@ def test_replaced_data_are_an_event(tmp_path: Path) -> None:
     ("message", "expected"),
     [
         ("[hands] gives its role to 10.0.0.2", [("guard-hands", "gives its role to 10.0.0.2")]),
-        ("[waits] keeps waiting", []),
+        ("[takes] takes over", [("guard-takes", "takes over")]),
+        ("waits: it starts", []),
         ("hands over to 10.0.0.2", [("guard-hands", "hands over to 10.0.0.2")]),
     ],
-    ids=["other words", "no event", "earlier release"],
+    ids=["other words", "a new name", "no event", "earlier release"],
 )
 def test_the_name_of_a_guards_message_is_its_event(
     tmp_path: Path, message: str, expected: list[tuple[str, str]]
