@@ -5,23 +5,36 @@ import shutil
 import subprocess
 import tarfile
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from redis_ha import state
-from redis_ha.cluster import guards, query
+from redis_ha import report, state
+from redis_ha.cluster import guards, query, wait
 from redis_ha.cluster.client import redis_client
+from redis_ha.drill.plan import DrillPlan
+from redis_ha.drill.run import run_drill
+from redis_ha.guard.heir import YOUNG_S
 from redis_ha.nodes.environment import Environment, opened
+from redis_ha.provision import apply, plan, stages
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import OLD_NOTE
 from redis_ha.templates import PROJECT
+from redis_ha.wait import now_s, pause_until
 from tests.contract import places
 from tests.contract.places import Checkout
-from tests.suites.writes_under_load import FULL_LOAD, under_load
+from tests.suites.output import print_round
+from tests.suites.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
 pytestmark = pytest.mark.timeout(3000)
 
-RELEASES = ("b455d34a6106d288a28c8dfa9a09f70109435f62", "558b76efaccde0407f10118a68cacd7dd48554ee")
+RELEASES = (
+    "b455d34a6106d288a28c8dfa9a09f70109435f62",
+    "558b76efaccde0407f10118a68cacd7dd48554ee",
+    "98fba64d77f1fa2a52f95d57a325de53500e6b25",
+)
 OLD_FILES = (OLD_NOTE, "/usr/local/lib/redis-ha/guard.sh", "/usr/local/lib/redis-ha/check-data.sh")
 INVENTORY = """\
 extends = "default"
@@ -114,3 +127,44 @@ def test_up_upgrades_an_environment_of_a_release(
     assert [bool(one.mark and one.report) for one in guarded.servers.values()] == [True] * 3
     for node in environment.redis_nodes:
         assert set(node.read(*map(node.path, OLD_FILES)).values()) == {None}
+
+
+def upgrade_only(environment: Environment, names: frozenset[str]) -> None:
+    """Provision, and interrupt that when only these nodes have their new files."""
+    install = stages.install
+
+    def install_some(run: ScriptRun, *arguments: Any) -> None:
+        install(replace(run, only_on=names), *arguments)
+        raise KeyboardInterrupt
+
+    with pytest.MonkeyPatch.context() as patch, environment.changing():
+        patch.setattr(stages, "install", install_some)
+        with pytest.raises(KeyboardInterrupt):
+            apply.provision(environment, plan.required_roles(), lambda _: None)
+
+
+ON_MACHINES = pytest.mark.only_on("docker", reason="local nodes get their first guards all at once")
+
+
+@pytest.mark.parametrize("upgraded", ["masters", "replicas"])
+@pytest.mark.parametrize(
+    "checkout",
+    [pytest.param(RELEASES[1], marks=ON_MACHINES), RELEASES[2]],
+    ids=lambda commit: commit[:7],
+    indirect=True,
+)
+def test_old_and_new_guards_work_together(
+    environment: Environment, checkout: Checkout, options: tuple[str, ...], upgraded: str
+) -> None:
+    """The second kill hits a master with the other kind of guard."""
+    servers = getattr(wait.wait_settled(environment), upgraded)
+    upgrade_only(environment, frozenset(server.name for server in servers))
+    for fault in ("kill", "kill", "switchover"):
+        pause_until(now_s() + YOUNG_S)  # the guard of a younger master does not hand over
+        with environment.changing():
+            drill_plan = DrillPlan(fault, report.HISTORIES, load=LIGHT_LOAD)
+            drill = run_drill(environment, drill_plan, print_round)
+        assert (drill.lost, drill.rounds[0].problems, drill.verdict) == (0, (), "valid"), fault
+    replace_code(checkout.root)
+    succeed(checkout, "up", *options)
+    succeed(checkout, "status", *options)
