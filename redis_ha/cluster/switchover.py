@@ -185,10 +185,14 @@ def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timi
     """Let the master's guard do it if it can; otherwise a Sentinel."""
     old, declined = before.masters[0], None
     if environment.topology.sentinel.handover:
+        start_s = now_s()
         try:
             return _switch_by_guard(environment, before, new)
         except NotApplicable as reason:
-            declined, before = str(reason), wait.wait_settled(environment, wait.LEARNS_S)
+            # The guard may have declined after the promotion. A failover then completes the change.
+            declined, before = str(reason), wait.wait_settled(environment, wait.SETTLE_S)
+            if before.master == new.name:
+                return Timing(start_s, now_s() - start_s, declined=declined)
             old, new = before.masters[0], _choose_target(before, new.name)
     with prefer(environment, before, new):
         timing = _switch_once(environment, before, old, new)

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.cluster import handover, switchover
+from redis_ha.errors import NotApplicable
 from redis_ha.roles import guard
 from tests.unit.procedures.sets import KEYS
 
@@ -30,3 +31,17 @@ def test_folder_without_a_record_keeps_what_the_nodes_have(fake, has_it):
 def test_new_nodes_get_the_handover_also_after_an_interruption(empty):
     assumed = empty.environment.with_handover(is_on=False, is_assumed=True)
     assert handover.as_on_nodes(assumed).topology.sentinel.handover
+
+
+def test_switchover_succeeds_if_the_guard_declines_after_the_promotion(fake, monkeypatch):
+    by_sentinel = fake.environment
+
+    def promote_and_decline(*_):
+        switchover.switch_over(by_sentinel, "redis3")
+        raise NotApplicable("the Sentinels ignore its announcement")
+
+    monkeypatch.setattr(handover, "request", promote_and_decline)
+    result = switchover.switch_over(by_sentinel.with_handover(is_on=True), "redis3")
+    assert (result.old_master, result.new_master) == ("redis1", "redis3")
+    assert "ignore its announcement" in str(result)
+    assert fake.restarts() == ["promotes redis3"]
