@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from redis_ha import proc
 from redis_ha.errors import RedisHaError
@@ -19,6 +20,12 @@ FETCH_TIMEOUT_S = 600
 CONDAS = ("micromamba", "mamba", "conda")
 LIBRARIES = ("libatomic1", "libjemalloc2", "liblzf1")
 """The packages that Debian's Redis needs besides those of every system."""
+DEBIAN_KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
+SYSTEM_LIBRARIES = (
+    *("libc6", "libcap2", "libgcc-s1", "libssl3t64", "libstdc++6", "libsystemd0"),
+    *("libzstd1", "zlib1g"),
+)
+"""The other packages that the servers of Debian 13 need."""
 
 
 class Unavailable(RedisHaError):
@@ -98,14 +105,46 @@ class Server:
 def from_distribution(server: Server) -> None:
     """Unpack the package of Debian or Ubuntu. Its server is a link to `redis-check-rdb`."""
     folder = server.folder
+    _unpack(folder, f"redis-tools=5:{server.version.number}.*", *LIBRARIES)
+    (folder / "bin").symlink_to("usr/bin")
+    (folder / "bin" / "redis-server").symlink_to("redis-check-rdb")
+
+
+def from_debian_13(server: Server) -> None:
+    """Unpack the package of Debian 13 with all its libraries. APT gets lists of its own."""
+    program = server.folder / "bin" / "redis-server"
+    program.parent.mkdir(parents=True)
+    shutil.copy(Path(__file__).with_name("debian-13-server.sh"), program)
+    with TemporaryDirectory() as lists:
+        sources = Path(lists, "sources.list")
+        sources.write_text(f"deb [signed-by={DEBIAN_KEYRING}] {_debian_mirror()} trixie main\n")
+        settings = (
+            *(f"Dir::Etc::SourceList={sources}", "Dir::Etc::SourceParts=/dev/null"),
+            *(f"Dir::State::Lists={lists}", "Dir::State::Status=/dev/null", f"Dir::Cache={lists}"),
+            "APT::Get::List-Cleanup=false",  # it would remove the sources
+        )
+        options = [f"--option={setting}" for setting in settings]
+        proc.run("apt-get", "update", *options, timeout_s=FETCH_TIMEOUT_S)
+        tools = f"{server.version.product.lower()}-tools"
+        _unpack(server.folder / "packages", *options, tools, *LIBRARIES, *SYSTEM_LIBRARIES)
+
+
+def _debian_mirror() -> str:
+    """Return the mirror of Debian that this machine uses, or `DEBIAN_MIRROR`."""
+    query = ("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian")
+    mirrors = (os.environ.get("DEBIAN_MIRROR") or proc.run(*query).stdout).split()
+    if not mirrors:
+        raise RedisHaError("this machine has no mirror of Debian: name one in DEBIAN_MIRROR")
+    return mirrors[0]
+
+
+def _unpack(folder: Path, *words: str) -> None:
+    """Unpack what `apt-get download` gets for these words into a new folder."""
     folder.mkdir()
-    packages = (f"redis-tools=5:{server.version.number}.*", *LIBRARIES)
-    proc.run("apt-get", "download", *packages, cwd=folder, timeout_s=FETCH_TIMEOUT_S)
+    proc.run("apt-get", "download", *words, cwd=folder, timeout_s=FETCH_TIMEOUT_S)
     for package in list(folder.glob("*.deb")):
         proc.run("dpkg-deb", "--extract", str(package), str(folder))
         package.unlink()
-    (folder / "bin").symlink_to("usr/bin")
-    (folder / "bin" / "redis-server").symlink_to("redis-check-rdb")
 
 
 def from_conda_forge(server: Server) -> None:
@@ -128,11 +167,23 @@ def create_conda(folder: Path, *packages: str) -> None:
 
 WITH_APT = "use Debian 12 or Ubuntu 24.04 after `apt-get update`"
 WITH_CONDA = f"install one of {', '.join(CONDAS)} and let it reach conda-forge"
+WITH_KEYRING = "use Debian or Ubuntu with the package debian-archive-keyring"
 SERVERS = (
     Server(Version("Redis", "7.0"), from_distribution, WITH_APT),
     Server(Version("Redis", "8.8"), from_conda_forge, WITH_CONDA),
     Server(Version("Valkey", "9.1"), from_conda_forge, WITH_CONDA),
 )
+"""The oldest and the newest servers. Most tests of versions use these."""
+ALL_SERVERS = (
+    *SERVERS,
+    Server(Version("Redis", "7.2"), from_conda_forge, WITH_CONDA),
+    Server(Version("Redis", "7.4"), from_conda_forge, WITH_CONDA),
+    Server(Version("Redis", "8.0"), from_debian_13, WITH_KEYRING),
+    Server(Version("Redis", "8.6"), from_conda_forge, WITH_CONDA),
+    Server(Version("Valkey", "8.1"), from_debian_13, WITH_KEYRING),
+    Server(Version("Valkey", "9.0"), from_conda_forge, WITH_CONDA),
+)
+"""Those on which the hand-over is measured. That test fetches the additional ones."""
 
 
 def is_required() -> bool:
