@@ -39,6 +39,9 @@ REDIS_PORT, SENTINEL_PORT = 6379, 26379
 MASTER_NAME = "mymaster"
 DOWN_AFTER_S = 1
 NETWORKS = 250
+MIB = 2**20
+HANDS_OVER_AFTER_S = 3
+"""The guard leaves the crash of a younger master to Sentinel."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +58,9 @@ class Setup:
     users: bool = True
     tls: bool = False
     history: bool = False
+    maxmemory_mb: int = 256
+    down_after_s: int = DOWN_AFTER_S
+    failover_timeout_s: int = 3
     handover: bool = False
 
     @property
@@ -70,11 +76,14 @@ class Setup:
         tables = {
             "local": {"network": f"{network}.0/24"},
             "access": {"users": self.users, "tls": self.tls},
-            "redis": {"min_replicas_to_write": self.min_replicas},
+            "redis": {
+                "min_replicas_to_write": self.min_replicas,
+                "maxmemory": f"{self.maxmemory_mb}mb",
+            },
             "sentinel": {
                 "quorum": len(self.machines) // 2 + 1,
-                "down_after_ms": DOWN_AFTER_S * 1000,
-                "failover_timeout_ms": 3000,
+                "down_after_ms": self.down_after_s * 1000,
+                "failover_timeout_ms": self.failover_timeout_s * 1000,
                 "handover": self.handover,
             },
             "backup": {"history_hours": 1} if self.history else {},
@@ -103,12 +112,14 @@ class Nodes:
         network: the first three bytes of its addresses.
         checkout: the folder whose `./inv` manages it.
         variables: more environment variables of every command.
+        provider: other nodes than local ones can only `run` commands.
     """
 
     setup: Setup
     network: str
     checkout: Path = PROJECT
     variables: Mapping[str, str] = field(default_factory=dict)
+    provider: str = "local"
     _log: list[str] = field(default_factory=list)
 
     @property
@@ -117,7 +128,7 @@ class Nodes:
 
     @property
     def folder(self) -> Path:
-        return self.checkout / ".state" / self.inventory.stem / "local"
+        return self.checkout / ".state" / self.inventory.stem / self.provider
 
     @property
     def names(self) -> list[str]:
@@ -132,7 +143,7 @@ class Nodes:
         if not (self.checkout / "redis_ha/guard/handover.py").exists():  # it lacks the key
             text = text.replace("handover = false\n", "")
         self.inventory.write_text(text)
-        options = ("--provider", "local", "--inventory", str(self.inventory))
+        options = ("--provider", self.provider, "--inventory", str(self.inventory))
         process = subprocess.run(
             [self.checkout / "inv", task, *options, *words],
             cwd=self.checkout,
@@ -204,8 +215,11 @@ class Nodes:
         pids = self._pids(self.setup.machines, (role,))
         return [process.partition(":")[0] for process, pid in pids.items() if not _hangs(pid)]
 
+    def pids(self, names: list[str], *roles: str) -> list[int]:
+        return list(self._pids(names, roles).values())
+
     def signal(self, number: signal.Signals, names: list[str], *roles: str) -> None:
-        for pid in self._pids(names, roles).values():
+        for pid in self.pids(names, *roles):
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
 
@@ -218,7 +232,7 @@ class Nodes:
 
     def interrupt_handover(self, names: list[str], number: int, after_s: float) -> None:
         """Kill Redis, and signal its guard a moment later. supervisord restarts a killed guard."""
-        guards = self._pids(names, (GUARD,)).values()
+        guards = self.pids(names, GUARD)
         for process in self._pids(names, (REDIS,)):
             self._supervisor("stopProcess", process, False)
         pause_until(now_s() + after_s)
@@ -252,6 +266,17 @@ class Nodes:
         for name in names:
             for role in roles:
                 self._supervisor("startProcess", f"{name}:{role}", False)
+
+    def change_command(self, name: str, old: str, new: str) -> None:
+        """Replace a part of the command that starts a Redis. This kills its whole node."""
+        path = self.folder / "supervisord.conf"
+        before, title, after = path.read_text().partition(f"[program:{name}-{REDIS}]")
+        assert old in after
+        path.write_text(before + title + after.replace(old, new, 1))
+        self.kill([name], *MACHINE)
+        assert self._supervisor("reloadConfig")
+        assert self._supervisor("removeProcessGroup", name)
+        assert self._supervisor("addProcessGroup", name)
 
     def boot_all(self) -> None:
         """Start all processes after `down`, as machines do before `up` reaches them."""

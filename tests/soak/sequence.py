@@ -18,6 +18,8 @@ from tests.soak.trial import Trial, Violation
 SERVERS_BY_NAME = {server.name: server for server in SERVERS}
 SIZES = ((3, 1),) * 6 + ((1, 0), (2, 0), (2, 1), (5, 2), (5, 2))
 """The numbers of nodes, each with `min_replicas_to_write`."""
+MAXMEMORY_MB = 64
+"""A set of this size is quickly filled and copied."""
 QUICK_PERIODS = [word for pair in periods.QUICK.items() for word in pair]
 
 
@@ -35,7 +37,7 @@ class Plan:
     ) -> Self:
         random = Random(seed)
         setup = Setup(*random.choice(SIZES), users=random.random() < 0.6, tls=random.random() < 0.3)
-        setup = replace(setup, handover=handover)
+        setup = replace(setup, maxmemory_mb=MAXMEMORY_MB, handover=handover)
         names = [name for name in STEPS if handover or name not in HANDOVER]
         weights = [STEPS[name].weight for name in names]
         steps = []
@@ -80,7 +82,7 @@ class Plan:
 
     def _take_steps(self, trial: Trial) -> None:
         with trial.writer.running():
-            for step in ("write", *self.steps, "up"):
+            for step in ("write", *self.steps, "up", "end-maintenance"):
                 _shorten_periods(trial.nodes)
                 trial.nodes.log(step)
                 take(trial, step)

@@ -8,10 +8,17 @@ from random import SystemRandom
 from signal import SIGCONT, SIGKILL, SIGSTOP, Signals
 from tempfile import TemporaryDirectory
 
-from redis_ha.guard.heir import YOUNG_S
 from redis_ha.wait import now_s, pause_until, poll
 from tests.soak.disk import Disk, read_only_configuration
-from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, MASTER_NAME, REDIS, SENTINEL
+from tests.soak.nodes import (
+    DOWN_AFTER_S,
+    GUARD,
+    HANDS_OVER_AFTER_S,
+    MACHINE,
+    MASTER_NAME,
+    REDIS,
+    SENTINEL,
+)
 from tests.soak.trial import Trial, Violation
 
 Action = Callable[[Trial, list[str]], object]
@@ -58,12 +65,17 @@ def up(trial: Trial, _: list[str]) -> None:
     trial.check_up()
 
 
-def in_maintenance(trial: Trial, names: list[str]) -> None:
-    """Write while a node is in maintenance. `off` ends it even if the node is not in sync."""
+def begin_maintenance(trial: Trial, names: list[str]) -> None:
+    """Put nodes into maintenance, in which they stay during the next steps."""
     for name in names:
-        if trial.run("maintenance", name, "on").status == 0:
-            write(trial, names)
-        trial.run("maintenance", name, "off")
+        trial.in_maintenance.add(name)  # a command that fails may have begun it
+        trial.run("maintenance", name, "on")
+
+
+def end_maintenance(trial: Trial, _: list[str]) -> None:
+    for name in trial.in_maintenance.copy():
+        if trial.run("maintenance", name, "off").status != 2:
+            trial.in_maintenance.remove(name)
 
 
 def boot_all(trial: Trial, _: list[str]) -> None:
@@ -151,7 +163,7 @@ def crash_and(number: Signals) -> Action:
     """Kill a master that is old enough for a hand-over, and signal its guard during that."""
 
     def action(trial: Trial, names: list[str]) -> None:
-        pause_until(now_s() + YOUNG_S)
+        pause_until(now_s() + HANDS_OVER_AFTER_S)
         with trial.destroying():
             trial.nodes.interrupt_handover(names, number, SystemRandom().uniform(0, HANDOVER_S))
 
@@ -302,7 +314,8 @@ COMMANDS = {
     "restart": Step(command("restart"), weight=2),
     "rolling-restart": Step(command("restart", "--rolling")),
     "switchover": Step(command("switchover"), (ONE,), weight=2),
-    "maintenance": Step(in_maintenance, (MASTER, ONE)),
+    "maintenance": Step(begin_maintenance, (MASTER, ONE), weight=4),
+    "end-maintenance": Step(end_maintenance),
     "reset-master": Step(command("reset-master")),
     "heal": Step(command("heal")),
     "failover": Step(command("failover", "--load", "0.02")),
@@ -317,6 +330,8 @@ COMMANDS = {
 PROCESSES = {
     "write": Step(write, weight=12),
     "wait": Step(wait, weight=4),
+    "fill": Step(lambda trial, _: trial.writer.fill(), weight=4),
+    "make-room": Step(lambda trial, _: trial.writer.make_room()),
     "crash": Step(in_turn(stop(REDIS), start(REDIS)), ANY, weight=5),
     "stop": Step(stop(REDIS), SINGLE, weight=4),
     "stop-machine": Step(stop(*MACHINE), SINGLE, weight=4),

@@ -14,6 +14,7 @@ from tests.soak.nodes import MACHINE, REDIS, Nodes, Setup
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 
 QUESTION, ACKNOWLEDGE = "--data-from", "--acknowledge"
+FULL = "(OOM)"
 ADVICE = re.compile(r"`\./inv ((?:up|provision|heal|restart|switchover)[^`]*)`")
 """A command that `status` or `doctor` advises, and that changes the set."""
 
@@ -38,6 +39,7 @@ class Trial:
     Attributes:
         excused: the numbers of writes that may be lost.
         damaged: the nodes that have lost data since the set was last healthy.
+        in_maintenance: the nodes that may be in maintenance.
         older: an earlier state of the data and the notes of each node.
     """
 
@@ -46,6 +48,7 @@ class Trial:
         self.disks = {name: Disk(nodes, name) for name in nodes.names}
         self.excused: set[int] = set()
         self.damaged: set[str] = set()
+        self.in_maintenance: set[str] = set()
         self.remember_disks()
 
     def remember_disks(self) -> None:
@@ -95,7 +98,7 @@ class Trial:
         return self.run(task, "--yes", "--confirm", self.nodes.inventory.stem, *words)
 
     def check_up(self) -> None:
-        """Check that `up` ends the present state, and asks only where it may."""
+        """Check that `up` ends the present state, and asks only where it may or for room."""
         self.nodes.signal(SIGCONT, self.nodes.setup.machines, *MACHINE)
         result = self.apply_inventory("up")
         if result.status and QUESTION in result.err:
@@ -104,6 +107,8 @@ class Trial:
                 raise Violation("`up` asks without need", _last_lines(result))
             best = max(holdings, key=lambda name: len(holdings[name] & self._owed()))
             result = self.apply_inventory("up", QUESTION, best)
+        if result.status and FULL in result.err and poll(self.writer.make_room, timeout_s=10):
+            result = self.apply_inventory("up")
         if result.status:
             raise Violation("`up` does not end the state", _last_lines(result))
         self.damaged.clear()

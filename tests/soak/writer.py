@@ -10,7 +10,7 @@ import redis
 
 from redis_ha.cluster.client import send
 from redis_ha.wait import now_s, poll
-from tests.soak.nodes import Nodes
+from tests.soak.nodes import MIB, Nodes
 
 KEY = re.compile(rb"soak:(\d+)\.")
 """A key, also in the files of Redis: it is too short for their compression."""
@@ -22,6 +22,9 @@ PATIENCE_S = 5
 """The writer waits so long for a reply, so that it still writes to a master that has stalled."""
 RETURNS_S = 90
 """The longest time for a failover or a take-over on a busy machine, also after TILT."""
+BALLAST = "ballast"
+MSET_WHEN_FULL = "#!lua flags=allow-oom\nreturn redis.call('MSET', unpack(ARGV))"
+"""A full server still takes some writes, such as DEL and LPOP. This one leaves keys to count."""
 
 
 def numbers_in(data: bytes) -> set[int]:
@@ -39,12 +42,14 @@ class Writer:
     Attributes:
         sent: the time of each write, by its number.
         confirmed: the numbers of the confirmed writes.
+        has_filled: whether it has tried to fill the set.
     """
 
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
         self.sent: dict[int, float] = {}
         self.confirmed: set[int] = set()
+        self.has_filled = False
         self._numbers = count()
         self.pause = Lock()
 
@@ -68,9 +73,22 @@ class Writer:
         if master := self.nodes.master():
             with suppress(redis.RedisError, OSError), self._client(master) as client:
                 for _ in range(PADDING_MB):
-                    client.set("padding", bytes(2**20))
+                    client.set("padding", bytes(MIB))
                 return bool(client.delete("padding"))
         return False
+
+    def fill(self) -> bool:
+        """Exceed `maxmemory` with a key that cannot be evicted; say whether the master took it."""
+        self.has_filled = True
+        return self._on_master("SETRANGE", BALLAST, str(self.nodes.setup.maxmemory_mb * MIB), "x")
+
+    def make_room(self) -> bool:
+        """Delete that key; say whether the master took the command."""
+        return self._on_master("DEL", BALLAST)
+
+    def _on_master(self, *words: str) -> bool:
+        master = self.nodes.master()
+        return bool(master) and self.nodes.ask(master, *words, user="app") is not None
 
     def sent_since(self, moment_s: float) -> set[int]:
         return {number for number, at_s in self.sent.copy().items() if at_s >= moment_s}
@@ -109,7 +127,8 @@ class Writer:
         self.sent.update(dict.fromkeys(numbers, now_s()))
         wanted = self.nodes.setup.min_replicas
         pipeline = client.pipeline(transaction=False)  # WAIT counts for its own connection
-        pipeline.mset({f"soak:{number}.": "x" for number in numbers})
+        command = ("EVAL", MSET_WHEN_FULL, "0") if self.has_filled else ("MSET",)
+        send(pipeline, *command, *(word for number in numbers for word in (f"soak:{number}.", "x")))
         send(pipeline, "WAIT", str(wanted), "500")
         is_confirmed = pipeline.execute()[1] >= wanted
         if is_confirmed:
