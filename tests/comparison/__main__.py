@@ -1,0 +1,111 @@
+"""Run each fault on a set with guards and on one with Sentinel alone, and compare the results."""
+
+import argparse
+import os
+import signal
+import sys
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from itertools import product
+
+from redis_ha.cli.output import say
+from redis_ha.report import REPORTS
+from tests.comparison import verdict
+from tests.comparison.rounds import Row, measure
+from tests.comparison.rows import BY_DAY, ROWS
+from tests.comparison.sets import running
+from tests.comparison.verdict import NEVER, Comparison, Result
+
+TABLE = REPORTS / "comparison.md"
+SETS = {"local": 3, "docker": 1}
+"""How many sets of each kind run side by side. They wait most of the time."""
+Jobs = deque[tuple[Row, int]]
+"""The rounds that are left for one kind of set, each with its number."""
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser("nox -s comparison --", description=__doc__)
+    add = parser.add_argument
+    add("--night", action="store_true", help="all rows, three rounds, and the limits on pauses")
+    add("--row", action="append", choices=[row.name for row in ROWS], help="run only these")
+    add("--provider", choices=SETS, help="run only the rows of this provider")
+    parser.set_defaults(night="--night" in os.environ.get("PYTEST_ADDOPTS", ""))  # the workflow
+    return parser.parse_args()
+
+
+def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
+    """Measure all rounds of the rows on both kinds of sets."""
+    results: dict[tuple[str, bool], list[Result]] = defaultdict(list)
+    queues = {
+        (provider, is_plain): Jobs(
+            (row, number) for number in range(rounds) for row in rows if row.provider == provider
+        )
+        for provider, is_plain in product(SETS, (False, True))
+    }
+
+    def work(provider: str, *, is_plain: bool) -> None:
+        jobs = queues[provider, is_plain]
+        while jobs:
+            for name, result in run_on_new_set(jobs, provider, is_plain=is_plain):
+                results[name, is_plain].append(result)
+
+    with ThreadPoolExecutor(2 * sum(SETS.values())) as pool:
+        workers = [
+            pool.submit(work, provider, is_plain=is_plain)
+            for (provider, is_plain), jobs in queues.items()
+            for _ in range(min(SETS[provider], len(jobs)))
+        ]
+        try:
+            for worker in as_completed(workers):
+                worker.result()
+        finally:
+            for jobs in queues.values():  # after an error, each set ends with its present round
+                jobs.clear()
+    return [
+        Comparison(
+            row.title,
+            row.terms,
+            guarded=verdict.combined(results[row.name, False]),
+            plain=verdict.combined(results[row.name, True]),
+        )
+        for row in rows
+    ]
+
+
+def run_on_new_set(jobs: Jobs, provider: str, *, is_plain: bool) -> Iterator[tuple[str, Result]]:
+    """Yield the results of rounds until none is left, or the set does not recover."""
+    kind = "plain" if is_plain else "guards"
+    with running(provider, is_plain=is_plain) as one:
+        while jobs:
+            row, number = jobs.popleft()
+            result = measure(one, row, number)
+            say(f"{row.name}, {kind}, round {number + 1}: {verdict.cells(result)}")
+            one.nodes.log(f"{row.name}: {result}")
+            one.nodes.save_logs(f"comparison-{one.nodes.inventory.stem}-{kind}")
+            yield row.name, result
+            if result.pause_s == NEVER:
+                return
+
+
+def main() -> int:
+    options = parse_options()
+    names = options.row or ([row.name for row in ROWS] if options.night else BY_DAY)
+    rows = [row for row in ROWS if row.name in names and options.provider in (None, row.provider)]
+    if not rows:
+        sys.exit("the options leave no row")
+    comparisons = compare(rows, rounds=3 if options.night else 1)
+    TABLE.write_text(verdict.table(comparisons))
+    say(f"{TABLE.read_text()}\ntable: {TABLE}")
+    checks = (verdict.harms, verdict.delays) if options.night else (verdict.harms,)
+    problems = [
+        f"{row.name}: {one}" for row in comparisons for check in checks for one in check(row)
+    ]
+    for problem in problems:
+        say(f"FAILED {problem}")
+    return int(bool(problems))
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # remove the nodes
+    sys.exit(main())

@@ -1,0 +1,217 @@
+"""The faults of the comparison: those of the drills, and some that are hard for the guards."""
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from signal import SIGCONT, SIGSTOP
+from threading import Event, Thread
+
+import redis
+
+from redis_ha import faults, report
+from redis_ha.cluster.client import send
+from redis_ha.drill.expected import Expected, expected_result
+from redis_ha.drill.plan import DrillPlan
+from redis_ha.drill.run import OBSERVATION_S
+from redis_ha.faults.target import make_target
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests.comparison.clients import PATIENCE_S
+from tests.comparison.rounds import LIMIT_S, Round, Row
+from tests.comparison.sets import RunningSet
+from tests.comparison.verdict import Terms
+from tests.soak.nodes import MACHINE, REDIS
+from tests.soak.writer import Writer
+from tests.suites.local_set import succeeded
+
+ON_LOCAL_NODES = (
+    *("kill", "hang", "flap", "crash", "host", "replicas-gone", "sentinel-kill", "sentinel-hang"),
+    *("cold-start", "switchover", "rolling-restart", "sentinel-failover"),
+)
+ON_MACHINES = (
+    *("power", "partition", "partition-groups", "partition-in", "partition-out"),
+    *("partition-sentinel", "loss", "disk-full"),
+)
+NOT_COMPARED = ("setting", "setting-restart", "upgrade", "restore", "partition-web")
+"""The first four would install the guards again. The last one is `partition` for these clients."""
+DRILL_TERMS = {"sentinel-failover": Terms(may_lose=True)}
+SCRIPT_S = 0.5
+RUNS_S, STANDS_S = 0.02, 0.48
+
+
+def drill_row(name: str, provider: str) -> Row:
+    return Row(
+        name,
+        f"`{name}`",
+        partial(inject, name),
+        DRILL_TERMS.get(name, Terms()),
+        provider,
+        prepare=lambda running: faults.named(name).setup(running.environment),
+    )
+
+
+def inject(name: str, round_: Round) -> None:
+    """Cause the fault of a drill, for as long as the drill does."""
+    plan, environment = DrillPlan(name, report.HISTORIES), round_.set.environment
+    target = make_target(environment, plan.spec, plan.kind.affects, round_.master, round_.number)
+    injection = plan.injection(target)
+    if plan.kind.separates_clients:
+        round_.clients.add_follower(only=injection.targets)
+    with faults.inject(name, target) as fault_s:
+        if expected_result(injection) is Expected.FAILOVER and not plan.kind.leads_to:
+            round_.wait_for_failover()
+        else:
+            pause_until(fault_s + injection.down_after_s + OBSERVATION_S)
+
+
+def freeze(roles: tuple[str, ...], duration_s: float, round_: Round) -> None:
+    nodes = round_.set.nodes
+    nodes.signal(SIGSTOP, [round_.master], *roles)
+    pause_until(now_s() + duration_s)
+    nodes.signal(SIGCONT, [round_.master], *roles)
+
+
+def master_returns_last(round_: Round) -> None:
+    nodes, start_s = round_.set.nodes, now_s()
+    nodes.kill(nodes.names, REDIS)
+    nodes.start(round_.replicas, REDIS)
+    pause_until(start_s + 6)
+    nodes.start([round_.master], REDIS)
+
+
+def one_replica_is_left(round_: Round) -> None:
+    nodes, absent, start_s = round_.set.nodes, round_.replicas[0], now_s()
+    nodes.kill([round_.master, absent], REDIS)
+    pause_until(start_s + 6)
+    nodes.start([absent], REDIS)
+    round_.wait_for_failover()
+    nodes.start([round_.master], REDIS)
+
+
+def links_drop_under_scripts(round_: Round) -> None:
+    nodes = round_.set.nodes
+    with (
+        nodes.client(round_.master, timeout_s=PATIENCE_S) as operator,
+        nodes.client(round_.master, timeout_s=PATIENCE_S) as reader,
+        repeating(SlowScript(reader)),
+    ):
+        pause_until(now_s() + 3)
+        assert send(operator, "CLIENT", "KILL", "TYPE", "replica") == len(round_.replicas)
+        round_.wait_for_write()
+
+
+class SlowScript:
+    """A script that takes `SCRIPT_S`. It counts, because newer servers stop the clock for it."""
+
+    def __init__(self, client: redis.Redis) -> None:
+        self._client, self._steps = client, 1_000_000
+
+    def __call__(self) -> None:
+        start_s = now_s()
+        with suppress(redis.ConnectionError):  # a master that steps down closes its connections
+            send(self._client, "EVAL_RO", "for _ = 1, ARGV[1] do end", "0", str(self._steps))
+            self._steps = round(self._steps * SCRIPT_S / (now_s() - start_s))
+
+
+def slow_machines_lose_the_master(round_: Round) -> None:
+    nodes = round_.set.nodes
+    with repeating(partial(stand_still, nodes.pids(nodes.names, *MACHINE))):
+        pause_until(now_s() + 2)
+        nodes.kill([round_.master], REDIS)
+        round_.wait_for_failover()
+    nodes.start([round_.master], REDIS)
+
+
+def stand_still(pids: list[int]) -> None:
+    """Stop processes for most of half a second."""
+    for number, duration_s in ((SIGSTOP, STANDS_S), (SIGCONT, RUNS_S)):
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+        pause_until(now_s() + duration_s)
+
+
+@contextmanager
+def repeating(action: Callable[[], object]) -> Iterator[None]:
+    """Repeat an action in a thread during the block."""
+
+    def repeat() -> None:
+        while not ended.is_set():
+            action()
+
+    ended, thread = Event(), Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+
+
+@contextmanager
+def last_replica_in_maintenance(running: RunningSet) -> Iterator[None]:
+    """In a plain set, an operator sets its priority to 0."""
+    nodes, master = running.nodes, running.settle()
+    name = [name for name in nodes.names if name != master][-1]
+
+    def switch(word: str, priority: str) -> None:
+        if running.is_plain:
+            assert nodes.ask(name, "CONFIG", "SET", "replica-priority", priority)
+        else:
+            succeeded(nodes.run("maintenance", name, word))
+
+    switch("on", "0")
+    running.settle()
+    yield
+    switch("off", "100")
+
+
+def master_stops_while_first_replica_lags(round_: Round) -> None:
+    nodes, lagging = round_.set.nodes, round_.replicas[:1]
+    nodes.signal(SIGSTOP, lagging, REDIS)
+    wait_until(Writer(nodes).pad, what="the master takes the padding", timeout_s=LIMIT_S)
+    round_.wait_for_write()
+    nodes.kill([round_.master], REDIS)
+    nodes.signal(SIGCONT, lagging, REDIS)
+    round_.wait_for_failover()
+    nodes.start([round_.master], REDIS)
+
+
+ROWS = (
+    *(drill_row(name, "local") for name in ON_LOCAL_NODES),
+    *(drill_row(name, "docker") for name in ON_MACHINES),
+    Row("long-freeze", "the master freezes for 10 s", partial(freeze, (REDIS,), 10)),
+    Row(
+        "short-freeze",
+        "the master's node freezes for 3 s",
+        partial(freeze, MACHINE, 3),
+        Terms(limit_s=6),
+    ),
+    Row("master-last", "all servers crash, the master returns after 6 s", master_returns_last),
+    Row(
+        "one-left",
+        "the master and a replica crash, the replica returns after 6 s",
+        one_replica_is_left,
+        Terms(may_wait=True),
+    ),
+    Row(
+        "scripts",
+        "the replicas lose their links between scripts of 0.5 s",
+        links_drop_under_scripts,
+        is_slow=True,
+    ),
+    Row(
+        "slow-machines",
+        "`kill` while all processes run for 20 ms in each 0.5 s",
+        slow_machines_lose_the_master,
+        is_slow=True,
+    ),
+    Row(
+        "maintenance",
+        "`kill` while the replica with the newest data is in maintenance",
+        master_stops_while_first_replica_lags,
+        prepare=last_replica_in_maintenance,
+    ),
+)
+BY_DAY = ("hang", "maintenance")
+"""The rows of a pull request: one can strand a client, and one can lose writes."""

@@ -1,0 +1,72 @@
+"""The two sets of the comparison: the shipped one, and the same servers with Sentinel alone."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from redis_ha.cluster import wait
+from redis_ha.cluster.client import redis_client, send
+from redis_ha.concurrency import for_each
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment, opened
+from redis_ha.roles.redis import DROP_IN, STARTS_HELD
+from tests import periods
+from tests.soak.nodes import GUARD, REDIS, SENTINEL, Nodes, Setup, started
+
+HELD_OPTIONS = " ".join(STARTS_HELD)
+GUARD_UNIT = "redis-guard.service"
+
+
+@dataclass(frozen=True)
+class RunningSet:
+    nodes: Nodes
+    environment: Environment
+    is_plain: bool
+
+    def settle(self) -> str:
+        """Wait until the Sentinels know all servers and are out of TILT; return the master."""
+        with periods.quick(self.environment):
+            return str(wait.wait_settled(self.environment).master)
+
+
+@contextmanager
+def running(provider: str, *, is_plain: bool) -> Iterator[RunningSet]:
+    """Start a set with the shipped timeouts, and remove it after the block."""
+    setup = Setup(down_after_s=2, failover_timeout_s=10, handover=not is_plain)
+    with (
+        started(setup, provider=provider) as nodes,
+        opened(str(nodes.inventory), provider) as environment,
+    ):
+        running_set = RunningSet(nodes, environment, is_plain)
+        if is_plain:
+            running_set.settle()
+            _remove_guards(nodes, environment)
+        yield running_set
+
+
+def _remove_guards(nodes: Nodes, environment: Environment) -> None:
+    """Stop the guards for good. No server is held from now on, not even after a restart."""
+    for_each(environment.redis_nodes, lambda node: _release(environment, node))
+    if nodes.provider == "local":
+        nodes.kill(nodes.names, SENTINEL)
+        for name in nodes.names:
+            nodes.change_command(name, HELD_OPTIONS, "")
+        nodes.start(nodes.names, REDIS, SENTINEL)
+    else:
+        for_each(environment.redis_nodes, _change_units)
+
+
+def _release(environment: Environment, node: Node) -> None:
+    node.units.hold(GUARD)
+    node.units.kill(GUARD)
+    user = environment.accounts.of(REDIS, "replica").user
+    with redis_client(environment, node) as client:
+        send(client, "CONFIG", "SET", "masteruser", user, "replica-priority", "100")
+        send(client, "CONFIG", "REWRITE")
+
+
+def _change_units(node: Node) -> None:
+    edits = (f"--expression=s/{text}//" for text in (HELD_OPTIONS, GUARD_UNIT))
+    node.run("sed", "--in-place", *edits, DROP_IN, sudo=True)
+    node.run("systemctl", "disable", GUARD_UNIT, sudo=True)
+    node.run("systemctl", "daemon-reload", sudo=True)

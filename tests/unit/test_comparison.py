@@ -1,0 +1,47 @@
+"""tests/comparison: its verdict can say no, and it has the faults of all drills."""
+
+import pytest
+
+from redis_ha.faults import FAULTS
+from tests.comparison import verdict
+from tests.comparison.rows import NOT_COMPARED, ON_LOCAL_NODES, ON_MACHINES
+from tests.comparison.verdict import NEVER, Comparison, Result, Terms
+
+STRANDED = Result(3, is_stranded=True)
+CASES = {
+    "slower within the margin": (Terms(), Result(4.5), Result(3), None),
+    "slower": (Terms(), Result(4.6), Result(3), "with Sentinel alone for 3.0 s"),
+    "slower where Sentinel loses writes": (Terms(), Result(20), Result(3, lost=1), None),
+    "slower while a node is absent": (Terms(may_wait=True), Result(20), Result(3), None),
+    "over the limit": (Terms(limit_s=6), Result(6.1), Result(3, lost=1), "the limit is 6 s"),
+    "no recovery": (Terms(may_wait=True), Result(NEVER), Result(3, lost=1), "does not recover"),
+    "a loss": (Terms(), Result(3, lost=2), Result(3, lost=9), "2 confirmed writes are lost"),
+    "a loss by force": (Terms(may_lose=True), Result(3, lost=2), Result(3, lost=9), None),
+    "a stranded client": (Terms(), STRANDED, Result(3), "never writes again"),
+    "a client that Sentinel strands too": (Terms(), STRANDED, STRANDED, None),
+}
+
+
+@pytest.mark.parametrize(("terms", "guarded", "plain", "problem"), CASES.values(), ids=CASES)
+def test_verdict(terms: Terms, guarded: Result, plain: Result, problem: str | None) -> None:
+    row = Comparison("fault", terms, guarded, plain)
+    found = [*verdict.harms(row), *verdict.delays(row)]
+    assert [problem in line for line in found] == ([True] if problem else [])
+
+
+def test_median_hides_no_harm() -> None:
+    rounds = [Result(1), Result(9, 2, frozenset({"closed"}), is_stranded=True), Result(2, 1)]
+    assert verdict.combined(rounds) == Result(2, 3, frozenset({"closed"}), is_stranded=True)
+    assert verdict.combined([Result(1), Result(NEVER), Result(2)]).pause_s == NEVER
+
+
+def test_table_has_a_line_for_each_set() -> None:
+    plain = Result(NEVER, 40, frozenset({"closed", "READONLY"}), is_stranded=True)
+    assert verdict.table([Comparison("`kill`", Terms(), Result(0.12), plain)]).splitlines()[2:] == [
+        "| `kill` | guards | 0.1 | 0 | none | yes |",
+        "| | plain | no end | 40 | `READONLY`, closed | no |",
+    ]
+
+
+def test_every_fault_of_the_drills_is_compared_or_excused() -> None:
+    assert sorted([*ON_LOCAL_NODES, *ON_MACHINES, *NOT_COMPARED]) == sorted(FAULTS)
