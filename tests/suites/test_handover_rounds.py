@@ -1,0 +1,80 @@
+"""Many hand-overs under load, on every server: their pauses, losses and errors. Nightly."""
+
+import os
+from dataclasses import dataclass
+from statistics import median
+
+import pytest
+
+from redis_ha import archive, report
+from redis_ha.drill.clients import NAIVE
+from redis_ha.drill.history import History
+from tests.servers import ALL_SERVERS, Server
+from tests.soak.nodes import Nodes, Setup, started
+from tests.suites.bare_sets import provided
+from tests.suites.conftest import SUMMARY
+from tests.suites.local_set import succeeded
+from tests.suites.writes_under_load import LIGHT_LOAD
+
+pytestmark = pytest.mark.timeout(1800)
+
+SHIPPED = Setup(down_after_s=2, failover_timeout_s=10, handover=True)
+NOT_BY_SENTINELS = (NAIVE, "role")
+"""The kinds of clients that do not ask the Sentinels for the master."""
+
+
+@dataclass(frozen=True)
+class Figures:
+    """The results of all rounds of a drill.
+
+    Args:
+        refused: the writes of clients that follow the Sentinels, and got NOREPLICAS.
+    """
+
+    pauses_s: list[float]
+    confirmed: int
+    lost: int
+    refused: int
+
+    def __str__(self) -> str:
+        pauses = f"median pause {median(self.pauses_s):.2f} s, worst {max(self.pauses_s):.2f} s"
+        return f"{pauses}, lost {self.lost} of {self.confirmed:,}, NOREPLICAS {self.refused}"
+
+
+def drill(nodes: Nodes, fault: str, rounds: int, request: pytest.FixtureRequest) -> Figures:
+    """Run rounds of a drill, and add their figures to the summary of the run."""
+    words = ("failover", fault, "--load", str(LIGHT_LOAD), "--json", "-")
+    records = [succeeded(nodes.run(*words)).record["rounds"][0] for _ in range(rounds)]
+    figures = Figures(
+        pauses_s=[record["longest_gap_s"] for record in records],
+        confirmed=sum(record["writes"]["acknowledged"] for record in records),
+        lost=sum(record["writes"]["lost"] for record in records),
+        refused=sum(refusals(record["history"]) for record in records),
+    )
+    nodes.save_logs(request.node.name)
+    line = f"{request.node.name}: {figures}, load average {os.getloadavg()[0]:.1f}"
+    request.config.stash.setdefault(SUMMARY, []).append(line)
+    return figures
+
+
+def refusals(file: str) -> int:
+    history = History()
+    history.read(archive.read_packed(report.HISTORIES / file).decode().splitlines())
+    errors = (op.error for op in history.writes() if op.kind not in NOT_BY_SENTINELS)
+    return sum(error.startswith("NOREPLICAS") for error in errors if error)
+
+
+@pytest.mark.parametrize("server", ALL_SERVERS, ids=lambda server: server.name)
+def test_ten_kills(server: Server, request: pytest.FixtureRequest) -> None:
+    with started(SHIPPED, variables=provided(server)) as nodes:
+        figures = drill(nodes, "kill", 10, request)
+    assert figures.lost == 0
+    assert median(figures.pauses_s) <= 0.3
+
+
+@pytest.mark.parametrize(("fault", "limit_s"), [("kill", 0.2), ("switchover", 0.1)])
+def test_twenty_rounds(fault: str, limit_s: float, request: pytest.FixtureRequest) -> None:
+    with started(SHIPPED) as nodes:
+        figures = drill(nodes, fault, 20, request)
+    assert (figures.lost, figures.refused) == (0, 0)
+    assert median(figures.pauses_s) <= limit_s
