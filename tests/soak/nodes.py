@@ -137,7 +137,7 @@ class Nodes:
     def address(self, name: str) -> str:
         return f"{self.network}.{11 + self.setup.machines.index(name)}"
 
-    def run(self, task: str, *words: str) -> Result:
+    def run(self, task: str, *words: str, timeout_s: float = TIMEOUT_S) -> Result:
         """Run a command with the inventory of the present setup."""
         text = self.setup.inventory(self.network)
         if not (self.checkout / "redis_ha/guard/handover.py").exists():  # it lacks the key
@@ -152,7 +152,7 @@ class Nodes:
             capture_output=True,
             check=False,
             text=True,
-            timeout=TIMEOUT_S,
+            timeout=timeout_s,
         )
         self.log(f"{task} ended with {process.returncode}\n{process.stderr}{process.stdout}")
         return Result(process.returncode, process.stdout, process.stderr)

@@ -16,7 +16,8 @@ from tests.suites.conftest import SUMMARY
 from tests.suites.local_set import succeeded
 from tests.suites.writes_under_load import LIGHT_LOAD
 
-pytestmark = pytest.mark.timeout(1800)
+TIMEOUT_S = 1200
+pytestmark = pytest.mark.timeout(2 * TIMEOUT_S)
 
 SHIPPED = Setup(down_after_s=2, failover_timeout_s=10, handover=True)
 NOT_BY_SENTINELS = (NAIVE, "role")
@@ -43,8 +44,8 @@ class Figures:
 
 def drill(nodes: Nodes, fault: str, rounds: int, request: pytest.FixtureRequest) -> Figures:
     """Run rounds of a drill, and add their figures to the summary of the run."""
-    words = ("failover", fault, "--load", str(LIGHT_LOAD), "--json", "-")
-    records = [succeeded(nodes.run(*words)).record["rounds"][0] for _ in range(rounds)]
+    words = ("failover", fault, "--rounds", str(rounds), "--load", str(LIGHT_LOAD), "--json", "-")
+    records = succeeded(nodes.run(*words, timeout_s=TIMEOUT_S)).record["rounds"]
     figures = Figures(
         pauses_s=[record["longest_gap_s"] for record in records],
         confirmed=sum(record["writes"]["acknowledged"] for record in records),

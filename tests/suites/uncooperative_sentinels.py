@@ -8,7 +8,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from threading import Thread
 
+from redis_ha.wait import wait_until
 from tests.soak.nodes import GUARD, MASTER_NAME, SENTINEL, SENTINEL_PORT, Nodes
+from tests.soak.writer import RETURNS_S
 
 PROXY_PORT = SENTINEL_PORT + 1
 VOTE = "is-master-down-by-addr"
@@ -57,7 +59,13 @@ def _point_guards_at(nodes: Nodes, port: int) -> None:
     nodes.kill(nodes.names, GUARD)
     for path in nodes.folder.glob("*/etc/redis/guard.conf"):
         path.write_text(re.sub(r"(?m)^sentinels .*", line, path.read_text()))
+    logs = {path: path.stat().st_size for path in nodes.folder.glob("*/var/log/guard.log")}
     nodes.start(nodes.names, GUARD)
+    wait_until(
+        lambda: all(path.stat().st_size > size for path, size in logs.items()),
+        what="the guards have started",
+        timeout_s=RETURNS_S,
+    )
 
 
 class _Proxy(ThreadingTCPServer):
