@@ -199,6 +199,24 @@ def long_soak(session: nox.Session) -> None:
 
 
 @nox.session(tags=[REST])
+def comparison(session: nox.Session) -> None:
+    """Run faults with guards and with Sentinel alone, and print a table; all faults at night."""
+    session.run(PYTHON, "-m", "tests.comparison", *session.posargs)
+
+
+@nox.session(tags=[REST])
+def hard_cases(session: nox.Session) -> None:
+    """Test the guards on a full set, beside foreign functions, and with Sentinels that resist."""
+    _pytest(session, "tests/suites/test_hard_cases.py", "--provider=local", "-n", "4")
+
+
+@nox.session(tags=[NIGHTLY])
+def handover_rounds(session: nox.Session) -> None:
+    """Measure many hand-overs, on nine series of Redis and Valkey. Nightly."""
+    _pytest(session, "tests/suites/test_handover_rounds.py", "--provider=local")
+
+
+@nox.session(tags=[REST])
 def ssh(session: nox.Session) -> None:
     """Log in to OpenSSH's own server, with the configurations and shells of other people."""
     _pytest(session, "tests/ssh")
