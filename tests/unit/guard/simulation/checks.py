@@ -14,10 +14,13 @@ LOOK_S = 0.25
 UP_S = 60
 WATCHDOG_S = 13
 """It waits 15 s, and hears from the guard every 2 s."""
-EXCUSES = ("chosen", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
+EXCUSES = ("chosen", "unwritten", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
 """The limits of the guard in docs/design.md."""
+UNDECIDABLE = ("unwritten", "rewritten", "unmarked")
+"""Those in which the alarm may be missing."""
 LIMITS = {
     "lost: chosen": 0.01,
+    "lost: unwritten": 0.002,
     "lost: unnoticed": 0.02,
     "lost: rewritten": 0.002,
     "lost: unmarked": 0.001,
@@ -239,7 +242,7 @@ def _check_alarm(world, reason, writes, alarms, outcomes):
     if writes & ~kept:
         raise Violation(f"a copy replaced write {(writes & ~kept).bit_length()}, and kept no files")
     if reason != "chosen" and not any(writes & alarm for alarm in alarms):
-        if writes & ~(world.excused["rewritten"] | world.excused["unmarked"]):
+        if writes & ~reduce(or_, (world.excused[name] for name in UNDECIDABLE)):
             raise Violation(f"the confirmed write {writes.bit_length()} is lost without an alarm")
         outcomes["lost without an alarm"] += 1
 

@@ -1,10 +1,13 @@
 """The faults and repairs that can happen to a node."""
 
-from tests.unit.guard.simulation.data import File
+import math
+
 from tests.unit.guard.simulation.sentinel import TILT_S, Saved
 
 UNSYNCED_S = 2
 """With `appendfsync everysec`, a power cut takes at most so much from the end of the file."""
+LOOK_S = 0.3
+"""A guard looks at its server at least once in this time."""
 FOREIGN_MARK = "foreign.90.90.9000000.foreign.89.1.0.1.former.0.0.0"
 
 
@@ -19,10 +22,10 @@ def _freeze(*processes):
         process.is_frozen = process.is_alive
 
 
-def _lose_end(node, keep):
-    """Let a file lose states. Its guard can only notice the loss of marks that it has watched."""
-    before = node.file.data.writes
-    del node.file.states[keep:]
+def _lose_since(node, seconds):
+    """Let a file lose its end. Its guard can only notice the loss of marks that it has watched."""
+    file, before, since_s = node.file, node.file.data.writes, node.world.clock.now - seconds
+    file.states[1:] = [state for state in file.states[1:] if state.at_s <= since_s]
     node.world.excused["unnoticed"] |= before & ~node.file.data.writes & ~node.noted
 
 
@@ -43,6 +46,23 @@ def crash(node):
         node.is_damaged |= bool(redis.is_rewriting)
 
 
+def _crash_and_lose(node, seconds):
+    """The file lacks writes before the guard sees the crash. It knows only the marks it has seen."""
+    file, was_running, seen_s = node.file, node.redis.is_alive, node.world.clock.now - LOOK_S
+    before = file.data.writes
+    unseen = ~[state for state in file.states if state.at_s <= seen_s][-1].data.marked
+    crash(node)
+    _lose_since(node, seconds)
+    if was_running:
+        node.world.excused["unwritten"] |= before & unseen & ~file.data.writes
+
+
+def crash_during_a_sync(node):
+    """With `appendfsync everysec`, Redis keeps writes in its memory while the disk is busy."""
+    is_possible = node.redis.is_alive and not node.world.setup.syncs_always
+    _crash_and_lose(node, 0.3 if is_possible else 0)
+
+
 def restart(node):
     crash(node)
     loading_s = node.world.random.choice((0, 0, 1, 5))
@@ -60,14 +80,11 @@ def stop_machine(node):
 
 
 def cut_power(node):
-    """The end of the data and the last note are lost independently."""
-    world, states, was_running = node.world, node.file.states, node.redis.is_alive
+    world, was_running = node.world, node.redis.is_alive
     node.has_power = False
     stop_machine(node)
-    if not was_running or world.setup.syncs_always:
-        return
-    synced_s = world.clock.now - world.random.uniform(0, UNSYNCED_S)
-    _lose_end(node, max(1, sum(state.at_s <= synced_s for state in states)))
+    if was_running and not world.setup.syncs_always:
+        _lose_since(node, world.random.uniform(0, UNSYNCED_S))
 
 
 def cut_all_power(node):
@@ -137,23 +154,21 @@ def hang_guard(node):
 # Disks
 
 
-def empty_disk(node):
-    crash(node)
-    _lose_end(node, 1)
-    node.file, node.is_damaged = File(), True
-
-
-def set_disk_back(node):
-    crash(node)
-    _lose_end(node, node.world.random.randint(1, len(node.file.states)))
+def _damage(node, seconds):
+    _crash_and_lose(node, seconds)
     node.is_damaged = True
+
+
+def empty_disk(node):
+    _damage(node, math.inf)
+
+
+def cut_file(node):
+    _damage(node, node.world.random.choice((0.1, 0.5, 2, 4)))
 
 
 def restore_old_disk(node):
-    crash(node)
-    until_s = node.world.clock.now - 7
-    _lose_end(node, max(1, sum(state.at_s <= until_s for state in node.file.states)))
-    node.is_damaged = True
+    _damage(node, 7)
 
 
 def lose_note(node):
@@ -267,8 +282,8 @@ def wait(node):
 WEIGHTS = {
     **dict.fromkeys((crash, restart, hang, lag), 8),
     **dict.fromkeys((stop_machine, cut_power, hand_over), 6),
-    **dict.fromkeys((cut_all_power, empty_disk, set_disk_back, cut_off, hang_machine), 3),
-    **dict.fromkeys((crash_all, restore_old_disk, reinstall, kill_guard, restart_guard, hang_guard), 2),
+    **dict.fromkeys((cut_all_power, empty_disk, cut_file, cut_off, hang_machine), 3),
+    **dict.fromkeys((crash_all, crash_during_a_sync, restore_old_disk, reinstall, kill_guard, restart_guard, hang_guard), 2),
     **dict.fromkeys((cut_one_link, rewrite_file, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),

@@ -1,0 +1,30 @@
+"""The real guards hand over on the fake set."""
+
+from dataclasses import replace
+
+import pytest
+
+from redis_ha.cluster import switchover
+from tests.unit.procedures.sets import KEYS
+
+
+@pytest.fixture
+def fake(fake):
+    fake.change(replace(fake.topology.sentinel, handover=True))
+    fake.provision()
+    fake.sleep(10)
+    fake.forget_events()
+    return fake
+
+
+def test_switchover_needs_no_failover_of_a_sentinel(fake):
+    result = switchover.switch_over(fake.environment, "redis3")
+    assert (result.new_master, result.timing.by_handover) == ("redis3", True)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_guard_hands_over_when_its_redis_ends(fake):
+    fake.machine("redis1").stop("redis")
+    assert "hands over to 192.0.2.12: Redis has ended" in fake.machine("redis1").guard_log
+    assert fake.restarts() == ["redis1", "promotes redis2"]
+    assert fake.keys() == [KEYS] * 2
