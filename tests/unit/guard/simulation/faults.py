@@ -140,6 +140,8 @@ def wake(node):
 
 def kill_guard(node):
     _kill(node.guard, node.handover)
+    if node.world.has_client(node.redis) and node.redis.follows:
+        node.world.kept_connection = None  # by Design, the next guard does not close this one
 
 
 def restart_guard(node):
