@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import socket
 from contextlib import nullcontext, suppress
 
 from . import rules
@@ -15,6 +16,7 @@ from .priority import Priority
 from .reporter import Reporter
 from .rules import NEVER, Action, Step
 from .server import OwnServer
+from .stream import Refused
 from .survey import Survey
 from .system import System
 from .view import PASSING, Server, View
@@ -83,7 +85,8 @@ class Guard:
                 self._tick()
             self._error = ""
         except OSError as error:
-            if self._server and self._own.has_ended(error):
+            is_alive = isinstance(error, (Refused, socket.timeout))
+            if self._server and not is_alive and self._own.has_ended():
                 self._after_crash(self._server)
             if str(error) != self._error:
                 self._system.log(f"cannot go on: {error}")

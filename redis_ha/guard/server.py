@@ -11,7 +11,7 @@ from .connection import Connection, checked, pairs
 from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
 from .system import System
-from .view import CHANGES, HELD, NO_MASTER, Report, Server, released_user
+from .view import CHANGES, HELD, NAME, NO_MASTER, Report, Server, released_user
 
 SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
 POLL_S = 0.005
@@ -21,7 +21,7 @@ PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Clients then look for the master again, and the server's guard wakes up."""
-APPLICATION = re.compile(r" name=(?!redis-ha[ -]|sentinel-)\S* .* flags=[^MS]")
+APPLICATION = re.compile(rf" name=(?!redis-ha |{NAME}|sentinel-)\S* .* flags=[^MS]")
 """A line of `CLIENT LIST` that is not of redis-ha, a Sentinel, a master or a replica."""
 
 
@@ -46,19 +46,20 @@ class OwnServer:
         self._replicas = server.replicas
         return server
 
-    def has_ended(self, error: OSError) -> bool:
-        """Say whether the cause of an error is that its process has ended."""
+    def has_ended(self) -> bool:
+        """Say whether its process has ended."""
         for _ in range(ENDS_WITHIN):
-            if isinstance(error, (ConnectionRefusedError, Refused, socket.timeout)):
-                break
             try:
                 self.read()
-            except OSError as next_error:  # a process closes its sockets one after the other
-                error = next_error
+            except ConnectionRefusedError:
+                return True
+            except (Refused, socket.timeout):
+                break
+            except OSError:  # a process closes its sockets one after the other
                 self.connection.wait_closed(POLL_S)
             else:
                 break
-        return isinstance(error, ConnectionRefusedError)
+        return False
 
     def publish(self, report: Report) -> None:
         """Tell the other guards a report, if it is new."""

@@ -39,11 +39,14 @@ def _running(node):
 
 def crash(node):
     redis = node.redis
-    if redis.is_alive:
-        redis.kill()
-        # A full copy is on the disk only after the rewrite that follows it.
+    if not redis.is_alive:
+        return
+    redis.kill()
+    # A full copy is on the disk only after the rewrite that follows it.
+    node.is_damaged |= bool(redis.is_rewriting)
+    is_noted = node.watched and node.watched[0][0] < node.world.clock.now - 2 * LOOK_S
+    if not is_noted:
         node.world.excused["unsaved copy"] |= redis.data.writes & ~node.file.data.writes
-        node.is_damaged |= bool(redis.is_rewriting)
 
 
 def _crash_and_lose(node, seconds):
