@@ -104,8 +104,8 @@ def anything(session: nox.Session) -> None:
 
 @nox.session(tags=[NIGHTLY])
 def simulation(session: nox.Session) -> None:
-    """Run the real guard against 10,000 sequences of faults; `-- FIRST COUNT`. Nightly."""
-    session.run(PYTHON, "-m", "tests.unit.guard.simulation", *(session.posargs or ("0", "10000")))
+    """Run the real guard against random faults for an hour; `-- FIRST COUNT`. Nightly."""
+    session.run(PYTHON, "-m", "tests.unit.guard.simulation", *(session.posargs or ("0", "100000")))
 
 
 @nox.session(tags=[QUICK])

@@ -136,7 +136,9 @@ def test_model_answers_as_a_real_server(script, tmp_path):
             stack.enter_context(proc.background(program, str(file), "--sentinel", *place))
         system = System(config)
         system.connect = partial(_connect, stack, system.connect)
-        results = list(script(config, system, lambda one: one.call("CONFIG", "SET", "maxmemory", 1)))
+        results = list(
+            script(config, system, lambda one: one.call("CONFIG", "SET", "maxmemory", 1))
+        )
     assert results == expected
 
 

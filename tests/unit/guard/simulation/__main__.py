@@ -1,41 +1,48 @@
 """Run the real guard against random sequences of faults.
 
-`python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds. It prints
-the first violation with its steps and its log, and the others in one line.
+`python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds, for one
+hour at most. It prints the first violation with its steps and its log, and the others in one line.
 """
 
 import sys
+import time
 from collections import Counter, defaultdict
 
 from tests.unit.guard.simulation.checks import LIMITS, exceeded_limits
 from tests.unit.guard.simulation.sequences import play_random
 from tests.unit.guard.simulation.world import Violation
 
-PROGRESS = 1000
+LONGEST_S = 3600
+PROGRESS = 500
 
 
 def main(first, count):
-    outcomes = Counter(sequences=count, violations=0)
-    seeds = defaultdict(list)
+    outcomes, seeds = Counter(sequences=0, violations=0), defaultdict(list)
+    deadline_s = time.monotonic() + LONGEST_S
     for seed in range(first, first + count):
-        try:
-            result = play_random(seed).outcomes
-            outcomes += result
-            for name in result.keys() & LIMITS.keys():
-                seeds[name].append(seed)
-        except Violation as violation:
-            text = str(violation)
-            say(f"seed {seed}: {text.splitlines()[0] if outcomes['violations'] else text}")
-            outcomes["violations"] += 1
-        if (done := seed - first + 1) % PROGRESS == 0:
-            say(f"{done} of {count} sequences, {outcomes['violations']} violations")
+        result = play(seed, is_verbose=not outcomes["violations"])
+        outcomes.update(result, sequences=1)
+        for name in result.keys() & LIMITS.keys():
+            seeds[name].append(str(seed))
+        if outcomes["sequences"] % PROGRESS == 0:
+            say(f"{outcomes['sequences']} sequences, {outcomes['violations']} violations")
+        if time.monotonic() > deadline_s:
+            break
     for name, number in outcomes.items():
-        examples = f", as in seed {', '.join(map(str, seeds[name][:5]))}" if seeds[name] else ""
+        examples = f", as in seed {', '.join(seeds[name][:5])}" if seeds[name] else ""
         say(f"{number:7} {name}{examples}")
     exceeded = list(exceeded_limits(outcomes))
     for name in exceeded:
         say(f"too frequent: {name}")
     return bool(outcomes["violations"] or exceeded)
+
+
+def play(seed, *, is_verbose):
+    try:
+        return play_random(seed).outcomes
+    except Violation as violation:
+        say(f"seed {seed}: {violation if is_verbose else str(violation).splitlines()[0]}")
+        return Counter(violations=1)
 
 
 def say(text):
