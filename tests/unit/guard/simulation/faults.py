@@ -50,7 +50,7 @@ def crash(node):
 
 
 def _crash_and_lose(node, seconds):
-    """The file lacks writes before the guard sees the crash. It knows only the marks it has seen."""
+    """The file lacks writes before the guard sees the crash. The guard knows only earlier marks."""
     file, was_running, seen_s = node.file, node.redis.is_alive, node.world.clock.now - LOOK_S
     before = file.data.writes
     unseen = ~[state for state in file.states if state.at_s <= seen_s][-1].data.marked

@@ -1,9 +1,9 @@
 """Sequences of faults: draw one, save it as text, and play it.
 
-In the text, `#` begins a comment, and the first line has the set. Each other line has the seconds to wait, a fault and its
-node. With `after=N`, the fault falls at the Nth moment between two commands of guards that change
-something; `after-any=N` also counts those that read. The node `acting` is that of the last command,
-and `master` is the present master.
+In the text, `#` begins a comment, and the first line has the set. Each other line has the seconds
+to wait, a fault and its node. With `after=N`, the fault falls at the Nth moment between two
+commands of guards that change something; `after-any=N` also counts those that read. The node
+`acting` is that of the last command, and `master` is the present master.
 """
 
 from ast import literal_eval
