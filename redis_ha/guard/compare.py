@@ -84,17 +84,19 @@ def is_backed(view: View, server: Server) -> bool:
 
 def is_proven(view: View, server: Server) -> bool:
     """Say whether a server is backed by servers from which no power cut has taken writes."""
-    has_resumed = server.is_master and not server.offsets[1:]
-    if server.is_chosen or (has_resumed and not server.details.is_complete):
+    if server.is_chosen or (server.is_master and not server.is_complete):
         return False
-    witnesses = sum(
-        other.is_intact
-        and (other.has_replicated or other.details.is_complete)
-        and covers(server, other)
-        and not _may_hide_writes(server, other)
-        for other in view.servers
-    )
+    witnesses = sum(_is_witness(other, server) for other in view.servers)
     return witnesses >= enough(view.size, view.min_replicas)
+
+
+def _is_witness(other: Server, server: Server) -> bool:
+    """Say whether a server shows for certain that another one has all that it has confirmed."""
+    if not (other.is_intact and other.is_complete and covers(server, other)):
+        return False
+    # A full copy has replaced what it had. It also leaves only one replication history.
+    is_copy = other.is_replica_of(server) and not other.offsets[1:]
+    return not is_copy and not _may_hide_writes(server, other)
 
 
 def _may_hide_writes(one: Server, other: Server) -> bool:
@@ -121,26 +123,48 @@ def marks_of(servers: list[Server]) -> list[Mark]:
 
 def successor(view: View) -> Server | None:
     """Return the server that takes over if there is no master; None if the set has to wait."""
-    named = view.named
-    candidates = [
-        server
-        for server in view.servers
-        if server.report
-        and (server.is_eligible or server.is_chosen or server.address == named)
-        and is_backed(view, server)
-    ]
+    backed = _backed(view)
+    candidates = [server for server in backed if _may_take_over(view, server)]
     # The replicas of a restarted master need a full copy, which takes long with many data.
     quick = [server for server in candidates if server.has_replicated or not server.is_large]
     if not view.expects_restart and any(is_proven(view, server) for server in quick):
         return _best(view, quick)
-    return _best(view, candidates)
+    best = _best(view, candidates)
+    others = (server for server in backed if server not in candidates)
+    return None if best and any(_shows_more(view, other, best) for other in others) else best
 
 
 def source(view: View) -> Server | None:
     """Return the server that passes its data on, because only it has them and may not take over."""
-    if successor(view) or not any(one.is_eligible and not one.is_loading for one in view.servers):
-        return None
-    return _best(view, [one for one in view.servers if one.report and is_backed(view, one)])
+    has_taker = any(_may_take_over(view, one) and not one.is_loading for one in view.servers)
+    return _best(view, _backed(view)) if has_taker and not successor(view) else None
+
+
+def has_better_successor(view: View, master: Server) -> bool:
+    """Say whether a master should make way for a server with more data."""
+    best = successor(view) or source(view)
+    return best is not None and _shows_more(view, best, master)
+
+
+def _shows_more(view: View, other: Server, server: Server) -> bool:
+    """Say whether another server shows more data than one that is not proven."""
+    if covers(server, other) or is_proven(view, server):
+        return False
+    return other.mark != server.mark or other.details.tail > 0
+
+
+def _backed(view: View) -> list[Server]:
+    return [server for server in view.servers if server.report and is_backed(view, server)]
+
+
+def _may_take_over(view: View, server: Server) -> bool:
+    if server.is_chosen or server.address == view.named:
+        return True
+    # A server with a full disk answers guards, but the Sentinels get an error for their PING.
+    # One that has just started counts, because they may only not have tried it yet.
+    failures = sum(server.address in sentinel.unreachable for sentinel in view.sentinels)
+    is_unreachable = server.has_replicated and failures > view.sentinel_count // 2
+    return server.is_eligible and not is_unreachable
 
 
 def _best(view: View, candidates: list[Server]) -> Server | None:
@@ -153,11 +177,3 @@ def _best(view: View, candidates: list[Server]) -> Server | None:
         return covered, server.address == named, server.has_replicated, age, server.details.tail
 
     return max(candidates, key=rank, default=None)
-
-
-def has_better_successor(view: View, master: Server) -> bool:
-    """Say whether a successor shows more data, and the master is not proven."""
-    best = successor(view)
-    if best is None or covers(master, best) or is_proven(view, master):
-        return False
-    return best.mark != master.mark or best.details.tail > 0

@@ -120,9 +120,15 @@ class Reporter:
             changes=self._changes(server, is_changing=is_changing),
             min_tail=max(0, self._file.tail.size),
             free=self._free,
-            is_complete=self._final_tail.is_exact and self._file.tail == self._final_tail,
+            is_complete=self._is_complete,
         )
         return report._replace(lost_mark=self.memory.lost_mark(server._replace(report=report)))
+
+    @property
+    def _is_complete(self) -> bool:
+        """It has got a mark since its start, or has loaded all that the last process wrote."""
+        has_loaded_all = self._final_tail.is_exact and self._file.tail == self._final_tail
+        return self.memory.latest is not None or has_loaded_all
 
     def _changes(self, server: Server, *, is_changing: bool) -> int:
         if server.is_loading:

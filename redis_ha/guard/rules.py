@@ -94,8 +94,7 @@ def is_agreed(view: View, master: Server) -> bool:
     """Say whether a master needs no further look at the Sentinels."""
     names = {sentinel.master for sentinel in view.sentinels}
     has_rival = any(server.is_master and server is not master for server in view.servers)
-    is_replaced = any(sentinel.replaces == master.address for sentinel in view.sentinels)
-    is_contested = has_rival or is_replaced
+    is_contested = has_rival or any(one.replaces == master.address for one in view.sentinels)
     return names == {master.address} and terms.has_term(view, master) and not is_contested
 
 
@@ -106,9 +105,10 @@ def _as_master(view: View, own: Server) -> Action:
     if own.details.state == PASSING:
         return _as_source(view, own)
     is_named = view.named == own.address
-    if has_replicas(view, own):
+    is_replaced = view.has_majority and not is_named
+    if has_replicas(view, own) and (not is_replaced or _has_followers(view, own)):
         return _with_replicas(view, own)
-    if view.has_majority and not is_named and _may_intervene(view, ELECTED_S):
+    if is_replaced and _may_intervene(view, ELECTED_S):
         return _without_name(view, own)
     if not view.min_replicas and (is_named or view.size == 1 or terms.has_term(view, own)):
         return _lead(view, own)
@@ -143,9 +143,14 @@ def _with_replicas(view: View, own: Server) -> Action:
     return _lead(view, own)
 
 
+def _has_followers(view: View, own: Server) -> bool:
+    """Ask the replicas themselves: a master lists one that hangs or is cut off for a minute."""
+    return sum(server.is_replica_of(own) for server in view.servers) >= max(1, view.min_replicas)
+
+
 def _has_no_rival(view: View, own: Server) -> bool:
-    """Say whether no other master can take writes. After a partition, INFO lists old replicas."""
-    if sum(server.is_replica_of(own) for server in view.servers) < max(1, view.min_replicas):
+    """Say whether no other master can take writes."""
+    if not _has_followers(view, own):
         return False
     if view.has_guarantee:
         return True

@@ -32,8 +32,7 @@ def released_user(masteruser: str, default: str = "") -> str:
     return default if masteruser == HELD else masteruser.removeprefix(f"{HELD}:")
 
 
-def _flag(text: str) -> bool:
-    return text == "True"
+FLAG = {"True": True, "False": False}.get
 
 
 REPORT_WORDS: dict[str, Callable[[str], Any]] = {
@@ -41,16 +40,16 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
     "note": Mark.parse,
     "had": Mark.parse,
     "tail": int,
-    "is_exact": _flag,
-    "is_eligible": _flag,
-    "is_chosen": _flag,
+    "is_exact": FLAG,
+    "is_eligible": FLAG,
+    "is_chosen": FLAG,
     "kept": int,
     "alarms": int,
     "changes": int,
     "least": int,
     "free": int,
     "maintenance": str,
-    "is_complete": _flag,
+    "is_complete": FLAG,
 }
 """The word and the parser for each field of `Report`. Guards of all releases read these words."""
 REQUIRED_WORDS = 11
@@ -74,7 +73,7 @@ class Report(NamedTuple):
         min_tail: the last `tail` after this mark. It remains true as a lower limit.
         free: the free space of the disk with the data in whole percent, -1 if unknown.
         maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
-        is_complete: the guard saw the last process end, and this one has loaded all its writes.
+        is_complete: no power cut can have taken its writes. Older guards do not tell: None.
     """
 
     state: str = "waiting"
@@ -90,7 +89,7 @@ class Report(NamedTuple):
     min_tail: int = 0
     free: int = -1
     maintenance: str = ""
-    is_complete: bool = False
+    is_complete: bool | None = None
 
     @property
     def in_maintenance(self) -> set[str]:
@@ -227,6 +226,14 @@ class Server(NamedTuple):
         return self.details.is_eligible
 
     @property
+    def is_complete(self) -> bool:
+        """Say whether no power cut can have taken writes that it has confirmed."""
+        if self.details.is_complete is not None:
+            return self.details.is_complete
+        has_resumed = self.is_master and not self.offsets[1:]
+        return self.has_replicated and not has_resumed
+
+    @property
     def is_intact(self) -> bool:
         """Say whether it still has all writes that it has confirmed, but for a power cut."""
         if self.is_loading or self.lost_mark:
@@ -234,8 +241,9 @@ class Server(NamedTuple):
         return self.has_replicated or (self.report is not None and self.mark is not None)
 
     def is_replica_of(self, master: Server) -> bool:
-        """Say whether it has a link to this master."""
-        return self.is_linked and self.follows == master.address
+        """Say whether it has a link to this master. After a power cut, an old link still shows."""
+        has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
+        return self.is_linked and self.follows == master.address and has_history
 
     def has_role_of(self, earlier: Server) -> bool:
         """Say whether it is the same process as at an earlier look, with the same role."""

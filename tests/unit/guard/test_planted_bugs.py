@@ -91,6 +91,10 @@ def clients_stay_connected(patch):
     patch("redis_ha.guard.server.DROP_CLIENTS", [("CLIENT", "LIST")])
 
 
+def every_link_counts(patch):
+    patch(Server, "is_replica_of", lambda one, two: one.is_linked and one.follows == two.address)
+
+
 def data_are_not_passed_on(patch):
     patch(compare, "source", lambda view: None)
 
@@ -113,6 +117,7 @@ def data_are_not_passed_on(patch):
         (equal_marks_are_equal_data, "writes-after-the-last-mark", LOST),
         (full_master_gets_no_mark, "full-set-and-two-crashes", LOST),
         (foreign_mark_is_adopted, "foreign-mark", OUTAGE),
+        (every_link_counts, "link-to-a-master-that-has-rebooted", "is lost"),
         (clients_stay_connected, "long-hang", "READONLY for good"),
         (data_are_not_passed_on, "newest-replica-in-maintenance", OUTAGE),
     ],
@@ -124,5 +129,6 @@ def test_simulation_finds_a_planted_bug(plant, sequence, violation, monkeypatch)
         play_saved(sequence)
 
 
-def test_loss_within_the_limits_is_counted():
-    assert play_saved("limits/power-cut-and-a-stale-replica").outcomes["lost: unnoticed"] == 1
+@pytest.mark.parametrize("name", ["power-cut-and-a-stale-replica", "copy-is-no-proof"])
+def test_loss_within_the_limits_is_counted_and_raises_the_alarm(name):
+    assert +play_saved(f"limits/{name}").outcomes == {"lost: unnoticed": 1}

@@ -44,13 +44,13 @@ def is_working(node):
     """Say whether a node's Redis and guard run at normal speed, and the network reaches them."""
     redis = node.redis
     is_impaired = node.is_slow or node.lags or node.cut >= set(node.world.nodes) - {node} != set()
-    return redis.is_alive and not (redis.is_frozen or is_impaired)
+    return redis.is_alive and not (redis.is_frozen or node.is_disk_full or is_impaired)
 
 
 def is_out_of_the_way(node):
     """Say whether a node is plainly absent: the others need not guess about it."""
     is_cut_off = len(node.cut) == len(node.world.sentinel_nodes) - 1 > 0
-    return not node.redis.is_alive or node.redis.is_frozen or is_cut_off
+    return not node.redis.is_alive or node.redis.is_frozen or node.is_disk_full or is_cut_off
 
 
 def could_take_writes(world):
@@ -130,6 +130,10 @@ class Watch:
             guard.beat_s = world.clock.now
         elif world.clock.now - guard.beat_s > WATCHDOG_S:
             raise Violation(f"the watchdog kills the guard of {node}")
+        is_disturbed = any(other.cut or other.is_slow for other in world.nodes)
+        has_answer = is_working(node) and not (redis.is_loading or world.is_without_guard(node))
+        if is_disturbed or not has_answer:
+            node.answers_since_s = world.clock.now
         if not redis.is_alive:
             return
         if redis.settings["maxmemory"] != LIMIT:
@@ -226,7 +230,9 @@ def check_writes(world, outcomes):
         outcomes["false alarm"] += 1
     reasons = Counter()
     for reason in EXCUSES:
-        if excused := lost & world.excused[reason]:
+        # A note that shows too little is no excuse if a server that answers has the write.
+        inexcusable = world.overlooked if reason in ("unnoticed", "unwritten") else 0
+        if excused := lost & world.excused[reason] & ~inexcusable:
             outcomes[f"lost: {reason}"] += 1
             reasons[reason], lost = excused, lost & ~excused
     if lost:

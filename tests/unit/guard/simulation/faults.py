@@ -42,6 +42,7 @@ def crash(node):
     if not redis.is_alive:
         return
     redis.kill()
+    node.is_disk_full = False
     # A full copy is on the disk only after the rewrite that follows it.
     node.is_damaged |= bool(redis.is_rewriting)
     is_noted = node.watched and node.watched[0][0] < node.world.clock.now - 2 * LOOK_S
@@ -63,7 +64,9 @@ def _crash_and_lose(node, seconds):
 def crash_during_a_sync(node):
     """With `appendfsync everysec`, Redis keeps writes in its memory while the disk is busy."""
     is_possible = node.redis.is_alive and not node.world.setup.syncs_always
+    before = node.file.data
     _crash_and_lose(node, 0.3 if is_possible else 0)
+    node.is_damaged |= node.file.data.mark != before.mark
 
 
 def restart(node):
@@ -134,7 +137,7 @@ def slow_down_all(node):
 
 
 def wake(node):
-    node.lags = node.is_slow = False
+    node.lags = node.is_slow = node.is_disk_full = False
     for process in node.processes:
         process.thaw()
     if node.redis.is_alive:
@@ -187,6 +190,11 @@ def reinstall(node):
     stop_machine(node)
     lose_note(node)
     empty_disk(node)
+
+
+def fill_disk(node):
+    """A master answers writes and PING with an error. A replica would end."""
+    node.is_disk_full = node in node.world.masters
 
 
 def rewrite_file(node):
@@ -300,7 +308,7 @@ WEIGHTS = {
         ),
         2,
     ),
-    **dict.fromkeys((cut_one_link, rewrite_file, slow_down), 2),
+    **dict.fromkeys((cut_one_link, rewrite_file, fill_disk, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),
     **dict.fromkeys((pause_clients, end_maintenance, force_failover), 1),

@@ -30,6 +30,7 @@ class Node:
     def __init__(self, world, number):
         self.world, self.name, self.address = world, f"redis{number}", f"10.0.0.{number}"
         self.has_power, self.is_slow, self.lags, self.is_damaged = True, False, False, False
+        self.is_disk_full, self.answers_since_s = False, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
         self.file, self.files, self.saved = File(), {}, None
         self.kept_files = KeptFiles(self)

@@ -45,7 +45,7 @@ class Redis(Server):
         self.has_backlog = self.is_rewriting = False
         self.link = self.handshake = self.link_down_s = None
         self.links, self.last_io_s = [], 0
-        self.changes = self.paused_until_s = 0
+        self.changes = self.paused_until_s = self.promoted_s = 0
         self.unconfirmed = 0
         """The writes for which clients wait with WAIT."""
         self.client_kills = 0
@@ -88,6 +88,8 @@ class Redis(Server):
         """Return the error with which it refuses every write."""
         if self.is_loading:
             return "LOADING"
+        if self.node.is_disk_full:
+            return "MISCONF"
         if not self.is_master:
             return "READONLY"
         return "NOREPLICAS" if self.good_replicas < self.world.setup.min_replicas else ""
@@ -122,6 +124,8 @@ class Redis(Server):
     def receive(self, link, data, offset):
         master = link.master
         if link is not self.link or self.node.lags or not self.node.reaches(master.node):
+            return
+        if self.node.is_disk_full:
             return
         if offset > self.offset and not self.is_paused:
             self._store(data)
@@ -189,6 +193,7 @@ class Redis(Server):
             self.drop_replicas()
             self.is_master, self.follows, self.link_down_s = True, None, None
             self.parent, self.history = (self.history, self.offset + 1), self.world.new_id()
+            self.promoted_s = self.clock.now
             self.world.log(f"  {self.node} is promoted")
 
     def follow(self, node):

@@ -94,7 +94,9 @@ class Sentinel(Server):
             if server.ping_s is None and (server.is_disconnected or now - server.pong_s > PING_S):
                 server.ping_s = server.pong_s if server.is_disconnected else now
             return
-        if server.ping_s or now - server.pong_s > PING_S:
+        if server.node.is_disk_full:
+            server.ping_s = server.ping_s or now
+        elif server.ping_s or now - server.pong_s > PING_S:
             server.pong_s, server.ping_s = now, None
         is_urgent = server is not self.master and (self.state or server.link_down_s)
         if server.info_s is None or now - server.info_s > (1 if is_urgent else INFO_S):
@@ -331,6 +333,7 @@ class Sentinel(Server):
         now = self.clock.now
         fields = ["ip", server.node.address, "runid", "id" if server.info_s else ""]
         fields += ["last-ok-ping-reply", int((now - server.pong_s) * 1000)]
+        fields += ["last-ping-sent", int((now - (server.ping_s or now)) * 1000)]
         if server.down_since_s:
             fields += ["s-down-time", int((now - server.down_since_s) * 1000)]
         return fields

@@ -276,5 +276,6 @@ class Sentinel(Server):
 def _entry(place, kind, is_reached, more):
     flags = kind if is_reached else f"s_down,{kind},disconnected"
     fields = {"name": "{}:{}".format(*place), "ip": place[0], "port": place[1], "flags": flags}
-    fields |= {"runid": "known", "last-ok-ping-reply": 0 if is_reached else 60_000}
+    silence_ms = 0 if is_reached else 60_000
+    fields |= {"runid": "known", "last-ok-ping-reply": silence_ms, "last-ping-sent": silence_ms}
     return [str(word) for pair in {**fields, **more}.items() for word in pair]
