@@ -137,9 +137,9 @@ def _with_replicas(view: View, own: Server) -> Action:
         return _lead(view, own)
     if view.may_announce and _is_reachable(view, own):
         return Action(Step.ANNOUNCE)
-    if not view.may_announce and view.has_majority and view.named != own.address:
-        # Clients do not find it, and Sentinel promotes only replicas.
-        return Action(Step.STEP_DOWN, NEVER, "the Sentinels ignore its announcement")
+    if view.has_majority and view.named != own.address:
+        # Clients do not find it, and it would keep its replicas from the next master.
+        return Action(Step.STEP_DOWN, NEVER, "the Sentinels name another master")
     return _lead(view, own)
 
 
