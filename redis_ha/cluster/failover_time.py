@@ -44,6 +44,10 @@ COPY_TRIPS = 50
 new master: a fork, the copy written, sent and loaded (0.7 s with round trips of 14 ms)."""
 SLACK_S = 0.35
 """The tolerance for each phase around its median, for the timers of a busy machine."""
+TAKE_OVER_S = 0.2
+"""From half of `down-after` until a guard promotes its server: it sees the loss late, and ticks."""
+JOIN_S = 0.1
+"""From there until the guard of another replica has joined."""
 REQUEST_S = 0.3
 """From half of `down-after` until a Sentinel begins the failover that a guard requests."""
 SHOWN_S = 0.4

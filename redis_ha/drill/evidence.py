@@ -88,6 +88,9 @@ class Injection:
     guards_ask: bool = False
     """The guards of the replicas ask for a failover while the master loads its data; false in
     evidence of older versions."""
+    guards_take_over: bool = False
+    """Instead of asking, such a guard promotes its server and announces it; false in evidence of
+    older versions."""
     hands_over: bool = False
     """The master's guard passes the role on after a crash, and in a switchover."""
     guards_disconnect: bool = False

@@ -264,7 +264,8 @@ def predict(injection: Injection, ping_s: float) -> Prediction | None:
     if expected is Expected.SWITCHOVER:
         return predict_switchover()
     if injection.loads and injection.guards_ask and _is_asked_first(injection):
-        return predict_request(injection, ping_s)
+        by_guard = predict_take_over if injection.guards_take_over else predict_request
+        return by_guard(injection, ping_s)
     return prediction_of(
         FailoverInputs(
             down_after_s=injection.down_after_s,
@@ -299,8 +300,18 @@ def _is_asked_first(injection: Injection) -> bool:
     return not injection.reboot_s or injection.down_after_s / 2 < injection.reboot_s + PING_S
 
 
+def predict_take_over(injection: Injection, ping_s: float) -> Prediction:
+    """Predict that a replica's guard promotes it, after half of `down-after` and without a vote."""
+    waited_s = injection.down_after_s / 2
+    promoted_s = waited_s + failover_time.TAKE_OVER_S
+    first_write_s = promoted_s + failover_time.JOIN_S
+    phases = Phases(promoted_s=promoted_s, visible_s=promoted_s, first_write_s=first_write_s)
+    trips = failover_time.TRIPS + failover_time.COPY_TRIPS
+    return Prediction(phases, waited_s, first_write_s + failover_time.SLACK_S + trips * ping_s)
+
+
 def predict_request(injection: Injection, ping_s: float) -> Prediction:
-    """Predict a failover that a replica's guard requests, after half of `down-after`.
+    """Predict a failover that the guard of an older version requests, after half of `down-after`.
 
     The request waits for the INFO that shows the replica's priority, and the next INFO shows the
     promotion.

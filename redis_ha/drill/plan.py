@@ -107,6 +107,7 @@ class DrillPlan:
             loads=self.kind.restarts,
             reboot_s=topology.sentinel.reboot_ms / 1000,
             guards_ask=True,
+            guards_take_over=True,
             hands_over=self.handover and bool(topology.sentinel.handover),
             guards_disconnect=True,
             syncs_always=topology.redis.syncs_always,

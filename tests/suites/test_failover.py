@@ -111,8 +111,8 @@ def test_a_replica_is_promoted_and_no_write_is_lost(
     if faults.named(fault).is_partition:
         assert round_.overlap == SplitBrain(writes=0)
     times = vars(round_.phases)
-    # After a crash the guards may ask for the failover before a Sentinel reports the master down.
-    optional = PHASES[:2] if fault == "crash" else ()
+    # After a crash a guard may take over before a Sentinel reports the master down, or is elected.
+    optional = PHASES[:3] if fault == "crash" else ()
     assert {name for name, at_s in times.items() if at_s is None} <= {*optional}, times
     for at_s, next_s in pairwise(times[phase] for phase in PHASES if phase not in optional):
         time_limit(at_s, next_s + TOLERANCE_S)

@@ -39,6 +39,12 @@ def test_other_faults_keep_their_prediction(fault):
 def test_guards_replace_a_loading_master_before_the_sentinels_would():
     crash = {"loads": True, "reboot_s": 2.0}
     assert predicted_s(guards_ask=True, **crash) < predicted_s() < predicted_s(**crash)
+    asking = {"guards_ask": True, **crash}
+    assert (
+        INJECTION.down_after_s / 2
+        < predicted_s(guards_take_over=True, **asking)
+        < predicted_s(**asking)
+    )
 
 
 def test_only_old_evidence_expects_an_outage_without_a_reboot_period():
