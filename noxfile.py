@@ -454,7 +454,17 @@ SUITES = {
         name="data_faults",
     ),
     "upgrade_from_release": Suite(
-        "Test that `up` upgrades an environment of the first release. Nightly.", NIGHTLY_DOCKER
+        "Test the upgrade from each release, and old guards beside new ones. Nightly.",
+        NIGHTLY_DOCKER,
+    ),
+    "units": Suite(
+        "Test the stop, the watchdog and the repair of files with a real systemd. Nightly.",
+        NIGHTLY_DOCKER,
+        _own("units"),
+    ),
+    "unsynced_writes": Suite(
+        "Test that power cuts lose no write with `appendfsync always`; needs root. Nightly.",
+        NIGHTLY_LOCAL,
     ),
     "refusals": Suite(
         "Test that every command explains the error replies of Redis.",
