@@ -20,7 +20,7 @@ PACKAGE = "redis-ha/typo3-redis-sentinel"
 KEY = "redis_sentinel"
 """TYPO3's name for the extension; in classic mode also that of its folder."""
 CONTENT = (
-    *("LICENSE", "README.md", "composer.json", "ext_*.php", "ext_*.sql"),
+    *("LICENSE", "README.md", "autoload.php", "composer.json", "ext_*.php", "ext_*.sql"),
     *("Classes/**/*.php", "Configuration/**/*.php", "Documentation/*.rst", "Documentation/*.xml"),
 )
 """The files of the extension. A checkout may have others, such as the backups of an editor."""

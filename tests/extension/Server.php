@@ -11,6 +11,8 @@ use RuntimeException;
 /** A Redis or Sentinel process on this machine, in a folder of its own. */
 final class Server
 {
+    public const NO_PROGRAM = 'no Redis server: install redis-server or valkey-server, or set REDIS_HA_SERVER to its path';
+
     public readonly int $port;
     /** @var resource|null */
     private $process = null;
@@ -23,6 +25,19 @@ final class Server
         private readonly bool $isSentinel = false,
     ) {
         $this->port = self::freePort();
+    }
+
+    /** Return the path of the server, null if there is none. */
+    public static function program(): ?string
+    {
+        foreach (array_filter([getenv('REDIS_HA_SERVER')]) ?: ['redis-server', 'valkey-server'] as $name) {
+            $inPath = array_map(static fn (string $folder): string => "{$folder}/{$name}", explode(':', (string) getenv('PATH')));
+            foreach (array_filter(str_contains($name, '/') ? [$name] : $inPath, is_executable(...)) as $path) {
+                return $path;
+            }
+        }
+
+        return null;
     }
 
     /** Return a port that no outgoing connection takes while its server is down. */
@@ -58,7 +73,7 @@ final class Server
             ];
             file_put_contents($file, implode("\n", $lines) . "\n");
         }
-        $program = getenv('REDIS_HA_SERVER') ?: 'redis-server';
+        $program = self::program() ?? throw new RuntimeException(self::NO_PROGRAM);
         $words = [$program, $file, ...($this->isSentinel ? ['--sentinel'] : [])];
         $process = proc_open($words, [1 => ['file', '/dev/null', 'w'], 2 => ['file', '/dev/null', 'w']], $pipes);
         if ($process === false) {

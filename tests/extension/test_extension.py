@@ -48,3 +48,11 @@ def test_the_package_includes_the_library(tmp_path: Path) -> None:
     assert loaded.stdout == "[::1]:6379"
     for name in ("composer.json", "ext_emconf.php", "Documentation/guides.xml"):
         assert __version__ in (site / name).read_text()
+
+
+def test_the_runner_of_typo3s_tests_names_a_missing_server(tmp_path: Path) -> None:
+    (tmp_path / "Tests").mkdir()
+    command = (tool.locate("php"), HERE / "core/run.php", tmp_path)
+    variables = {"PATH": str(tmp_path)}
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr.partition(":")[0]) == (2, "no Redis server")

@@ -1,14 +1,16 @@
 """The extension in a site that is not ideal: wrong settings, fatal errors, long jobs, updates."""
 
+import base64
 import io
 import json
+import os
 import re
 import shutil
+import signal
 import subprocess
 import tarfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -17,19 +19,28 @@ import redis
 
 from redis_ha.templates import PROJECT
 from redis_ha.typo3 import extension
-from redis_ha.wait import wait_until
+from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
-from tests.extension.web_site import made, pool
+from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
 
 pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}
-FIRST_RELEASE = "558b76e"
+RELEASES = {"558b76e": ("typo3", "sentinel/src"), "98fba64d": ("typo3",)}
+"""Earlier releases, with the folders of their extension below `php`."""
+FIRST_RELEASE, LAST_RELEASE = RELEASES
 FIRST_RIGHTS = "~* +@read +@write +@connection +eval +info +time +config|get"
-"""The ACL rules in the manual of that release."""
+"""The ACL rules in the manual of the first release."""
 Start = Callable[[], Server]
+
+
+@pytest.fixture(autouse=True)
+def _forget_web_servers(site: Path) -> None:
+    """Remove the notes of other tests' pools, which `redis:status` would compare."""
+    with pool(site) as web:
+        web.act("forgetWebServers")
 
 
 @pytest.fixture
@@ -68,6 +79,10 @@ def database(server: Server, number: int) -> redis.Redis:
 def keys(server: Server, number: int, pattern: str = "*") -> list[str]:
     with database(server, number) as client:
         return client.keys(pattern)
+
+
+def wait_for_lock(web: Pool) -> None:
+    wait_until(lambda: web.act("isLockFree"), what="the lock is free", timeout_s=60)
 
 
 @pytest.mark.timeout(900)
@@ -169,6 +184,70 @@ def test_many_old_sessions_are_removed_in_little_memory(site: Path, start: Start
         assert member.session()[0] == "visitor"
 
 
+def test_a_command_frees_a_full_redis_of_sessions_that_have_ended(site: Path, start: Start) -> None:
+    server = start()
+    with pool(site, on(server)) as web, database(server, 2) as client:
+        member = web.member()
+        (key,) = client.keys()
+        ended = json.loads(client.get(key)) | {"ses_tstamp": int(time.time()) - 30 * DAY_S}
+        client.mset({f"{key}{number}": json.dumps(ended) for number in range(50_000)})
+        with server.configured(maxmemory="8mb", maxmemory_policy="volatile-ttl"):
+            with pytest.raises(redis.OutOfMemoryError):
+                client.set("another", "session")
+
+            assert "frontend: 50000" in web.typo3("redis:sessions")
+
+            assert (member.session()[0], client.ttl(key)) == ("visitor", -1)
+            web.member()
+
+
+def test_a_command_ends_all_sessions_of_the_site_or_fails(site: Path, start: Start) -> None:
+    server = start()
+    with pool(site, on(server)) as web, pool(site, on(server, prefix="other_")) as other:
+        member, neighbour = web.member(), other.member()
+
+        assert "frontend: 1" in web.typo3("redis:sessions", "--all")
+
+        assert keys(server, 2) == keys(server, 2, "other_*")
+        assert member.session()[0] != "visitor"
+        assert neighbour.session()[0] == "visitor"
+        server.stop()
+        assert "Sessions are not available" in web.typo3("redis:sessions", "--all", status=1)
+
+
+def test_sessions_take_any_bytes(site: Path, start: Start) -> None:
+    encoded = base64.b64encode(bytes(range(256))).decode()
+    with pool(site, on(start())) as web:
+        assert web.act("saveInSession", encoded) == encoded
+
+
+@pytest.mark.parametrize(
+    ("change", "shown"),
+    [
+        ({"cachePrefix": "18_"}, "hash: database 4, prefix `18_`"),
+        ({"prefix": "shop_"}, "sessions: database 2, prefix `shop_`"),
+        ({"databases": DATABASES | {"pages": 9}}, "pages: database 9, no prefix"),
+    ],
+    ids=["cachePrefix", "prefix", "databases"],
+)
+def test_the_status_names_a_web_server_with_other_keys(
+    site: Path, start: Start, change: dict[str, Any], shown: str
+) -> None:
+    server = start()
+    with pool(site, on(server)) as web, pool(site, on(server, **change)) as other:
+        web.story(1)
+        wait_until(
+            lambda: re.search("Web servers +1", web.typo3("redis:status")),
+            what="the first server is noted",
+            timeout_s=60,
+        )
+
+        other.story(1)
+
+        wait_until(lambda: web.act("webServers") == 2, what="both are noted", timeout_s=60)
+        assert shown in web.typo3("redis:status", status=1)
+
+
 def test_a_flush_in_a_transaction_holds_up_no_editor(site: Path, start: Start) -> None:
     with pool(site, on(start())) as web, web.job("flushInTransaction"):
         assert web.edit(1) in web.story(1)
@@ -192,7 +271,7 @@ def test_a_lock_outlasts_its_lifetime_and_ends_with_a_kill(site: Path, start: St
 
         job.kill()
 
-        wait_until(lambda: web.act("isLockFree"), what="the lock is free", timeout_s=60)
+        wait_for_lock(web)
 
 
 @pytest.mark.parametrize("rights", ["", FIRST_RIGHTS], ids=["subscribed", "first rights"])
@@ -201,7 +280,25 @@ def test_a_lock_ends_with_a_fatal_error(site: Path, start: Start, rights: str) -
         assert web.timed("action.php?name=dieWithLock")[0] == 500
         assert "Allowed memory size" in (web.folder / "php.log").read_text()
 
-        wait_until(lambda: web.act("isLockFree"), what="the lock is free", timeout_s=60)
+        wait_for_lock(web)
+
+
+@pytest.mark.parametrize("is_file", [False, True], ids=["Redis", "file"])
+def test_a_background_program_keeps_no_lock(site: Path, start: Start, is_file: bool) -> None:
+    with pool(site, on(start(), oneWebServer=is_file, lockLifetimeS=3600)) as web:
+        assert web.timed("action.php?name=dieBeforeProgram")[0] == 500
+        try:
+            wait_for_lock(web)
+        finally:
+            os.kill(int((site / "var/program.pid").read_text()), signal.SIGKILL)
+
+
+@pytest.mark.parametrize("rights", ["", FIRST_RIGHTS], ids=["Redis", "only the file"])
+def test_forked_workers_leave_their_parent_alone(site: Path, start: Start, rights: str) -> None:
+    settings = on(start(), rights, oneWebServer=bool(rights))
+    with pool(site, settings) as web, web.job("forkWithLock") as job:
+        assert not web.act("isLockFree")
+        assert job.communicate("\n")[0] == "true"
 
 
 def test_a_low_priority_leaves_locks_to_files(site: Path, start: Start) -> None:
@@ -211,27 +308,24 @@ def test_a_low_priority_leaves_locks_to_files(site: Path, start: Start) -> None:
         assert keys(server, 3) == []
 
 
-@contextmanager
-def first_release(site: Path, folder: Path) -> Iterator[None]:
-    """Replace the installed extension with that of the first release."""
-    command = ("git", "-C", PROJECT, "archive", f"{FIRST_RELEASE}:php", "typo3", "sentinel/src")
+def earlier_release(site: Path, folder: Path, commit: str) -> Path:
+    """Return a copy of the site with an earlier extension. Both have the same database."""
+    command = ("git", "-C", PROJECT, "archive", f"{commit}:php", *RELEASES[commit])
     with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(command))) as archive:
         archive.extractall(folder, filter="data")
-    installed = site / "vendor" / extension.PACKAGE
-    present = installed.rename(folder / "present")
-    shutil.copytree(folder / "typo3", installed)
-    try:
-        yield
-    finally:
-        shutil.rmtree(installed)
-        present.rename(installed)
+    ignored = shutil.ignore_patterns("pool-*", "var", extension.PACKAGE.partition("/")[2])
+    copy = shutil.copytree(site, folder / "site", symlinks=True, ignore=ignored)
+    installed = shutil.copytree(folder / "typo3", copy / "vendor" / extension.PACKAGE)
+    if (library := installed / "Sentinel/src").is_dir():  # as in the package
+        shutil.copytree(library, library.parent, dirs_exist_ok=True)
+    return copy
 
 
 def test_an_update_from_the_first_release_logs_no_user_out(
     site: Path, start: Start, tmp_path: Path
 ) -> None:
     settings = on(start(), FIRST_RIGHTS, oneWebServer=True, prefix="shop_", minReplicas=1)
-    with first_release(site, tmp_path), pool(site, settings) as old:
+    with pool(earlier_release(site, tmp_path, FIRST_RELEASE), settings) as old:
         assert "APCu" not in old.typo3("redis:status")
         member = old.member()
         old.edit(1)
@@ -243,3 +337,35 @@ def test_an_update_from_the_first_release_logs_no_user_out(
         assert new.edit(1) in new.story(1)
         assert new.is_cached(1)
         assert "give the user +subscribe" in new.typo3("redis:status")
+
+
+def test_old_and_new_web_servers_share_sessions_pages_and_locks(
+    site: Path, start: Start, tmp_path: Path
+) -> None:
+    server = start()
+    settings = on(server, prefix="shop_")
+    with (
+        pool(earlier_release(site, tmp_path, LAST_RELEASE), settings) as old,
+        pool(site, settings) as new,
+        pool(site, on(server, prefix="staging_")) as staging,
+    ):
+        assert "redis:sessions" not in old.typo3("list")
+        member = old.member()
+        for count, web in enumerate((new, old, new), 2):
+            member.base = web.user().base
+            assert member.session() == ("visitor", count)
+        for one, other in ((old, new), (new, old)):
+            assert one.edit(1) in other.story(1)
+            with one.job("holdLock"):
+                assert not other.act("isLockFree")
+            wait_for_lock(other)
+
+        with new.job("holdLock"):
+            assert staging.act("isLockFree")
+            assert not old.act("isLockFree")
+            with staging.job("holdLock") as job:
+                job.kill()
+            wait_for_lock(staging)
+            assert not old.act("isLockFree")
+        with staging.job("holdLock"):
+            wait_for_lock(new)

@@ -49,8 +49,8 @@ class Site:
     public: str
     program: tuple[str, ...]
 
-    def run(self, *words: str) -> str:
-        """Run a command of TYPO3 and return its output."""
+    def run(self, *words: str, status: int = 0) -> str:
+        """Run a command of TYPO3 and return its output, with the errors if it has to fail."""
         variables = {"TYPO3_SETUP_ADMIN_PASSWORD": PASSWORD, "TYPO3_DB_PASSWORD": ""}
         done = subprocess.run(
             ("php", *self.program, *words),
@@ -60,8 +60,8 @@ class Site:
             capture_output=True,
             text=True,
         )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+        assert done.returncode == status, done.stdout + done.stderr
+        return done.stdout + done.stderr if status else done.stdout
 
     @contextmanager
     def served(self) -> Iterator[Typo3User]:

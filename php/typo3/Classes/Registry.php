@@ -22,9 +22,12 @@ use TYPO3\CMS\Core\Utility\GeneralUtility;
  */
 class Registry
 {
-    private const NAMESPACE = 'redis_sentinel';
+    /** @var array<int, Connection> by process: a forked one must neither use nor close that of its parent */
+    private array $own = [];
 
-    private ?Connection $own = null;
+    public function __construct(private readonly string $namespace = 'redis_sentinel')
+    {
+    }
 
     /**
      * @return array<string, string>
@@ -34,7 +37,7 @@ class Registry
     {
         $query = 'SELECT entry_key, entry_value FROM sys_registry WHERE entry_namespace = ?';
         /** @var array<string, string|resource|null> $rows */
-        $rows = $this->run(static fn (Connection $database): array => $database->fetchAllKeyValue($query, [self::NAMESPACE]));
+        $rows = $this->run(fn (Connection $database): array => $database->fetchAllKeyValue($query, [$this->namespace]));
 
         return array_map(static function (mixed $text): string {
             $text = is_resource($text) ? stream_get_contents($text) : $text;
@@ -54,7 +57,7 @@ class Registry
         $change = $old === null
             ? 'INSERT INTO sys_registry (entry_value, entry_namespace, entry_key) VALUES (?, ?, ?)'
             : 'UPDATE sys_registry SET entry_value = ? WHERE entry_namespace = ? AND entry_key = ? AND entry_value = ?';
-        $values = [serialize($new), self::NAMESPACE, $key, ...($old === null ? [] : [serialize($old)])];
+        $values = [serialize($new), $this->namespace, $key, ...($old === null ? [] : [serialize($old)])];
         $types = [Connection::PARAM_LOB, Connection::PARAM_STR, Connection::PARAM_STR, Connection::PARAM_LOB];
 
         return $this->run(static function (Connection $database) use ($change, $values, $types): bool {
@@ -64,6 +67,13 @@ class Registry
                 return false;
             }
         }, isChange: true);
+    }
+
+    /** @throws RuntimeException there is no database */
+    public function remove(string $key): void
+    {
+        $change = 'DELETE FROM sys_registry WHERE entry_namespace = ? AND entry_key = ?';
+        $this->run(fn (Connection $database) => $database->executeStatement($change, [$this->namespace, $key]), isChange: true);
     }
 
     /**
@@ -77,7 +87,7 @@ class Registry
             try {
                 return $statement($this->connection($isChange));
             } catch (ConnectionLost) {
-                $this->own = null; // The server closes connections that a worker has not used for a long time.
+                unset($this->own[(int) getmypid()]); // The server closes connections that a worker has not used for a long time.
 
                 return $statement($this->connection($isChange));
             }
@@ -88,19 +98,22 @@ class Registry
 
     private function connection(bool $isChange): Connection
     {
-        if ($this->own !== null) {
-            return $this->own;
+        $process = (int) getmypid();
+        if (isset($this->own[$process])) {
+            return $this->own[$process];
         }
         $shared = GeneralUtility::makeInstance(ConnectionPool::class)->getConnectionForTable('sys_registry');
         /** @var array{driver?: 'mysqli', wrapperClass: class-string<Connection>, initCommands?: string} $parameters */
         $parameters = $shared->getParams();
+        // A process of the command line may have inherited TYPO3's connection.
+        $needsOwn = $isChange || PHP_SAPI === 'cli' || $shared->isTransactionActive();
         // A transaction of SQLite locks the whole file, so another connection would wait for this process.
-        if (str_contains($parameters['driver'] ?? '', 'sqlite') || !($isChange || $shared->isTransactionActive())) {
+        if (str_contains($parameters['driver'] ?? '', 'sqlite') || !$needsOwn) {
             return $shared;
         }
-        $this->own = DriverManager::getConnection(['persistent' => false] + $parameters, $shared->getConfiguration());
-        $this->own->prepareConnection($parameters['initCommands'] ?? '');
+        $own = DriverManager::getConnection(['persistent' => false] + $parameters, $shared->getConfiguration());
+        $own->prepareConnection($parameters['initCommands'] ?? '');
 
-        return $this->own;
+        return $this->own[$process] = $own;
     }
 }

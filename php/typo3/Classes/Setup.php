@@ -40,6 +40,8 @@ final class Setup
 
     /** @var array<string, array<string, int>> the databases of the parts, by the ID of their servers */
     private static array $databases = [];
+    /** @var array<string, string> */
+    private static array $places = [];
     /** @var list<string> */
     private static array $newCaches = [];
     private static ?LockSettings $locks = null;
@@ -50,7 +52,8 @@ final class Setup
      * @param array<string, int>|null $databases what moves to these servers, each with its database: `sessions`,
      *     `locks` and names of caches; null for everything that is worth it
      * @param bool $oneWebServer lets all locks work as files while Redis is away
-     * @param string $prefix what keys of caches and sessions begin with, if several sites share the databases
+     * @param string $prefix what keys of caches and sessions begin with, if several sites share the databases. It keeps
+     *     their locks apart too
      * @param int|null $minReplicas the master's `min-replicas-to-write`, for a user that may not run CONFIG GET
      * @param string $cachePrefix what follows `$prefix` in the keys of caches, such as the name of a release
      * @param int $lockLifetimeS how long a lock stays when Redis cannot know whether its holder lives
@@ -70,9 +73,12 @@ final class Setup
     ): void {
         $databases ??= (new Typo3Version())->getMajorVersion() < 13 ? self::DATABASES_OF_12 : self::DATABASES;
         $settings = new Settings(...$servers);
-        $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority);
+        $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority, $prefix);
         self::reserve($settings, $databases);
         Clients::setSite($settings, array_keys($databases));
+        foreach (array_intersect_key($databases, ['sessions' => 0, 'locks' => 0]) as $part => $database) {
+            self::notePlace($part, self::options($database, $prefix));
+        }
         foreach (array_diff_key($databases, ['sessions' => 0, 'locks' => 0]) as $cache => $database) {
             self::moveCache($cache, self::options($database, $prefix . $cachePrefix));
         }
@@ -116,6 +122,20 @@ final class Setup
         return self::$newCaches;
     }
 
+    /** @return array<string, string> where the keys of each part are. All web servers of a site must agree on that */
+    public static function places(): array
+    {
+        return self::$places;
+    }
+
+    /** @param array<mixed> $options */
+    private static function notePlace(string $part, array $options): void
+    {
+        /** @var array{database: int, keyPrefix?: string} $options */
+        $prefix = $options['keyPrefix'] ?? '';
+        self::$places[$part] = "database {$options['database']}, " . ($prefix === '' ? 'no prefix' : "prefix `{$prefix}`");
+    }
+
     /** @return array<string, int|string> */
     private static function options(int $database, string $prefix): array
     {
@@ -134,6 +154,7 @@ final class Setup
         $options += array_intersect_key($present['options'] ?? [], array_flip(self::KEPT_OPTIONS));
         $options += isset(self::LIFETIMES[$cache]) ? ['defaultLifetime' => self::LIFETIMES[$cache]] : [];
         $options += $cache === 'pages' ? ['compression' => true] : [];
+        self::notePlace($cache, $options);
         $moved = ['backend' => RedisSentinelBackend::class, 'options' => $options];
         $variables['SYS']['caching']['cacheConfigurations'][$cache] = array_replace($present ?? [], $moved);
     }

@@ -2,6 +2,7 @@
 
 declare(strict_types=1);
 
+use RedisHa\Typo3Sentinel\Command\SessionsCommand;
 use RedisHa\Typo3Sentinel\Command\StatusCommand;
 use RedisHa\Typo3Sentinel\Status\HiddenPasswords;
 use RedisHa\Typo3Sentinel\Status\Report;
@@ -15,6 +16,10 @@ return static function (ContainerConfigurator $container): void {
         'command' => 'redis:status',
         'description' => 'Print the state of Redis: master, memory, databases, Sentinels',
         'schedulable' => false,
+    ]);
+    $services->set(SessionsCommand::class)->tag('console.command', [
+        'command' => 'redis:sessions',
+        'description' => 'Remove the sessions that have ended from Redis',
     ]);
     // These system extensions may be missing.
     if (interface_exists(StatusProviderInterface::class)) {

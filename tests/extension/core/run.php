@@ -18,6 +18,7 @@ declare(strict_types=1);
  */
 
 use RedisHa\Tests\RedisSet;
+use RedisHa\Tests\Server;
 use SebastianBergmann\CodeCoverage\Report\Text;
 use SebastianBergmann\CodeCoverage\Report\Thresholds;
 
@@ -41,6 +42,10 @@ function report(string $folder): void
 [, $core, $packages, $purpose] = $argv + [1 => '', '', ''];
 if (!is_dir("{$core}/Tests") || ($packages !== '' && !is_dir($packages)) || !in_array($purpose, ['', 'own', 'coverage'], true)) {
     fwrite(STDERR, "usage: php run.php CORE [PACKAGES [own|coverage]]; CORE needs the folder Tests\n");
+    exit(2);
+}
+if (Server::program() === null) {
+    fwrite(STDERR, Server::NO_PROGRAM . "\n");
     exit(2);
 }
 [$core, $packages] = [realpath($core), $packages === '' ? '' : realpath($packages)];

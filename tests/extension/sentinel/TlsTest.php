@@ -8,8 +8,10 @@ use PHPUnit\Framework\TestCase;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\Settings;
 use RedisHa\Sentinel\Unavailable;
+use RedisHa\Tests\RedisSet;
 use RedisHa\Tests\Server;
 
+use function RedisHa\Tests\run_worker;
 use function RedisHa\Tests\wait_until;
 
 final class TlsTest extends TestCase
@@ -49,6 +51,15 @@ final class TlsTest extends TestCase
     protected function setUp(): void
     {
         apcu_clear_cache();
+    }
+
+    public function testForkedWorkersDisturbNeitherTheConnectionNorTheLockOfTheirParent(): void
+    {
+        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        $settings = ['server' => '127.0.0.1:' . self::$port, 'password' => self::PASSWORD, 'tls' => $tls] + RedisSet::PATIENT;
+
+        self::assertSame('', run_worker('readInForks', $settings));
+        self::assertSame('kept', run_worker('releaseInFork', $settings));
     }
 
     public function testACertificateOfAKnownAuthorityIsAccepted(): void

@@ -96,12 +96,23 @@ final class LeaseTest extends RedisTestCase
         self::assertFalse($this->lease()->take());
     }
 
+    public function testTwoSitesHaveALockEach(): void
+    {
+        [$live, $staging] = [$this->lease(), $this->lease(site: 'staging_')];
+
+        self::assertTrue($live->take() && $staging->take());
+
+        self::assertFalse($this->lease()->take() || $this->lease(site: 'staging_')->take());
+        self::assertTrue($staging->release() && $live->renew() && $live->release());
+        self::assertSame([], preg_grep('/:free$/', $this->redis->run('KEYS', '*'), PREG_GREP_INVERT));
+    }
+
     public function testLocksOfHoldersThatHaveGoneAreRemoved(): void
     {
         self::assertTrue((new Lease($this->client(), 0, 'left', 0, true))->take());
         $other = $this->lease();
 
-        wait_until(fn (): bool => $other->take() && $this->redis->run('DBSIZE') === 1, 'one lock is left');
+        wait_until(fn (): bool => $other->take() && $this->redis->run('DBSIZE') === 2, 'one lock is left');
     }
 
     public function testAReleaseWakesAWaiter(): void
@@ -117,8 +128,8 @@ final class LeaseTest extends RedisTestCase
         self::assertIsArray($waiter->read());
     }
 
-    private function lease(?Server $server = null, int $lifetimeS = 3600, bool $isStrict = true): Lease
+    private function lease(?Server $server = null, int $lifetimeS = 3600, bool $isStrict = true, string $site = ''): Lease
     {
-        return new Lease($this->client($server), 0, 'name', $lifetimeS, $isStrict);
+        return new Lease($this->client($server), 0, 'name', $lifetimeS, $isStrict, $site);
     }
 }

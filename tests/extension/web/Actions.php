@@ -6,6 +6,7 @@ namespace RedisHa\Tests\web;
 
 use Greedy;
 use TYPO3\CMS\Core\Cache\CacheManager;
+use TYPO3\CMS\Core\Core\Environment;
 use TYPO3\CMS\Core\Database\Connection;
 use TYPO3\CMS\Core\Database\ConnectionPool;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
@@ -17,6 +18,8 @@ use TYPO3\CMS\Core\Utility\GeneralUtility;
 /** What editors, jobs and extensions do in a site. A job prints a line, and goes on when it reads one. */
 final class Actions
 {
+    private const WEB_SERVERS = ['entry_namespace' => 'redis_sentinel_servers'];
+
     /** Change the text of a page, and flush as TYPO3's DataHandler does. */
     public static function edit(int $page, string $text): void
     {
@@ -51,6 +54,16 @@ final class Actions
         self::pause();
     }
 
+    public static function webServers(): int
+    {
+        return self::database()->count('*', 'sys_registry', self::WEB_SERVERS);
+    }
+
+    public static function forgetWebServers(): void
+    {
+        self::database()->delete('sys_registry', self::WEB_SERVERS);
+    }
+
     public static function holdLock(): bool
     {
         $lock = self::lock();
@@ -65,6 +78,46 @@ final class Actions
         $lock = self::lock();
         $lock->acquire();
         (new Greedy())->show();
+    }
+
+    public static function dieBeforeProgram(): void
+    {
+        $lock = self::lock();
+        $lock->acquire();
+        file_put_contents(Environment::getVarPath() . '/program.pid', exec('sleep 120 > /dev/null 2>&1 & echo $!'));
+        (new Greedy())->show();
+    }
+
+    /** Have forked workers use the cache and end, while their parent has a lock. */
+    public static function forkWithLock(): bool
+    {
+        $lock = self::lock();
+        $lock->acquire();
+        $cache = self::caches()->getCache('hash');
+        array_map(static fn (int $number) => $cache->set("entry{$number}", $number), range(0, 2));
+        foreach (range(0, 2) as $number) {
+            if (pcntl_fork() === 0) {
+                $values = array_map(static fn (): mixed => $cache->get("entry{$number}"), range(1, 200));
+                exit(array_unique($values) === [$number] && !$lock->isAcquired() ? 0 : 1);
+            }
+        }
+        $failures = 0;
+        while (pcntl_wait($status) > 0) {
+            $failures += $status;
+        }
+        self::pause();
+
+        return $failures === 0 && $lock->isAcquired();
+    }
+
+    /** Save bytes in a new session, and return what it then has; both in Base64. */
+    public static function saveInSession(string $bytes): string
+    {
+        $sessions = GeneralUtility::makeInstance(SessionManager::class)->getSessionBackend('FE');
+        $sessions->set('bytes', ['ses_userid' => 0, 'ses_data' => base64_decode($bytes)]);
+        $sessions->update('bytes', ['ses_userid' => 1]);
+
+        return base64_encode($sessions->get('bytes')['ses_data']);
     }
 
     public static function isLockFree(): bool

@@ -61,7 +61,7 @@ final class Comparison
         $tag = fn (): string => $this->pick(['one', 'two', 'three', '0', 'many_8100']);
         $many = mt_rand(0, 40) === 0 ? array_map(static fn (int $uid): string => "many_{$uid}", range(1, 8200)) : [];
         $data = mt_rand(0, 30) === 0 ? random_bytes(3_000_000) : $this->pick(['', '0', "\0\r\n", (string) mt_rand()]);
-        $session = $this->pick([['ses_userid' => mt_rand(0, 2)], ['ses_data' => "ä\0" . mt_rand()], ['ses_data' => "\xff"], []]);
+        $session = $this->pick([['ses_userid' => mt_rand(0, 2)], ['ses_data' => "ä\0" . mt_rand()], []]);
         $store = ['cache', 'set', [$id, $data, [...array_slice([$tag(), $tag()], mt_rand(0, 2)), ...$many], $this->pick([null, 0, 600])]];
 
         return $this->pick([

@@ -15,59 +15,79 @@ use RedisHa\Sentinel\Unavailable;
  *
  * The holder subscribes to a channel with its name. The connection closes however the request ends, so Redis knows
  * whether the holder lives. The key has no time limit, or a full Redis would evict it first.
+ *
+ * Sites that share a name each have a field in a hash. Earlier releases know only one key for all sites. So the holders
+ * of all sites have that key together, under a common name, and wait while an earlier release has it.
  */
 final class Lease
 {
     /** After this time a waiter asks again: neither a holder that dies nor a master that hangs wakes it. */
     private const BLOCK_S = 0.3;
     private const CHANNEL = 'redis-sentinel:';
+    private const SITES = ':sites';
 
     /**
-     * KEYS: the lock. ARGV: holder, replication ID of the master, lifetime in ms, whether it is strict, whether the
-     * holder must have it already. Returns 0 if another has the lock, 1 if it is taken, 2 if it is taken but Redis does
-     * not know whether the holder lives.
+     * KEYS: the common key, the hash. ARGV: holder, common name, site, replication ID of the master, lifetime in ms,
+     * whether it is strict, whether the holder must have it already. Returns 0 if another has the lock, 1 if it is
+     * taken, 2 if it is taken but Redis does not know whether the holder lives.
      *
-     * The value has the holder, the master on which it subscribed, and the end of the lifetime. A key with a time
-     * limit is one of an earlier release. A random lock whose holder has gone is removed too.
+     * A claim has the holder, the master on which it subscribed, and the end of the lifetime. A key with a time
+     * limit is one of the first release. A random lock whose holders have gone is removed too.
      * A script that begins with DEL may write to a full Redis.
      */
-    private const TAKE = "local channel = '" . self::CHANNEL . "'\n" . <<<'LUA'
+    private const TAKE = "local channel, suffix = '" . self::CHANNEL . "', '" . self::SITES . "'\n" . <<<'LUA'
+        local me, common, site, master, lifetime = unpack(ARGV)
+        local isStrict, mustHaveIt = ARGV[6] == '1', ARGV[7] == '1'
         local time = redis.call('TIME')
         local now = time[1] * 1000 + math.floor(time[2] / 1000)
-        local isStrict = ARGV[4] == '1'
-        local function read(key) return string.match(redis.call('GET', key) or '', '^(%w+) (%w*) (%d+)$') end
         local function lives(holder) return (redis.pcall('PUBSUB', 'NUMSUB', channel .. holder)[2] or 0) > 0 end
-
-        local isWatched = lives(ARGV[1])
-        local holder, master, ending = read(KEYS[1])
-        if holder ~= ARGV[1] and (ARGV[5] == '1' or redis.call('PTTL', KEYS[1]) > 0) then return 0 end
-        if holder and holder ~= ARGV[1] then
-          local isAlive, isInTime = lives(holder), now < tonumber(ending)
-          if isAlive and (isStrict or isInTime) then return 0 end
-          if isStrict and isInTime and (master ~= ARGV[2] or not isWatched) then return 0 end
+        local function parse(text)
+          local holder, master, ending = string.match(text or '', '^(%w+) (%w*) (%d+)$')
+          return {holder = holder, master = master, ending = tonumber(ending) or 0}
         end
+
+        local isWatched = lives(me)
+        local function blocks(claim, own)
+          if not claim.holder or claim.holder == own then return false end
+          local isAlive, isInTime = lives(claim.holder), now < claim.ending
+          local isInDoubt = claim.master ~= master or not isWatched
+          return (isAlive and (isStrict or isInTime)) or (isStrict and isInTime and isInDoubt)
+        end
+        local ofAll, ofSite = parse(redis.call('GET', KEYS[1])), parse(redis.call('HGET', KEYS[2], site))
+        if mustHaveIt and (ofAll.holder ~= common or ofSite.holder ~= me) then return 0 end
+        if redis.call('PTTL', KEYS[1]) > 0 or blocks(ofAll, common) or blocks(ofSite, me) then return 0 end
+
+        local watcher, ending = isWatched and master or '', now + lifetime
         redis.call('DEL', KEYS[1])
-        redis.call('SET', KEYS[1], string.format('%s %s %d', ARGV[1], isWatched and ARGV[2] or '', now + ARGV[3]))
+        redis.call('HSET', KEYS[2], site, string.format('%s %s %d', me, watcher, ending))
+        if redis.call('HLEN', KEYS[2]) > 1 then watcher, ending = '', math.max(ending, ofAll.ending) end
+        redis.call('SET', KEYS[1], string.format('%s %s %d', common, watcher, ending))
 
         local other = string.match(redis.call('RANDOMKEY'), '^lock:%x+$')
-        if other and isWatched then
-          holder, master, ending = read(other)
-          if holder and now > tonumber(ending) and not lives(holder) then redis.call('DEL', other) end
+        local claim = other and isWatched and parse(redis.call('GET', other))
+        if claim and claim.holder and now > claim.ending and not lives(claim.holder) then
+          redis.call('DEL', other, other .. suffix)
         end
         return isWatched and 1 or 2
         LUA;
 
-    /** KEYS: the lock, the list that wakes waiters. ARGV: holder. */
+    /** KEYS: the common key, the hash, the list that wakes waiters. ARGV: holder, common name, site. */
     private const RELEASE = <<<'LUA'
-        if string.match(redis.call('GET', KEYS[1]) or '', '^%w+') ~= ARGV[1] then return 0 end
-        redis.call('DEL', KEYS[1], KEYS[2])
-        redis.call('RPUSH', KEYS[2], 1)
-        redis.call('PEXPIRE', KEYS[2], 1000)
+        local function holder(claim) return string.match(claim or '', '^%w+') end
+        if holder(redis.call('HGET', KEYS[2], ARGV[3])) ~= ARGV[1] then return 0 end
+        redis.call('HDEL', KEYS[2], ARGV[3])
+        if holder(redis.call('GET', KEYS[1])) ~= ARGV[2] then return 0 end
+        if redis.call('EXISTS', KEYS[2]) == 0 then redis.call('DEL', KEYS[1]) end
+        redis.call('DEL', KEYS[3])
+        redis.call('RPUSH', KEYS[3], 1)
+        redis.call('PEXPIRE', KEYS[3], 1000)
         return 1
         LUA;
 
     private readonly string $key;
     private readonly string $holder;
+    private readonly string $commonName;
+    private readonly int|false $process;
     private ?Connection $subscription = null;
     private bool $maySubscribe = true;
     private bool $isWatched = false;
@@ -75,6 +95,7 @@ final class Lease
     /**
      * @param int $lifetimeS how long the lock stays when Redis cannot know whether its holder lives
      * @param bool $isStrict false takes the lock in case of doubt, and from a holder that has had it for the lifetime
+     * @param string $site holders of different sites do not wait for each other
      */
     public function __construct(
         private readonly Client $client,
@@ -82,9 +103,12 @@ final class Lease
         string $name,
         private readonly int $lifetimeS,
         private readonly bool $isStrict,
+        private readonly string $site = '',
     ) {
         $this->key = 'lock:' . sha1($name);
         $this->holder = bin2hex(random_bytes(8));
+        $this->commonName = sha1($name);
+        $this->process = getmypid();
     }
 
     /**
@@ -124,11 +148,16 @@ final class Lease
         }
     }
 
-    /** Give the lock up; false if it was lost, or Redis is away. */
+    /** Give the lock up; false if it was lost or inherited, or Redis is away. */
     public function release(float $waitS = 0.0): bool
     {
         try {
-            $release = ['EVAL', self::RELEASE, 2, $this->key, "{$this->key}:free", $this->holder];
+            if ($this->process !== getmypid()) {
+                $this->leaveToParent();
+
+                return false;
+            }
+            $release = ['EVAL', self::RELEASE, 3, ...$this->keys(), "{$this->key}:free", ...$this->names()];
 
             return $this->client->run([$release], $this->database, $waitS) === [1];
         } catch (Unavailable | CommandFailed) {
@@ -142,13 +171,40 @@ final class Lease
     {
         [$result] = $this->client->run(function (Replication $master) use ($mustHaveIt): array {
             $this->subscribe();
-            $arguments = [$this->holder, $master->id, $this->lifetimeS * 1000, (int) $this->isStrict, (int) $mustHaveIt];
 
-            return [['EVAL', self::TAKE, 1, $this->key, ...$arguments]];
+            return [$this->takeCommand($master->id, $mustHaveIt)];
         }, $this->database, $waitS);
         $this->isWatched = $result === 1;
 
         return $result !== 0;
+    }
+
+    /** PHP ends a TLS connection for all processes that share it. So the parent keeps the lock for its lifetime. */
+    private function leaveToParent(): void
+    {
+        if ($this->subscription !== null && $this->client->settings->tlsOptions() !== null) {
+            $this->client->run([$this->takeCommand(master: '', mustHaveIt: true)], $this->database);
+        }
+    }
+
+    /** @return list<int|string> */
+    private function takeCommand(string $master, bool $mustHaveIt): array
+    {
+        $terms = [$master, $this->lifetimeS * 1000, (int) $this->isStrict, (int) $mustHaveIt];
+
+        return ['EVAL', self::TAKE, 2, ...$this->keys(), ...$this->names(), ...$terms];
+    }
+
+    /** @return list<string> */
+    private function keys(): array
+    {
+        return [$this->key, $this->key . self::SITES];
+    }
+
+    /** @return list<string> */
+    private function names(): array
+    {
+        return [$this->holder, $this->commonName, $this->site];
     }
 
     private function subscribe(): void
@@ -159,7 +215,7 @@ final class Lease
             return;
         }
         try {
-            $this->subscription = $this->client->subscribe(self::CHANNEL . $this->holder);
+            $this->subscription = $this->client->subscribe(self::CHANNEL . $this->holder, self::CHANNEL . $this->commonName);
         } catch (Unavailable | CommandFailed $failure) {
             if ($failure instanceof Unavailable && $failure->isPassing) {
                 throw $failure;

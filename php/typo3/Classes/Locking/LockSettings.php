@@ -11,6 +11,7 @@ final class LockSettings
 {
     /**
      * @param int|null $database null if the locks are not in Redis
+     * @param string $site keeps the locks apart from those of other sites with the same `encryptionKey`
      * @throws InvalidArgumentException a value is wrong
      */
     public function __construct(
@@ -18,6 +19,7 @@ final class LockSettings
         public readonly bool $hasOneWebServer = false,
         public readonly int $lifetimeS = 30,
         public readonly int $priority = 95,
+        public readonly string $site = '',
     ) {
         if ($lifetimeS < 1) {
             throw new InvalidArgumentException('`lockLifetimeS` must be 1 or more');

@@ -10,9 +10,9 @@ use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Setup;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireException;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
-use TYPO3\CMS\Core\Locking\FileLockStrategy;
 use TYPO3\CMS\Core\Locking\LockingStrategyInterface;
 use TYPO3\CMS\Core\Locking\ResourceMutex;
+use WeakMap;
 
 /**
  * Locks for all web servers of a site.
@@ -29,17 +29,20 @@ final class RedisSentinelLock implements LockingStrategyInterface
     private const LOG_ROTATION = 'rotate-';
     /** Enough to release locks after a request has exhausted its memory. */
     private const RESERVE_BYTES = 262_144;
+    private const FATAL = E_ERROR | E_PARSE | E_CORE_ERROR | E_COMPILE_ERROR | E_USER_ERROR;
 
-    /** @var array<int, Lease>|null the leases that Redis does not end with this request */
-    private static ?array $unwatched = null;
+    /** @var WeakMap<self, true>|null the locks that this request has taken */
+    private static ?WeakMap $taken = null;
 
     private readonly string $subject;
     /** ResourceMutex guards the removal of lock files with one lock for all pages. Each page would wait for it. */
     private readonly bool $isGuard;
     /** Null if the lock is strict. */
-    private readonly ?FileLockStrategy $file;
+    private readonly ?LockFile $file;
     private ?Lease $lease = null;
     private bool $isTaken = false;
+    /** The process that last asked for the lock. A forked one does not have it. */
+    private int|false $process = false;
 
     /** @param string $subject */
     public function __construct($subject)
@@ -49,7 +52,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
         $sparesWork = in_array($scope ?? $this->subject, self::SPARING_SCOPES, true);
         $this->isGuard = $sparesWork && $scope === $this->subject;
         $isFileEnough = $sparesWork || Setup::hasOneWebServer() || str_starts_with($this->subject, self::LOG_ROTATION);
-        $this->file = $isFileEnough ? new FileLockStrategy($this->subject) : null;
+        $this->file = $isFileEnough ? new LockFile($this->subject) : null;
     }
 
     public function __destruct()
@@ -72,9 +75,10 @@ final class RedisSentinelLock implements LockingStrategyInterface
         if ($this->isGuard || $this->isAcquired()) {
             return $this->isTaken = true;
         }
-        if ($this->isTaken) {
-            $this->release(); // It was lost.
+        if ($this->isTaken || $this->process !== getmypid()) {
+            $this->release(); // It was lost or inherited.
         }
+        $this->process = getmypid();
         if ($this->file?->acquire($mode | self::LOCK_CAPABILITY_EXCLUSIVE) === false) {
             return false;
         }
@@ -90,6 +94,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
                 throw new LockAcquireException($message, 1766577604);
             }
         }
+        self::releaseAtEnd($this);
 
         return $this->isTaken = true;
     }
@@ -99,7 +104,6 @@ final class RedisSentinelLock implements LockingStrategyInterface
         $isReleased = true;
         if ($this->isTaken && $this->lease !== null) {
             $isReleased = $this->lease->release($this->waitS());
-            unset(self::$unwatched[spl_object_id($this->lease)]);
         }
         $this->lease = null;
         $this->isTaken = false;
@@ -110,12 +114,17 @@ final class RedisSentinelLock implements LockingStrategyInterface
     public function destroy(): void
     {
         $this->release();
-        $this->file?->destroy();
+        if ($this->process === false || $this->process === getmypid()) {
+            $this->file?->destroy();
+        }
     }
 
     /** Ask Redis whether this process still has the lock. If so, its lifetime begins again. */
     public function isAcquired(): bool
     {
+        if (!$this->isGuard && $this->process !== getmypid()) {
+            return false;
+        }
         try {
             return $this->isTaken && ($this->lease?->renew($this->waitS()) ?? true);
         } catch (Unavailable | CommandFailed) {
@@ -134,6 +143,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
             Setup::encryptionKey() . " {$this->subject}",
             $settings->lifetimeS,
             $isStrict,
+            $settings->site,
         );
         while (!$lease->take($this->waitS())) {
             if (!$mayWait) {
@@ -141,12 +151,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
             }
             $lease->wait();
         }
-        if ($lease->isWatched()) {
-            return;
-        }
-        if ($isStrict) {
-            self::releaseAtEnd($lease);
-        } else {
+        if (!$isStrict && !$lease->isWatched()) {
             $lease->release(); // Only the file ends with a process that is killed.
             $this->lease = null;
         }
@@ -157,24 +162,28 @@ final class RedisSentinelLock implements LockingStrategyInterface
         return $this->file === null ? self::MASTER_WAIT_S : 0.0;
     }
 
-    /** PHP calls no destructors after a fatal error. */
-    private static function releaseAtEnd(Lease $lease): void
+    private static function releaseAtEnd(self $lock): void
     {
-        if (self::$unwatched === null) {
+        if (self::$taken === null) {
+            self::$taken = new WeakMap();
             $reserve = str_repeat(' ', self::RESERVE_BYTES);
             register_shutdown_function(static function () use (&$reserve): void {
                 $reserve = '';
+                $isFatal = ((error_get_last()['type'] ?? 0) & self::FATAL) !== 0;
                 // Once more, to run after the functions that still rely on a lock.
-                register_shutdown_function(self::releaseUnwatched(...));
+                register_shutdown_function(self::releaseLeftovers(...), $isFatal);
             });
         }
-        self::$unwatched[spl_object_id($lease)] = $lease;
+        self::$taken[$lock] = true;
     }
 
-    private static function releaseUnwatched(): void
+    /** PHP calls no destructors after a fatal error, and a background program may keep the connection open. */
+    private static function releaseLeftovers(bool $isFatal): void
     {
-        foreach (self::$unwatched ?? [] as $lease) {
-            $lease->release();
+        foreach (self::$taken ?? [] as $lock => $_) {
+            if ($isFatal || $lock->lease?->isWatched() === false) {
+                $lock->release();
+            }
         }
     }
 

@@ -52,18 +52,19 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
 
     /**
      * Remove old sessions. ARGV: cursor, pattern, the times before which sessions of users and of visitors have ended.
-     * Returns the next cursor.
+     * Returns the next cursor and the number of removed sessions.
      */
     private const CLEAN = <<<'LUA'
         local found = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', 200)
+        local count = 0
         for _, key in ipairs(found[2]) do
           local isJson, session = pcall(cjson.decode, redis.call('GET', key))
           local time = isJson and type(session) == 'table' and tonumber(session.ses_tstamp)
           if time and time < tonumber((tonumber(session.ses_userid) or 0) ~= 0 and ARGV[3] or ARGV[4]) then
-            redis.call('UNLINK', key)
+            count = count + redis.call('UNLINK', key)
           end
         end
-        return found[1]
+        return {found[1], count}
         LUA;
 
     private string $prefix = '';
@@ -111,7 +112,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     {
         $hash = $this->hash($sessionId);
         $session = $this->stamp($sessionData, $hash);
-        $data = json_encode($session);
+        $data = Record::encode($session);
         if ($data === false) {
             throw new SessionNotCreatedException('The session cannot be written as JSON.', 1481895647);
         }
@@ -141,7 +142,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
                 throw new SessionNotUpdatedException('There is no such session.', 1484389971, $exception);
             }
             $session = $this->stamp(array_merge($present, $sessionData), $hash);
-            $data = json_encode($session);
+            $data = Record::encode($session);
             if ($data === false) {
                 throw new SessionNotUpdatedException('The session cannot be written as JSON.', 1481896383);
             }
@@ -181,8 +182,8 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
                 [$reply] = $this->client()->run([$list], $this->database, $waitS);
                 [$cursor, $texts] = $reply;
                 foreach ($texts as $text) {
-                    $session = json_decode((string) $text, true);
-                    if (is_array($session) && is_string($session['ses_id'] ?? null)) {
+                    $session = Record::decode((string) $text);
+                    if (is_string($session['ses_id'] ?? null)) {
                         $sessions[$session['ses_id']] = $session; // A key may come twice.
                     }
                 }
@@ -195,18 +196,80 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** TYPO3 calls this in one of 100 requests. So it neither waits nor fails while Redis is away. */
     public function collectGarbage(int $maximumLifetime, int $maximumAnonymousLifetime = 0): void
     {
-        $ends = [$this->now() - $maximumLifetime, $maximumAnonymousLifetime > 0 ? $this->now() - $maximumAnonymousLifetime : 0];
-        $cursor = '0';
         try {
-            do {
-                $clean = ['EVAL', self::CLEAN, 0, $cursor, Client::pattern($this->prefix), ...$ends];
-                [$cursor] = $this->client()->run([$clean], $this->database);
-            } while (is_string($cursor) && $cursor !== '0');
+            $this->clean($this->ends($maximumLifetime, $maximumAnonymousLifetime), $this->runAtOnce(...));
         } catch (Unavailable | CommandFailed $failure) {
             if (!$failure instanceof Unavailable || !$failure->isPassing) {
                 throw new NotAvailable("Old sessions cannot be removed: {$failure->getMessage()}", 1766577605);
             }
         }
+    }
+
+    /**
+     * Remove the sessions that have ended, and return their number. That works in a full Redis too.
+     *
+     * @throws NotAvailable some may be left
+     */
+    public function removeEnded(int $usersLifetimeS, int $visitorsLifetimeS): int
+    {
+        return $this->removeBefore($this->ends($usersLifetimeS, $visitorsLifetimeS));
+    }
+
+    /** @throws NotAvailable some may be left */
+    public function removeAll(): int
+    {
+        return $this->removeBefore([PHP_INT_MAX, PHP_INT_MAX]);
+    }
+
+    /** @return array{int, int} the times before which sessions of users and of visitors have ended */
+    private function ends(int $usersLifetimeS, int $visitorsLifetimeS): array
+    {
+        return [$this->now() - $usersLifetimeS, $visitorsLifetimeS > 0 ? $this->now() - $visitorsLifetimeS : 0];
+    }
+
+    /** @param array{int, int} $ends */
+    private function removeBefore(array $ends): int
+    {
+        $count = 0;
+        do {
+            $master = $this->masterId();
+            $count += $this->clean($ends, fn (array $command): mixed => $this->write(static fn (): array => [$command]));
+        } while ($master !== $this->masterId()); // A cursor is valid only for the server that gave it.
+
+        return $count;
+    }
+
+    /**
+     * @param array{int, int} $ends
+     * @param Closure(list<int|string>): mixed $run runs a command
+     * @return int the number of removed sessions
+     */
+    private function clean(array $ends, Closure $run): int
+    {
+        [$cursor, $total] = ['0', 0];
+        do {
+            /** @var array{string, int} $reply */
+            $reply = $run(['EVAL', self::CLEAN, 0, $cursor, Client::pattern($this->prefix), ...$ends]);
+            [$cursor, $count] = $reply;
+            $total += $count;
+        } while ($cursor !== '0');
+
+        return $total;
+    }
+
+    /** @param list<int|string> $command */
+    private function runAtOnce(array $command): mixed
+    {
+        return $this->client()->run([$command], $this->database)[0];
+    }
+
+    private function masterId(): string
+    {
+        return $this->wait(function (float $waitS): array {
+            $this->client()->run([], waitS: $waitS);
+
+            return [$this->client()->replication()->id];
+        })[0];
     }
 
     private function key(string $hash): string
@@ -218,8 +281,8 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     private function read(string $key): array
     {
         [$text] = $this->wait(fn (float $waitS): array => $this->client()->run([['GET', $key]], $this->database, $waitS));
-        $session = is_string($text) ? json_decode($text, true) : null;
-        if (!is_string($text) || !is_array($session)) {
+        $session = is_string($text) ? Record::decode($text) : null;
+        if (!is_string($text) || $session === null) {
             throw new SessionNotFoundException('There is no such session.', 1481885583);
         }
 

@@ -93,7 +93,7 @@ final class Overview
         $hasCaches = array_filter($this->parts, static fn (Part $part): bool => $part->isCache()) !== [];
 
         return new Line('Eviction policy', $policy, match (true) {
-            !$isGood => 'it evicts sessions, locks and the tags that flushes need: set volatile-ttl',
+            !$isGood => 'it evicts sessions, locks and the tags that flushes need: set ' . ($hasCaches ? 'volatile-ttl' : 'noeviction'),
             $policy === 'noeviction' && $hasCaches => 'caches can fill the memory: set volatile-ttl',
             default => '',
         }, $isGood);

@@ -22,9 +22,13 @@ final class Site
     /**
      * @param list<Part> $parts
      * @param list<string> $unregistered the caches that only `Setup::apply()` seems to know
+     * @param list<Line> $webServers
      */
-    public function __construct(private readonly array $parts, private readonly array $unregistered = [])
-    {
+    public function __construct(
+        private readonly array $parts,
+        private readonly array $unregistered = [],
+        private readonly array $webServers = [],
+    ) {
     }
 
     public static function present(): self
@@ -44,8 +48,9 @@ final class Site
             }
         }
         $isUnregistered = static fn (string $name): bool => count($caches[$name] ?? []) <= 2 && !self::isInExtension($name);
+        $unregistered = array_values(array_filter(Setup::newCaches(), $isUnregistered));
 
-        return new self($parts, array_values(array_filter(Setup::newCaches(), $isUnregistered)));
+        return new self($parts, $unregistered, (new WebServers())->lines(Setup::places()));
     }
 
     /** @return list<Line> */
@@ -60,7 +65,7 @@ final class Site
             $lines = [...$lines, ...(new Overview($parts[0]->client, $parts))->lines()];
         }
 
-        return [...$lines, ...$this->caches(), $this->apcu()];
+        return [...$lines, ...$this->caches(), ...$this->webServers, $this->apcu()];
     }
 
     /** @return list<Line> the caches that do not exist, or that have the same keys as another */

@@ -131,15 +131,16 @@ final class Client
     }
 
     /**
-     * Open another connection to the master and subscribe to a channel. Redis counts the subscriber until it closes.
+     * Open another connection to the master and subscribe to channels. Redis counts the subscriber until it closes.
      *
      * @throws Unavailable there is no master, or the user may not subscribe
      * @throws CommandFailed the server refuses the command
      */
-    public function subscribe(string $channel): Connection
+    public function subscribe(string $channel, string ...$others): Connection
     {
         $connection = $this->open($this->address() ?? $this->sentinels->master($this->settings->addressLifetimeS));
-        $connection->run([['SUBSCRIBE', $channel]]);
+        $connection->run(array_map(static fn (string $name): array => ['SUBSCRIBE', $name], [$channel, ...array_values($others)]));
+        $connection->closeOnExec();
 
         return $connection;
     }

@@ -10,7 +10,7 @@ use SensitiveParameter;
 final class Connection
 {
     /** Replies of a server that is not ready, or not the master. It has not run the command. */
-    private const PASSING = ['READONLY', 'NOREPLICAS', 'LOADING', 'MASTERDOWN', 'UNBLOCKED', 'CLUSTERDOWN', 'TRYAGAIN'];
+    private const PASSING = ['READONLY', 'NOREPLICAS', 'LOADING', 'MASTERDOWN', 'UNBLOCKED', 'CLUSTERDOWN', 'TRYAGAIN', 'BUSY'];
 
     private const ADVICE = [
         'WRONGPASS' => 'check user and password',
@@ -69,6 +69,12 @@ final class Connection
     public function isOpen(): bool
     {
         return $this->socket->isOpen();
+    }
+
+    /** Keep it from the programs that this process starts, where PHP can do that. */
+    public function closeOnExec(): void
+    {
+        $this->socket->closeOnExec();
     }
 
     /** Close it. An answer that comes late would otherwise be taken for that of the next command. */
@@ -130,10 +136,11 @@ final class Connection
     {
         [$code] = explode(' ', $error->getMessage());
         $answers = "{$this->address} answers";
+        $message = "{$answers} {$code}" . (isset(self::ADVICE[$code]) ? ': ' . self::ADVICE[$code] : '');
 
         return match (true) {
-            in_array($code, self::PASSING, true) => new Unavailable("{$answers} {$code}", isMaybeDone: $isMaybeDone),
-            isset(self::ADVICE[$code]) => new Unavailable("{$answers} {$code}: " . self::ADVICE[$code], false),
+            in_array($code, self::PASSING, true) => new Unavailable($message, isMaybeDone: $isMaybeDone),
+            isset(self::ADVICE[$code]) => new Unavailable($message, isPassing: false),
             default => new CommandFailed("{$answers} {$this->shorten($error->getMessage())}"),
         };
     }

@@ -18,6 +18,7 @@ final class Socket
 
     /** @var resource */
     private $stream;
+    private readonly int|false $process;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
@@ -46,6 +47,7 @@ final class Socket
         }
         stream_set_chunk_size($stream, self::BUFFER_BYTES);
         $this->stream = $stream;
+        $this->process = getmypid();
     }
 
     /**
@@ -97,9 +99,15 @@ final class Socket
         };
     }
 
+    /** Say whether this process can use it. A forked process would read the replies of others. */
     public function isOpen(): bool
     {
-        return is_resource($this->stream) && !feof($this->stream);
+        return $this->process === getmypid() && is_resource($this->stream) && !feof($this->stream);
+    }
+
+    public function closeOnExec(): void
+    {
+        Descriptor::closeOnExec($this->stream);
     }
 
     public function close(): void
