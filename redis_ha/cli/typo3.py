@@ -37,13 +37,19 @@ if TYPE_CHECKING:
             "caches to move to Redis", options.CACHES, "those worth it in that version"
         ),
         "with_": Option("installed extensions", options.EXTENSIONS, "none"),
-        "user": Option("the Redis user", None, "default"),
+        "user": Option("the Redis user", None, "app"),
         "tls": "use TLS for the connection",
         "host": Option("the address of another Redis", None, "the environment's"),
         "port": Option("the port of that Redis", number=whole(1, 65535)),
         "socket": Option("the Unix socket of Redis, instead of an address", None, "none", "PATH"),
         "env": "read address and password from the variables REDIS_HOST, REDIS_PORT and "
         "REDIS_PASSWORD of PHP",
+        "folder": Option(
+            "the folder of the web server with the password files and ca.crt",
+            None,
+            "those below /etc/redis-ha",
+            "PATH",
+        ),
         "more": Option("caches of extensions to move as well", None, "none", "NAME,NAME"),
         "prefix": Option("a prefix for all keys, if several sites share a Redis", None, "none"),
         "first_database": Option(
@@ -68,6 +74,7 @@ def settings(
     port: int = 6379,
     socket: str = "",
     env: bool = False,
+    folder: str = "",
     more: str = "",
     prefix: str = "",
     first_database: int = 0,
@@ -100,6 +107,7 @@ def settings(
         first_database=first_database,
         variables=env,
         persistent=persistent,
+        files=typo3_settings.SiteFiles.inside(folder) if folder else typo3_settings.SiteFiles(),
     )
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
     sys.stdout.write(create(environment, request))

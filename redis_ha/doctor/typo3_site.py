@@ -113,8 +113,18 @@ def unread_files(site: Site) -> Iterator[Finding]:
 
 
 def uses_redis(site: Site) -> Iterator[Finding]:
-    """Yield a note if the site does not use Redis."""
-    if any(site.parts) or missing_files(site) or site.unread:
+    """Check that the site uses Redis. That is wrong only if it has the printed settings."""
+    if any(site.parts) or missing_files(site):
+        return
+    if site.variables.has_printed_settings:
+        better = "password files that this account can read; with Sentinels also the extension"
+        why = (
+            "the settings have fallen back to files, or additional.php does not include them: "
+            "a flush by this account leaves stale pages in Redis"
+        )
+        yield Finding("Redis", Severity.WRONG, "not used here", better, why)
+        return
+    if site.unread:
         return
     if site.variables.names_redis:
         now, why = (

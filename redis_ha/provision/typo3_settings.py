@@ -1,13 +1,15 @@
 """Generate the settings with which a TYPO3 site uses Redis."""
 
+import posixpath
 import re
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from gzip import compress
 from itertools import count
 from math import ceil
 from textwrap import wrap
+from typing import Self
 
 from redis_ha.archive import Entry, tar
 from redis_ha.errors import NotApplicable, RedisHaError
@@ -15,11 +17,12 @@ from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA
+from redis_ha.provision.access.logins import sentinel_user
 from redis_ha.provision.web import sentinel_addresses
 from redis_ha.roles.proxy import NAME, Proxy
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.typo3 import PASSWORD_FILE, SENTINEL, SENTINEL_PASSWORD_FILE
-from redis_ha.roles.users import APP
+from redis_ha.roles.users import APP, DEFAULT
 from redis_ha.roles.web import Web
 from redis_ha.services import proxy
 from redis_ha.templates import PROJECT, render
@@ -48,6 +51,7 @@ PREFIX = re.compile(r"[A-Za-z0-9-]+_")
 """A prefix has one `_`, at the end, so none is the start of another. A flush deletes all keys that
 start with the prefix."""
 CACHE_NAME = re.compile(r"\w+")
+FOLDER = re.compile(r"/[^*'\"`$\\\x00-\x1f]*")
 EXTERNAL_TIMEOUT_S = 10
 """The timeout for a Redis outside the environment."""
 HUNG_SERVER = "a server that hangs holds each request for as long"
@@ -86,6 +90,19 @@ class SiteFiles:
     sentinel_password: str = SENTINEL_PASSWORD_FILE
     ca: str = NODE_CA
 
+    @classmethod
+    def inside(cls, folder: str) -> Self:
+        """Return the files with their usual names in another folder of the web server.
+
+        Raises:
+            RedisHaError: PHP would not find this folder, or its name would break the settings.
+        """
+        if not FOLDER.fullmatch(folder):
+            raise RedisHaError(
+                f"--folder: an absolute path without `*` and quotes, not `{shorten(folder)}`"
+            )
+        return cls(*(posixpath.join(folder, posixpath.basename(path)) for path in astuple(cls())))
+
 
 @dataclass(frozen=True)
 class SettingsRequest:
@@ -94,14 +111,13 @@ class SettingsRequest:
     Args:
         caches: the core caches to move to Redis; if empty, those recommended for this version.
         packages: installed extensions that the settings support.
-        user: the Redis user, empty for `default`.
+        user: the Redis user; empty for that of applications.
         server: a Redis outside the environment.
         more: caches of extensions that also move to Redis.
         prefix: the prefix of all keys, if several sites share a Redis.
         first_database: the lowest database to use, if several sites share a Redis.
         variables: whether environment variables of PHP can set address and password.
         persistent: whether caches use persistent connections.
-        sentinel_user: the user in the Sentinels; None for that of applications.
     """
 
     version: Typo3Version
@@ -116,7 +132,6 @@ class SettingsRequest:
     first_database: int = 0
     variables: bool = False
     persistent: bool = False
-    sentinel_user: str | None = None
     files: SiteFiles = field(default_factory=SiteFiles)
 
     @property
@@ -249,7 +264,12 @@ def database_warning(environment: Environment, request: SettingsRequest) -> str 
 
 
 def with_user(environment: Environment, request: SettingsRequest) -> SettingsRequest:
-    """Return the request with the environment's ACL user for applications, if it names none."""
+    """Return the request with the environment's ACL user for applications, if it names none.
+
+    In the result `default` is empty: its clients send no name.
+    """
+    if request.user == DEFAULT:
+        return replace(request, user="")
     if request.user or request.server:
         return request
     return replace(request, user=environment.accounts.of("redis", APP).user)
@@ -291,7 +311,7 @@ def _through_sentinels(
         )
     numbers, server = _numbers(environment, request), request.server
     files = [_on(node, request.files.password), _on(node, request.files.sentinel_password)]
-    usual_user = APP if environment.accounts.has_users else ""
+    asking = sentinel_user(environment, request.user or DEFAULT)
     return render(
         "typo3/sentinel.php.j2",
         version=request.version,
@@ -301,7 +321,7 @@ def _through_sentinels(
         sentinels=sentinel_addresses(environment),
         master=environment.topology.sentinel.master_name,
         user=request.user,
-        sentinel_user=usual_user if request.sentinel_user is None else request.sentinel_user,
+        sentinel_user=asking if environment.accounts.has_users and asking != DEFAULT else "",
         tls=request.tls,
         ca=_ca_file(environment, request, node),
         is_changing=environment.tls.is_changing,
@@ -339,7 +359,7 @@ def watch_script(environment: Environment, request: SettingsRequest) -> str:
     _check_names(request)
     if request.mode == SENTINEL:
         raise RedisHaError(f"--watch: `--mode {SENTINEL}` needs no service; it loses no flush")
-    if request.user:
+    if request.user not in ("", DEFAULT):
         raise RedisHaError("--watch: the service logs in as the default user, not as another one")
     if request.tls:
         raise RedisHaError("--watch: the service cannot use TLS")
@@ -357,7 +377,7 @@ def watch_script(environment: Environment, request: SettingsRequest) -> str:
         port=address.port,
         user=request.user,
         ca=_ca_file(environment, request),
-        password_file=PASSWORD_FILE,
+        password_file=request.files.password,
         database=_numbers(environment, request)["pages"],
         prefix=request.prefix,
         archive="\n".join(wrap(archive, LINE_LENGTH)),

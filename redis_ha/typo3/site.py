@@ -258,10 +258,12 @@ class Variables:
     Args:
         missing: the names of all.
         names_redis: whether the settings contain Redis, even if it is not used.
+        has_printed_settings: whether the site has a file that `typo3.settings` has printed.
     """
 
     missing: tuple[str, ...] = ()
     names_redis: bool = False
+    has_printed_settings: bool = False
 
 
 @dataclass(frozen=True)
@@ -319,7 +321,9 @@ def read_site(report: Mapping[str, Any]) -> Site:
         garbage=_garbage_tasks(report.get("garbage", {"trouble": "not asked"})),
         modes=report.get("modes", {}),
         variables=Variables(
-            tuple(variables.get("missing", {}).values()), variables.get("redis", False)
+            tuple(variables.get("missing", {}).values()),
+            variables.get("redis", False),
+            variables.get("printed", False),
         ),
         has_apcu=report.get("apcu", True),
         unread=tuple(report.get("unread", {}).values()),

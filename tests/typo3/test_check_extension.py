@@ -5,11 +5,15 @@ from pathlib import Path
 
 import pytest
 
+from redis_ha import inventory
 from redis_ha.doctor.finding import Severity
 from redis_ha.doctor.typo3_site import check_typo3
+from redis_ha.provision import typo3_settings
 from redis_ha.typo3 import extension, php
+from redis_ha.typo3.versions import VERSIONS
 from tests.extension.test_site import Site, install
 from tests.php.servers import ADDRESS, TIMEOUT_S, Server
+from tests.unit import builders
 
 pytestmark = pytest.mark.needs("TYPO3")
 
@@ -105,3 +109,40 @@ def test_each_set_is_judged_by_its_purpose(check: Check, caches: Server, session
 def test_missing_variable_is_no_wrong_password(check: Check, caches: Server) -> None:
     code = apply(caches).replace(f"'{caches.password}'", "(string)getenv('REDIS_PASSWORD')")
     assert check(code) == {"environment: REDIS_PASSWORD": Severity.RISKY}
+
+
+def printed_settings(server: Server, mode: str, folder: Path) -> str:
+    """Return the code that `typo3.settings` prints, with its password file in a folder."""
+    request = typo3_settings.SettingsRequest(
+        VERSIONS["12.4"],
+        mode,
+        caches=("pages",),
+        server=typo3_settings.external_address(ADDRESS, server.port),
+        files=typo3_settings.SiteFiles.inside(str(folder)),
+    )
+    environment = builders.folders(folder, inventory.load("default"))
+    return typo3_settings.settings_file(environment, request).removeprefix("<?php")
+
+
+@pytest.mark.parametrize("mode", ["proxy", "sentinel"])
+def test_a_flush_without_the_password_fails_and_so_does_the_check(
+    typo3: Site, check: Check, caches: Server, mode: str, tmp_path: Path
+) -> None:
+    settings = printed_settings(caches, mode, tmp_path)
+
+    assert check(settings)["Redis"] is Severity.WRONG
+    assert "caches in Redis are not flushed" in typo3.run("cache:flush", status=1)
+
+    (tmp_path / "redis-password").write_text(caches.password)
+    assert Severity.WRONG not in check(settings).values()
+    typo3.run("cache:flush")
+
+
+def test_a_flush_of_typo3s_own_backend_fails_without_redis(
+    typo3: Site, check: Check, caches: Server, tmp_path: Path
+) -> None:
+    (tmp_path / "redis-password").write_text(caches.password)
+    check(printed_settings(caches, "proxy", tmp_path))
+    caches.stop()
+
+    assert "takes no connection" in typo3.run("cache:flush", status=1)

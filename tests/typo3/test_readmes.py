@@ -2,6 +2,8 @@
 
 import os
 import re
+import shlex
+import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from redis_ha.doctor.typo3_site import check_typo3
-from redis_ha.nodes.environment import opened
 from redis_ha.typo3 import extension, php
 from tests.contract.conftest import SUBNET
 from tests.contract.inv import Inv
@@ -31,17 +32,15 @@ EXAMPLE = re.compile(r"```php\n(.*?)```", re.DOTALL)
 
 @pytest.fixture(scope="module")
 def own_set(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
-    """Yield the variables that the examples read."""
+    """Yield the variables of `connect env`."""
     inv = Inv(tmp_path_factory.mktemp("inventory") / f"readmes-{os.getpid()}.toml")
     nodes = "".join(NODE.format(number) for number in (11, 12, 13))
     inv.inventory.write_text(f'[local]\nnetwork = "{NETWORK}.0/24"\n{PATIENT}{nodes}')
     try:
         up = inv("up")
         assert up.status == 0, up.err
-        with opened(str(inv.inventory), "local") as environment:
-            names = ("redis", "sentinel")
-            variables = {f"{name.upper()}_PASSWORD": environment.secrets[name] for name in names}
-        yield variables
+        lines = shlex.split(inv("connect", "env").out, comments=True)
+        yield dict(line.split("=", 1) for line in lines)
     finally:
         inv("down", "--purge")
 
@@ -62,11 +61,12 @@ def test_example_of_the_library_writes_and_reads(own_set: dict[str, str]) -> Non
 
 
 @pytest.mark.needs("TYPO3")
+@pytest.mark.parametrize("is_classic", [False, True], ids=["Composer", "classic"])
 def test_example_of_the_extension_passes_both_checks(
-    own_set: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    own_set: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_classic: bool
 ) -> None:
     extension.build(tmp_path / "packages")
-    site = install(tmp_path / "site", "13.4", tmp_path / "packages", is_classic=False)
+    site = install(tmp_path / "site", "13.4", tmp_path / "packages", is_classic=is_classic)
     code = example(extension.SOURCE / "README.md")
     (site.folder / site.settings / "additional.php").write_text(f"<?php {code}")
 
@@ -75,8 +75,11 @@ def test_example_of_the_extension_passes_both_checks(
         return [finding.kind for finding in check_typo3(report) if finding.is_wrong]
 
     assert wrong() == []
-    assert set(wrong(SENTINEL_PASSWORD="an-old-one")) == {"sentinels"}
+    assert set(wrong(REDIS_SENTINEL_PASSWORD="an-old-one")) == {"sentinels"}
     for name, value in own_set.items():
         monkeypatch.setenv(name, value)
+    if is_classic:  # as after a deployment that leaves generated files out
+        shutil.rmtree(site.folder / "typo3conf/autoload")
+        site.run("dumpautoload")
     site.run("cache:flush")
     assert site.run("redis:status").count(f"names {NETWORK}.1") == 3

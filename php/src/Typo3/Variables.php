@@ -80,7 +80,8 @@ final class Variables
     /**
      * Search the settings files.
      *
-     * @return array{missing: list<string>, redis: bool} the variables that are not set, and whether Redis is named
+     * @return array{missing: list<string>, redis: bool, printed: bool} the variables that are not set, whether Redis is
+     *     named, and whether the site has the settings that redis-ha prints
      */
     public function missing(Folder $folder): array
     {
@@ -97,7 +98,8 @@ final class Variables
             array_diff(array_unique($names), [self::REMOVAL_SWITCH]),
             static fn(string $name): bool => getenv($name) === false && !isset($_ENV[$name]) && !isset($_SERVER[$name]),
         );
-        return ['missing' => array_values($missing), 'redis' => $isRedisNamed];
+        $isPrinted = in_array(self::REMOVAL_SWITCH, $names, true) && !getenv(self::REMOVAL_SWITCH);
+        return ['missing' => array_values($missing), 'redis' => $isRedisNamed, 'printed' => $isPrinted];
     }
 
     /** @return list<string> the files of extensions that may set Redis after the settings. Only TYPO3 can run them. */

@@ -252,3 +252,17 @@ def test_settings_have_the_acl_user_of_applications(mode: str) -> None:
         script = typo3_settings.watch_script(with_users, SettingsRequest(V13, mode))
         assert '"user" => $argv[5]' in script
         assert "\"$PASSWORD\" '' app\n" in script
+
+
+@pytest.mark.parametrize("mode", ["proxy", "sentinel"])
+def test_password_files_can_be_in_another_folder(mode: str) -> None:
+    request = SettingsRequest(V13, mode, files=typo3_settings.SiteFiles.inside("/srv/my secrets/"))
+    text = typo3_settings.settings_file(environment(), request)
+    assert "'/srv/my secrets/redis-password'" in text
+    assert "/etc/redis-ha" not in text
+
+
+@pytest.mark.parametrize("folder", ["secrets", "~/secrets", "/a*/b", "/a\nb"])
+def test_folder_that_php_cannot_use_is_refused(folder: str) -> None:
+    with pytest.raises(RedisHaError, match="--folder: an absolute path"):
+        typo3_settings.SiteFiles.inside(folder)
