@@ -27,7 +27,9 @@ FORMS = {
     "redis-py": f"save it as app.py, then: {output.short_path(Path(sys.executable))} app.py",
     "ioredis": "save it as app.mjs, then: npm install ioredis && node app.mjs",
     "phpredis": "save it as app.php, then: php app.php",
-    "typo3": f"for a site on this machine; `{CMD} typo3.settings` has more choices",
+    "typo3": "for a site on this machine. Most sites are better off with the extension "
+    f"redis_sentinel: `{CMD} typo3.extension` writes it, and `{CMD} typo3.settings --mode "
+    "sentinel` prints its settings for any web server",
 }
 """What `connect` can print, with the hint that follows it."""
 

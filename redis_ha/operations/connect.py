@@ -15,6 +15,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
+from redis_ha.provision.access.logins import sentinel_user
 from redis_ha.roles import proxy as proxy_role
 from redis_ha.roles import users
 from redis_ha.services import proxy
@@ -90,8 +91,6 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
         RedisHaError: there is no such user.
     """
     topology, user = environment.topology, _known_user(environment, user)
-    # The Sentinels do not know the users of the inventory. The password of `app` opens all keys.
-    is_limited = user not in users.USERS and topology.table(Access).default
     port = topology.table(proxy_role.Proxy).port
     return ApplicationAccess(
         tuple(
@@ -101,7 +100,7 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
         ),
         topology.sentinel.master_name,
         _login(environment, "redis", user),
-        _login(environment, "sentinel", users.DEFAULT if is_limited else users.APP),
+        _login(environment, "sentinel", sentinel_user(environment, user)),
         _ca_file(environment),
         tuple(
             ProxyAddress(node, proxy.address(node), port)
@@ -121,10 +120,17 @@ def _has_running_proxy(node: Node) -> bool:
 def _known_user(environment: Environment, user: str) -> str:
     if not user:
         return users.APP
+    if user == users.DEFAULT:
+        if not environment.topology.table(Access).default:
+            raise NotApplicable(
+                "--user: these servers refuse clients that send only a password",
+                fix="set `access.default = true`, or name another user",
+            )
+        return user
     if not environment.accounts.has_users:
         raise NotApplicable("--user: these servers have no ACL users; `access.users` adds them")
     applications = environment.topology.table(Access).applications
-    names = [*users.USERS, *(application.name for application in applications)]
+    names = [*users.USERS, users.DEFAULT, *(application.name for application in applications)]
     if user not in names:
         raise RedisHaError(unknown_name("user", user, names))
     if users.secret(user) in environment.secrets.unsaved:
@@ -158,7 +164,7 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
         access.redis.save()
         access.sentinel.save()
     if form == "typo3":
-        return _typo3_settings(environment, access)
+        return _typo3_settings(environment, access, user)
     return render(
         f"connect/{form}.j2",
         access=access,
@@ -174,7 +180,7 @@ def _key_prefix(environment: Environment, user: str) -> str:
     return re.split(r"[*?\[]", pattern)[0] + "example:"
 
 
-def _typo3_settings(environment: Environment, access: ApplicationAccess) -> str:
+def _typo3_settings(environment: Environment, access: ApplicationAccess, user: str) -> str:
     """Return the settings of a site on this machine. A local proxy saves it the extension."""
     from redis_ha.provision import typo3_settings
 
@@ -182,8 +188,7 @@ def _typo3_settings(environment: Environment, access: ApplicationAccess) -> str:
     request = typo3_settings.SettingsRequest(
         typo3_settings.find_version(TYPO3),
         "proxy" if has_proxy else "sentinel",
-        user=access.redis.user,
-        sentinel_user=access.sentinel.user,
+        user=user,
         files=typo3_settings.SiteFiles(
             str(access.redis.file), str(access.sentinel.file), str(access.ca)
         ),

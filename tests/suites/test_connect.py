@@ -1,5 +1,6 @@
 """Everything that `connect` prints runs as printed, and writes through a failover."""
 
+import os
 import re
 import shlex
 import subprocess
@@ -9,10 +10,12 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
+import redis
 
 from redis_ha.cluster import wait
 from redis_ha.cluster.client import redis_client
 from redis_ha.drill.external_clients import _client_package
+from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests import servers
 from tests.suites.local_set import LocalSet, started
@@ -122,6 +125,35 @@ def test_redis_cli_reaches_the_current_master_as_an_application(nodes: LocalSet)
         "app\n" if has_users else "default\n"
     )
     assert nodes.inv("connect", "--", "-e", "NONSENSE").status == 1
+
+
+def variables_of(nodes: LocalSet, *words: str) -> dict[str, str]:
+    lines = shlex.split(nodes.run("connect", "env", *words).out, comments=True)
+    return dict(line.split("=", 1) for line in lines)
+
+
+def test_worker_of_the_manual_logs_in(nodes: LocalSet) -> None:
+    examples = re.findall(r"```php\n(.*?)```", (PROJECT / "docs/web.md").read_text(), re.DOTALL)
+    (worker,) = (code for code in examples if "brPop" in code)
+    nodes.run("connect", "--", "LPUSH", "jobs", "a job")
+    command = ("php", "-r", f"function work($job) {{ exit($job); }} {worker}")
+    variables = os.environ | variables_of(nodes)
+    assert subprocess.check_output(command, env=variables, text=True, timeout=60) == "a job"
+
+
+def test_client_without_a_user_name_logs_in_and_may_restore(nodes: LocalSet) -> None:
+    variables = variables_of(nodes, "--user", "default")
+    ca = variables.get("REDIS_CA_FILE")
+    options = {"ssl": True, "ssl_ca_certs": ca} if ca else {}
+    host, port = variables["REDIS_SENTINELS"].split(",")[0].split(":")
+    password = variables["REDIS_SENTINEL_PASSWORD"]
+    with redis.Redis(host, int(port), password=password, **options) as sentinel:
+        master = sentinel.sentinel_master(variables["REDIS_MASTER_NAME"])
+    password = variables["REDIS_PASSWORD"]
+    with redis.Redis(master["ip"], master["port"], password=password, **options) as client:
+        client.set("original", "value")
+        client.restore("copy", 0, client.dump("original"))
+        assert client.get("copy") == b"value"
 
 
 def test_missing_client_and_wrong_words_are_explained(nodes: LocalSet, tmp_path: Path) -> None:

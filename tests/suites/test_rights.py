@@ -157,6 +157,15 @@ def test_application_may_subscribe(environment: Environment, command: str) -> No
         assert send(client, kind, channel, *others) == [kind.lower(), channel, 1]
 
 
+def test_limited_user_finds_the_master_with_its_own_password(environment: Environment) -> None:
+    name = environment.topology.sentinel.master_name
+    with logged_in(environment, "shop", SENTINEL_PORT) as client:
+        address, _ = send(client, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
+        assert address == master_of(environment).address
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            send(client, "SENTINEL", "FAILOVER", name)
+
+
 def test_application_cannot_publish_and_reads_no_password(environment: Environment) -> None:
     password = environment.secrets["user_sentinel"]
     change = ("SENTINEL", "SET", environment.topology.sentinel.master_name, "auth-pass", password)

@@ -5,10 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from redis_ha import inventory
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import accounts, tls
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import connect
+from redis_ha.roles import users as users_role
 from redis_ha.secrets import Secrets
 from tests.unit import builders
 
@@ -55,3 +57,39 @@ def test_logins_that_would_fail_are_refused(environment: Environment) -> None:
     tls.save_phase(environment.folder, tls.TlsPhase.ADDING)
     with pytest.raises(RedisHaError, match="a change of TLS is unfinished"):
         connect.printed_form(environment, "env")
+
+
+def with_shop(environment: Environment, *, default: bool) -> Environment:
+    """Return an environment with users, of which `shop` is limited to its keys."""
+    path = environment.folder / "shop.toml"
+    users = '[[access.users]]\nname = "shop"\nkeys = ["shop:*"]'
+    path.write_text(f'extends = "default"\n[access]\ndefault = {str(default).lower()}\n{users}')
+    built = builders.folders(environment.folder, inventory.load(str(path)))
+    accounts.save_phase(built.folder, accounts.Phase.USERS)
+    return built.with_secrets(builders.secrets_with("user_shop", *users_role.SECRETS))
+
+
+@pytest.mark.parametrize(
+    ("user", "default", "asking"),
+    [
+        ("app", False, "app"),
+        ("shop", False, "shop"),
+        ("shop", True, "default"),
+        ("monitor", False, "monitor"),
+        ("default", True, "default"),
+    ],
+)
+def test_login_for_the_sentinels_opens_no_other_data(
+    environment: Environment, user: str, default: bool, asking: str
+) -> None:
+    environment = with_shop(environment, default=default)
+    variables = connect.printed_form(environment, "env", user)
+    assert f"REDIS_USERNAME={user}\n" in variables
+    assert f"REDIS_SENTINEL_USERNAME={asking}\n" in variables
+    assert ("user_app" in variables) is (user == "app")
+    assert ("'app'" in connect.printed_form(environment, "typo3", user)) is (user == "app")
+
+
+def test_default_is_refused_where_it_is_off(environment: Environment) -> None:
+    with pytest.raises(RedisHaError, match="refuse clients that send only a password"):
+        connect.printed_form(with_shop(environment, default=False), "env", "default")
