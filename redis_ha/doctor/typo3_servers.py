@@ -3,24 +3,14 @@
 import re
 from collections.abc import Iterator
 
+from redis_ha.doctor.eviction import policy_finding
 from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.typo3_options import PAGES_FAIL, faulty_options
 from redis_ha.typo3.site import Failure, Origin, RedisUse, Site, TrialStage
 
-POLICIES = {
-    "allkeys": (
-        Severity.WRONG,
-        Severity.RISKY,
-        "when memory is full Redis evicts sessions and tag sets: pages without a tag set stay "
-        "outdated after an edit",
-    ),
-    "noeviction": (
-        Severity.RISKY,
-        Severity.NOTE,
-        "when memory is full Redis refuses every write, also those of sessions and cache flushes",
-    ),
-}
-"""Severity with a `maxmemory`, severity without one (the policy has no effect yet), and reason."""
+SEVERITIES = {"allkeys": (Severity.WRONG, Severity.RISKY)}
+USUAL_SEVERITIES = (Severity.RISKY, Severity.NOTE)
+"""Of an unsuitable policy with a `maxmemory`, and without one, where it has no effect yet."""
 FULL = 0.9
 """The share of `maxmemory` from which a Redis that can evict nothing counts as full."""
 BETTER = {
@@ -151,13 +141,11 @@ def connect_timeout(site: Site) -> Iterator[Finding]:
 def eviction_policy(site: Site) -> Iterator[Finding]:
     """Check that Redis only evicts keys that expire, such as cache entries."""
     for address, server in site.servers.items():
-        if server.policy == "noeviction" and not _has_caches(site, address):
-            continue  # as it should be for sessions and locks
-        if policy := POLICIES.get(server.policy.partition("-")[0]):
-            with_limit, without_limit, why = policy
-            severity = with_limit if server.maxmemory else without_limit
-            option = "maxmemory-policy"
-            yield Finding(option, severity, server.policy, "volatile-ttl", why).of(address)
+        with_limit, without_limit = SEVERITIES.get(server.policy.split("-")[0], USUAL_SEVERITIES)
+        severity = with_limit if server.maxmemory else without_limit
+        has_caches = _has_caches(site, address)
+        if finding := policy_finding(server.policy, severity, has_caches=has_caches):
+            yield finding.of(address)
 
 
 def memory(site: Site) -> Iterator[Finding]:

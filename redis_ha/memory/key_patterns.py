@@ -9,6 +9,8 @@ from fnmatch import fnmatchcase, translate
 
 CACHE, SESSIONS, LOCKS = "cache", "sessions", "locks"
 ENTRIES, BY_ENTRY, BY_TAG = "entries", "tags by entry", "entries by tag"
+GENERATION = r"(?:[0-9a-f]{8}\.){0,3}"
+"""What the extension `redis_sentinel` puts between the prefix and the name of a key."""
 
 
 @dataclass(frozen=True)
@@ -32,9 +34,9 @@ class KeyPattern:
 
 
 KEY_PATTERNS = (
-    KeyPattern("TYPO3 cache", ENTRIES, r"(.*?)identData:", CACHE),
-    KeyPattern("TYPO3 cache", BY_ENTRY, r"(.*?)identTags:", CACHE),
-    KeyPattern("TYPO3 cache", BY_TAG, r"(.*?)tagIdents:", CACHE, is_index=True),
+    KeyPattern("TYPO3 cache", ENTRIES, rf"(.*?){GENERATION}identData:", CACHE),
+    KeyPattern("TYPO3 cache", BY_ENTRY, rf"(.*?){GENERATION}identTags:", CACHE),
+    KeyPattern("TYPO3 cache", BY_TAG, rf"(.*?){GENERATION}tagIdents:", CACHE, is_index=True),
     KeyPattern("TYPO3 sessions", "backend", r"(.*?)typo3_ses_BE_", SESSIONS),
     KeyPattern("TYPO3 sessions", "frontend", r"(.*?)typo3_ses_FE_", SESSIONS),
     KeyPattern("locks", "php-redis", r"()PHPREDIS_SESSION:.*_LOCK$", LOCKS),
@@ -42,6 +44,7 @@ KEY_PATTERNS = (
     KeyPattern("locks", "redis-ha", r"()session-lock:", LOCKS),
     KeyPattern("PHP sessions", "redis-ha", r"()session:", SESSIONS),
     KeyPattern("locks", "distributed-locks", r"()[0-9a-f]{40}:lock:(?:name|mutex):", LOCKS),
+    KeyPattern("locks", "redis_sentinel", r"()lock:[0-9a-f]{40}(?::sites|:free)?$", LOCKS),
     KeyPattern("redis-ha", "writes of drills", r"()redis-ha:"),
     KeyPattern("redis-benchmark", "", r"()key:(?:__rand_int__|\d{12}$)|(?:my|counter:)[a-z]+$"),
 )

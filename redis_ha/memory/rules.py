@@ -5,6 +5,7 @@ from dataclasses import asdict
 from typing import Any
 
 from redis_ha.cluster.redis_replies import MIB
+from redis_ha.doctor.eviction import policy_finding
 from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.memory.key_patterns import BY_ENTRY, CACHE, ENTRIES, SESSIONS
 from redis_ha.memory.model import Memory, memory_verdict, mib, recommend, with_unit
@@ -98,9 +99,7 @@ def _session_finding(memory: Memory) -> Iterator[Finding]:
     evicts_sessions = Finding(
         "maxmemory-policy", Severity.RISKY, policy, better, "Redis evicts sessions"
     )
-    if policy.startswith("allkeys") and _total_size(memory, SESSIONS):
-        yield evicts_sessions
-    elif policy == "volatile-ttl" and sessions_s is not None and caches_s and sessions_s < caches_s:
+    if policy == "volatile-ttl" and sessions_s is not None and caches_s and sessions_s < caches_s:
         sessions_h, caches_h = sessions_s / 3600, caches_s / 3600
         now = f"sessions live for {sessions_h:.1f} h, cache entries for {caches_h:.1f} h (medians)"
         why = "keys that expire soonest are evicted first: sessions before cache entries"
@@ -109,11 +108,12 @@ def _session_finding(memory: Memory) -> Iterator[Finding]:
         yield evicts_sessions
 
 
-def _tag_finding(memory: Memory) -> Iterator[Finding]:
-    if memory.server.policy.startswith("allkeys") and _total_size(memory, CACHE):
-        why = "Redis evicts tag sets: pages without a tag set are never flushed and stay outdated"
-        now = memory.server.policy
-        yield Finding("maxmemory-policy", Severity.WRONG, now, "volatile-ttl", why)
+def _policy_finding(memory: Memory) -> Iterator[Finding]:
+    """Check the policy. Only TYPO3's caches are known by their keys, and need their tag sets."""
+    policy, has_caches = memory.server.policy, bool(_total_size(memory, CACHE))
+    severity = Severity.WRONG if has_caches and policy.startswith("allkeys") else Severity.RISKY
+    if finding := policy_finding(policy, severity, has_caches=has_caches or None):
+        yield finding
 
 
 def _shared_finding(memory: Memory) -> Iterator[Finding]:
@@ -159,7 +159,7 @@ def _total_size(memory: Memory, use: str) -> int:
 
 MEMORY_RULES: tuple[Callable[[Memory], Iterator[Finding]], ...] = (
     _limit_finding,
-    _tag_finding,
+    _policy_finding,
     _session_finding,
     _shared_finding,
     _orphan_tags,
