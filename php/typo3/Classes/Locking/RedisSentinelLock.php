@@ -12,7 +12,6 @@ use TYPO3\CMS\Core\Locking\Exception\LockAcquireException;
 use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
 use TYPO3\CMS\Core\Locking\LockingStrategyInterface;
 use TYPO3\CMS\Core\Locking\ResourceMutex;
-use WeakMap;
 
 /**
  * Locks for all web servers of a site.
@@ -31,8 +30,8 @@ final class RedisSentinelLock implements LockingStrategyInterface
     private const RESERVE_BYTES = 262_144;
     private const FATAL = E_ERROR | E_PARSE | E_CORE_ERROR | E_COMPILE_ERROR | E_USER_ERROR;
 
-    /** @var WeakMap<self, true>|null the locks that this request has taken */
-    private static ?WeakMap $taken = null;
+    /** @var array<int, array{?Lease, ?LockFile}>|null the parts of the locks that this request holds */
+    private static ?array $taken = null;
 
     private readonly string $subject;
     /** ResourceMutex guards the removal of lock files with one lock for all pages. Each page would wait for it. */
@@ -94,7 +93,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
                 throw new LockAcquireException($message, 1766577604);
             }
         }
-        self::releaseAtEnd($this);
+        $this->releaseAtEnd();
 
         return $this->isTaken = true;
     }
@@ -105,6 +104,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
         if ($this->isTaken && $this->lease !== null) {
             $isReleased = $this->lease->release($this->waitS());
         }
+        unset(self::$taken[spl_object_id($this)]);
         $this->lease = null;
         $this->isTaken = false;
 
@@ -162,10 +162,9 @@ final class RedisSentinelLock implements LockingStrategyInterface
         return $this->file === null ? self::MASTER_WAIT_S : 0.0;
     }
 
-    private static function releaseAtEnd(self $lock): void
+    private function releaseAtEnd(): void
     {
         if (self::$taken === null) {
-            self::$taken = new WeakMap();
             $reserve = str_repeat(' ', self::RESERVE_BYTES);
             register_shutdown_function(static function () use (&$reserve): void {
                 $reserve = '';
@@ -174,15 +173,16 @@ final class RedisSentinelLock implements LockingStrategyInterface
                 register_shutdown_function(self::releaseLeftovers(...), $isFatal);
             });
         }
-        self::$taken[$lock] = true;
+        self::$taken[spl_object_id($this)] = [$this->lease, $this->file];
     }
 
     /** PHP calls no destructors after a fatal error, and a background program may keep the connection open. */
     private static function releaseLeftovers(bool $isFatal): void
     {
-        foreach (self::$taken ?? [] as $lock => $_) {
-            if ($isFatal || $lock->lease?->isWatched() === false) {
-                $lock->release();
+        foreach (self::$taken ?? [] as [$lease, $file]) {
+            if ($isFatal || $lease?->isWatched() === false) {
+                $lease?->release();
+                $file?->release();
             }
         }
     }
