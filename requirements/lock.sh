@@ -15,6 +15,7 @@ main() {
 	uv pip compile "${flags[@]}" "$@" --constraints run.txt build.in --output-file build.txt
 	uv pip compile "${flags[@]}" "${without_server[@]}" "$@" --constraints run.txt "$program" lint.in --output-file lint.txt
 	uv pip compile "${flags[@]}" "$@" --constraints run.txt browser.in --output-file browser.txt
+	uv pip compile "${flags[@]}" "$@" frameworks.in --output-file frameworks.txt
 }
 
 main "$@"
