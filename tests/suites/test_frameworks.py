@@ -32,8 +32,9 @@ SETTINGS_FILE = re.compile(r"`([\w.]+)`:\n\n```\w+\n(.*?)```", re.DOTALL)
 """A block of code in the manual, after the name of its file."""
 PYTHON = shlex.quote(sys.executable)
 RQ_OPTIONS = "--config rq_settings --worker-class rq_settings.Worker"
+CELERY = f"{PYTHON} -m celery --app celery_tasks worker --concurrency 1"
 WORKERS = {
-    "Celery": f"{PYTHON} -m celery --app celery_tasks worker --concurrency 1",
+    "Celery": f"{CELERY} --without-mingle",
     "RQ": f"while true; do {PYTHON} -m rq.cli worker {RQ_OPTIONS}; done",
 }
 """The manual asks for a service that restarts RQ's worker. Nothing restarts other programs."""
@@ -187,7 +188,7 @@ def test_no_celery_worker_exits_with_its_default_settings(
     defaults = {"CELERY_CONFIG_MODULE": "celery_defaults"}
     with (
         new_set(folder, "plain") as nodes,
-        running(folder, {"Celery": WORKERS["Celery"]}, **defaults) as workers,
+        running(folder, {"Celery": CELERY}, **defaults) as workers,
         running(folder, {"Celery": CLIENTS["Celery"]}, **defaults) as clients,
     ):
         wait_for_work(clients, workers.values())
