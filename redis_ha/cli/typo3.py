@@ -37,7 +37,7 @@ if TYPE_CHECKING:
             "caches to move to Redis", options.CACHES, "those worth it in that version"
         ),
         "with_": Option("installed extensions", options.EXTENSIONS, "none"),
-        "user": Option("the Redis user", None, "app"),
+        "user": Option("the Redis user", None, "default"),
         "tls": "use TLS for the connection",
         "host": Option("the address of another Redis", None, "the environment's"),
         "port": Option("the port of that Redis", number=whole(1, 65535)),
