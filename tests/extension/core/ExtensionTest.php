@@ -241,8 +241,8 @@ final class ExtensionTest extends TestCase
         $sessions->set('present', ['ses_userid' => 1]);
         foreach (['set' => SessionNotCreatedException::class, 'update' => SessionNotUpdatedException::class] as $method => $class) {
             try {
-                $sessions->{$method}('present', ['ses_data' => "\xff"]);
-                self::fail('a text that is not UTF-8 is saved');
+                $sessions->{$method}('present', ['ses_data' => NAN]);
+                self::fail('a value that JSON does not have is saved');
             } catch (SessionNotCreatedException | SessionNotUpdatedException $failure) {
                 self::assertInstanceOf($class, $failure);
             }
