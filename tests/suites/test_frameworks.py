@@ -34,10 +34,10 @@ PYTHON = shlex.quote(sys.executable)
 RQ_OPTIONS = "--config rq_settings --worker-class rq_settings.Worker"
 CELERY = f"{PYTHON} -m celery --app celery_tasks worker --concurrency 1"
 WORKERS = {
-    "Celery": f"{CELERY} --without-mingle",
+    "Celery": f"while true; do {CELERY} --without-mingle; done",
     "RQ": f"while true; do {PYTHON} -m rq.cli worker {RQ_OPTIONS}; done",
 }
-"""The manual asks for a service that restarts RQ's worker. Nothing restarts other programs."""
+"""The manual asks for a service that restarts these workers."""
 CLIENTS = {
     **{name: f"{PYTHON} work.py {name}" for name in ("Celery", "RQ", "Django")},
     "BullMQ": "node work.mjs",
@@ -45,6 +45,8 @@ CLIENTS = {
 }
 AFTER_DETECTION_S = 5
 """After a hang, a framework may pause this much longer than `down-after-milliseconds`."""
+TASK_S = 1
+"""A worker finishes a task within this time."""
 STEADY_S = 2
 """A framework has recovered if it still works this long after the change."""
 
@@ -182,9 +184,12 @@ def test_frameworks_go_on_with_the_settings_of_the_manual(
     time_limit(max(pauses["hang"].values()), limit_s)
 
 
-def test_no_celery_worker_exits_with_its_default_settings(
-    folder: Path, rounds: int, record_property: Callable[[str, object], None]
-) -> None:
+def test_no_idle_celery_worker_exits_with_its_default_settings(folder: Path, rounds: int) -> None:
+    """It would exit if a new master refused its first writes.
+
+    It has no task at the change, because Celery can crash if it loses the connection while it
+    acknowledges one.
+    """
     defaults = {"CELERY_CONFIG_MODULE": "celery_defaults"}
     with (
         new_set(folder, "plain") as nodes,
@@ -193,4 +198,9 @@ def test_no_celery_worker_exits_with_its_default_settings(
     ):
         wait_for_work(clients, workers.values())
         for how in ("kill", "switchover") * rounds:
-            record_property(how, pauses_s(nodes, how, clients, workers.values()))
+            wait.wait_healthy(nodes.environment)
+            os.killpg(clients["Celery"].process.pid, signal.SIGSTOP)
+            time.sleep(TASK_S)
+            with change_master(nodes, how):
+                os.killpg(clients["Celery"].process.pid, signal.SIGCONT)
+                wait_for_work(clients, workers.values())
