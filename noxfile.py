@@ -182,6 +182,12 @@ def connect(session: nox.Session) -> None:
     _pytest(session, "tests/suites/test_connect.py", "--provider=local")
 
 
+@nox.session(tags=[NIGHTLY])
+def frameworks(session: nox.Session) -> None:
+    """Run Celery, RQ, Django, BullMQ and Symfony through failovers, as in the manual. Nightly."""
+    _pytest(session, "tests/suites/test_frameworks.py", "--provider=local")
+
+
 @nox.session(tags=[REST])
 def soak(session: nox.Session) -> None:
     """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""

@@ -55,7 +55,7 @@ jobs:
       - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
         with:
           python-version: "3.11"
-      - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends age bats debian-archive-keyring haproxy redis-tools nginx-light php-fpm php-redis php-apcu composer php-curl php-intl php-mbstring php-xml php-zip unzip php-sqlite3 phpunit mariadb-server php-mysql
+      - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends age bats debian-archive-keyring haproxy redis-tools nginx-light php-fpm php-redis php-apcu composer php-curl php-intl php-mbstring php-xml php-zip unzip php-sqlite3 phpunit php-symfony-cache mariadb-server php-mysql
       - run: ./inv --version
       - run: .venv/bin/nox -s "$SESSION"
         env:

@@ -4,14 +4,17 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from redis_ha.cluster import redis_replies
 from redis_ha.cluster.redis_replies import MIB
 from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.doctor.eviction import policy_finding
 from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.inventory.model import Client
+from redis_ha.roles import typo3
 
 
 def passwords(settings: Settings) -> Iterator[Finding]:
@@ -82,11 +85,6 @@ def _different_setting(
         )
 
 
-UNSUITABLE_POLICIES = {
-    "noeviction": "when memory is full every write fails, also those of sessions and locks",
-    "allkeys": "Redis may evict sessions and the tag sets of TYPO3's caches: pages without a tag "
-    "set are never flushed and stay outdated",
-}
 RESTARTED_MASTER = {
     True: "a master that restarts before a failover has only its last snapshot, and its replicas "
     "copy that",
@@ -96,17 +94,18 @@ RESTARTED_MASTER = {
 
 def redis_settings(settings: Settings) -> Iterator[Finding]:
     """Check the memory, the persistence and the write protection of each Redis."""
-    yield from check_each(settings.redis, _memory_findings)
+    has_site = bool(settings.topology.nodes_with(typo3.NAME))
+    yield from check_each(settings.redis, partial(_memory_findings, has_site=has_site))
     yield from check_each(settings.redis, _data_findings)
 
 
-def _memory_findings(redis: RedisSettings) -> Iterator[Finding]:
+def _memory_findings(redis: RedisSettings, *, has_site: bool) -> Iterator[Finding]:
     """Check that memory has a limit, and that eviction spares sessions and tag sets."""
     if not redis.maxmemory:
         why = "Redis grows until the kernel kills it; the default of inventories is 256mb"
         yield Finding("maxmemory", Severity.RISKY, "no limit", "256mb", why, kind="no_limit")
-    if why := UNSUITABLE_POLICIES.get(redis.policy.partition("-")[0], ""):
-        yield Finding("maxmemory-policy", Severity.RISKY, redis.policy, "volatile-ttl", why)
+    if finding := policy_finding(redis.policy, Severity.RISKY, has_caches=has_site or None):
+        yield finding
 
 
 def _data_findings(redis: RedisSettings) -> Iterator[Finding]:

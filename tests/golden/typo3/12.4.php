@@ -19,6 +19,12 @@
     if (getenv('TYPO3_WITHOUT_REDIS')) {
         return; // for the steps that remove Redis
     }
+    // TYPO3 reports success for a flush that has not reached Redis.
+    $isFlush = PHP_SAPI === 'cli' && preg_grep('/^cache:flush/', $_SERVER['argv'] ?? []);
+    $failFlush = static function (string $cause): never {
+        fwrite(STDERR, "The caches in Redis are not flushed: $cause\n");
+        exit(1);
+    };
     $file = '/etc/redis-ha/typo3/redis-password';
     $password = is_readable($file) ? trim((string)file_get_contents($file)) : false;
     $server = [
@@ -39,12 +45,23 @@
     ];
     if ($password === false) {
         error_log("TYPO3 works without Redis: its password cannot be read in $file");
+        if ($isFlush) {
+            register_shutdown_function($failFlush, "this account cannot read $file");
+        }
         foreach (array_keys($caches) as $name) {
             // Not the database: its cache tables are missing if the site was set up with Redis.
             $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
             $configurations[$name]['options'] = [];
         }
         return;
+    }
+    try {
+        $isReachable = !$isFlush || @(new \Redis())->connect($server['hostname'], $server['port'], 1);
+    } catch (\RedisException) {
+        $isReachable = false;
+    }
+    if (!$isReachable) {
+        register_shutdown_function($failFlush, "{$server['hostname']} takes no connection");
     }
     foreach ($caches as $name => $own) {
         $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\RedisBackend::class;

@@ -2,7 +2,7 @@
 
 /*
  * Redis with Sentinel for TYPO3 14.3: pages, news; sessions; locks.
- * It needs the extension redis_sentinel.
+ * It needs the extension redis_sentinel. `redis-ha typo3.extension` writes its package.
  *
  * Keep it as config/system/redis.php. Include it at the end of config/system/additional.php:
  *
@@ -25,12 +25,26 @@
         'pages' => 7,
         'news' => 14,
     ];
+    // TYPO3 reports success for a flush that has not reached Redis.
+    $isFlush = PHP_SAPI === 'cli' && preg_grep('/^cache:flush/', $_SERVER['argv'] ?? []);
+    $failFlush = static function (string $cause): never {
+        fwrite(STDERR, "The caches in Redis are not flushed: $cause\n");
+        exit(1);
+    };
+    $autoloader = dirname(__DIR__) . '/ext/redis_sentinel/autoload.php'; // for classic mode
+    if (!class_exists(\RedisHa\Typo3Sentinel\Setup::class) && is_file($autoloader)) {
+        require $autoloader;
+    }
     $passwords = [];
     foreach (['/etc/redis-ha/typo3/redis-password'] as $file) {
         $passwords[] = is_readable($file) ? rtrim((string)file_get_contents($file), "\r\n") : null;
     }
     if (in_array(null, $passwords, true) || !class_exists(\RedisHa\Typo3Sentinel\Setup::class)) {
-        error_log('TYPO3 works without Redis: the extension redis_sentinel or a password is missing, see ' . __FILE__);
+        $cause = 'the extension redis_sentinel is missing, or this account cannot read a password: see ' . __FILE__;
+        error_log("TYPO3 works without Redis: $cause");
+        if ($isFlush) {
+            register_shutdown_function($failFlush, $cause);
+        }
         foreach (array_diff(array_keys($databases), ['sessions', 'locks']) as $name) {
             // The tables of these caches may be missing. Files need none.
             $cache = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'][$name];

@@ -220,13 +220,7 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         cluster(policy="allkeys-lru"),
         "maxmemory-policy",
         RISKY,
-        "volatile-ttl",
-    ),
-    "policy evicts nothing": (
-        cluster(policy="noeviction"),
-        "maxmemory-policy",
-        RISKY,
-        "volatile-ttl",
+        "volatile-ttl, or noeviction for queues and locks",
     ),
     "no persistence": (cluster(appendonly=False), "appendonly", WRONG, "yes"),
     "only snapshots": (
