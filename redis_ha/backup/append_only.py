@@ -28,11 +28,13 @@ class AppendOnlyFiles:
         path: the folder or the single file.
         files: the files that Redis loads, in order.
         manifest: the lines that name them.
+        origin: the encrypted or packed file that they come from.
     """
 
     path: Path
     files: tuple[Path, ...]
     manifest: str
+    origin: Path | None = None
 
 
 def read(path: Path) -> AppendOnlyFiles | None:

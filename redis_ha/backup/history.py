@@ -1,17 +1,18 @@
 """The history that the nodes keep: how far it reaches, and what has deleted many keys."""
 
+import math
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from pathlib import Path
 from typing import Any
 
 from pydantic import TypeAdapter
 
 from redis_ha.backup import trial
+from redis_ha.backup.clock import Period
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.guard.history import FOLDER
@@ -23,7 +24,10 @@ from redis_ha.provision import data
 from redis_ha.provision.files import DATA
 from redis_ha.text import last_line, printable
 
-PROGRAM = Path(__file__).with_name("history_files.py")
+OFF = (
+    "the history is off, so only the present append-only files are left, until Redis rewrites "
+    f"them; `backup.history_hours` and `{CMD} up` keep them"
+)
 UNITS_S = {"seconds": 1, "secs": 1, "minutes": 60, "mins": 60, "hours": 3600, "days": 86400}
 AGO = re.compile(r"(\d{1,6}(?:\.\d+)?) ?([a-z]+)(?: ago)?")
 CLOCK = re.compile(r"(?:(today|yesterday) )?(\d\d?)(:\d\d.*)")
@@ -36,7 +40,8 @@ class Deletion:
     Args:
         database: None for all.
         keys: how many it names, None for a flush.
-        file: the file of its chain.
+        is_marked: a mark follows it. Until then its id is not final.
+        is_uncertain: a clock has stepped, so its time may be wrong.
     """
 
     id: str
@@ -44,19 +49,22 @@ class Deletion:
     command: str
     database: int | None
     keys: int | None
-    file: str
+    is_marked: bool = True
+    is_uncertain: bool = False
 
     @property
     def row(self) -> tuple[object, ...]:
-        return self.id, shown(self.at_s), self.command, self.database, self.keys
+        time_text = "uncertain" if self.is_uncertain else shown(self.at_s)
+        return self.id, time_text, self.command, self.database, self.keys
 
     def as_json(self) -> dict[str, Any]:
         fields = {"command": self.command, "database": self.database, "keys": self.keys}
-        return {"id": self.id, "time": iso(self.at_s), **fields}
+        return {"id": self.id, "time": iso(self.at_s), "uncertain": self.is_uncertain, **fields}
 
     def __str__(self) -> str:
         place = "" if self.database is None else f" in database {self.database}"
-        return f"{self.command}{place} of {shown(self.at_s)}"
+        time_text = "" if self.is_uncertain else f" of {shown(self.at_s)}"
+        return f"{self.command}{place}{time_text}"
 
 
 @dataclass(frozen=True)
@@ -65,6 +73,7 @@ class Chain:
 
     Args:
         is_current: its Redis still appends to it.
+        uncertain: the periods in which its times may be wrong.
     """
 
     name: str
@@ -72,6 +81,7 @@ class Chain:
     until_s: float
     is_current: bool
     deletions: tuple[Deletion, ...]
+    uncertain: tuple[Period, ...] = ()
     node: str = ""
 
     @property
@@ -79,62 +89,90 @@ class Chain:
         return time.time() if self.is_current else self.until_s
 
 
-def _is_kept(environment: Environment) -> bool:
+def is_kept(environment: Environment) -> bool:
+    """Say whether the nodes keep more than their present append-only files."""
     return bool(environment.topology.table(Backup).history_hours)
 
 
-def read(environment: Environment, *, lists: bool = False) -> list[Chain]:
-    """Return the chains of all nodes.
-
-    Args:
-        lists: read all their commands, to find the deletions.
+def read(environment: Environment) -> list[Chain]:
+    """Return the chains of all nodes, with their deletions.
 
     Raises:
-        RedisHaError: the nodes keep no history.
+        RedisHaError: the nodes have no append-only files.
     """
-    if not _is_kept(environment) or not environment.topology.redis.is_append_only:
+    if not environment.topology.redis.is_append_only:
         raise RedisHaError(
             f"{environment.topology.name} keeps no history",
             fix=f"it needs `backup.history_hours`, append-only files, and then `{CMD} up`",
         )
-    found = for_each(environment.redis_nodes, lambda node: read_on(environment, node, lists=lists))
+    found = for_each(environment.redis_nodes, lambda node: read_on(environment, node, lists=True))
     return [chain for chains in found.values() for chain in chains]
 
 
 def read_available(environment: Environment) -> list[Chain] | None:
     """Return the chains of the nodes that take commands, None if the inventory asks for none."""
-    if not _is_kept(environment):
+    if not is_kept(environment):
         return None
     found = run_each(environment.redis_nodes, lambda node: read_on(environment, node))
     return [chain for chains in found.values() if isinstance(chains, list) for chain in chains]
 
 
 def read_on(environment: Environment, node: Node, *, lists: bool = False) -> list[Chain]:
-    """Return the chains of one node."""
-    settings = {**data.FILE_SETTINGS, **environment.topology.redis.directives}
-    manifest = f"{node.path(DATA)}/{settings[data.FOLDER]}/{settings[data.FILE]}.manifest"
-    reply = run_on(node, "list" if lists else "chains", folder_on(node), manifest)
+    """Return the chains of one node.
+
+    Args:
+        lists: read all their commands, to find the deletions and the uncertain periods.
+    """
+    reply = run_on(environment, node, now_s=time.time() if lists else None)
     chains = TypeAdapter(list[Chain]).validate_json(reply)
     return [replace(chain, node=node.name) for chain in chains]
 
 
-def folder_on(node: Node) -> str:
-    """Return the folder with the chains of a node."""
-    return f"{node.path(DATA)}/{FOLDER}"
+def paths_on(environment: Environment, node: Node) -> dict[str, str]:
+    """Return the folder with the chains of a node, and the manifest of its present files."""
+    settings = {**data.FILE_SETTINGS, **environment.topology.redis.directives}
+    manifest = f"{node.path(DATA)}/{settings[data.FOLDER]}/{settings[data.FILE]}.manifest"
+    return {"history": f"{node.path(DATA)}/{FOLDER}", "manifest": manifest}
 
 
-def run_on(node: Node, *words: str) -> str:
+def run_on(environment: Environment, node: Node, **request: object) -> str:
     """Return the reply of `history_files` on a node."""
-    result = trial.run_program(node, PROGRAM, *words)
+    result = trial.run_module(node, "history_files", {**paths_on(environment, node), **request})
     if not result.ok:
-        raise RedisHaError(f"cannot use the history: {last_line(result.stderr)}", node=node.name)
+        reason = last_line(result.stderr).removeprefix("OSError: ")
+        raise RedisHaError(f"cannot use the history: {reason}", node=node.name)
     return last_line(result.stdout)
 
 
-def deletions(chains: Iterable[Chain]) -> list[Deletion]:
+def deletions(chains: Sequence[Chain]) -> list[Deletion]:
     """Return each deletion once, the oldest first."""
+    periods = uncertain(chains)
     found = {deletion.id: deletion for chain in chains for deletion in chain.deletions}
-    return sorted(found.values(), key=lambda deletion: deletion.at_s)
+    return [
+        replace(deletion, is_uncertain=bool(period_of(deletion.at_s, periods)))
+        for deletion in sorted(found.values(), key=lambda deletion: deletion.at_s)
+    ]
+
+
+def uncertain(chains: Iterable[Chain]) -> list[Period]:
+    """Return the periods in which a clock has stepped, so that times may be wrong."""
+    return _joined(
+        (start_s, end_s or (None if chain.is_current else max(start_s, chain.until_s)))
+        for chain in chains
+        for start_s, end_s in chain.uncertain
+    )
+
+
+def period_of(at_s: float, periods: Iterable[Period]) -> Period | None:
+    """Return the period that has a time after its start."""
+    return next((one for one in periods if one[0] < at_s < (one[1] or math.inf)), None)
+
+
+def doubt(period: Period) -> str:
+    """Return an uncertain period in words. Its printed times are outside it."""
+    start_s, end_s = period
+    end = shown(end_s + 1) if end_s else "now"
+    return f"a clock has stepped, so the times from {shown(start_s)} to {end} are uncertain"
 
 
 def continued(chains: Iterable[Chain]) -> set[str]:
@@ -142,15 +180,20 @@ def continued(chains: Iterable[Chain]) -> set[str]:
     return {deletion.id for chain in chains if chain.is_current for deletion in chain.deletions}
 
 
-def ranges(chains: Iterable[Chain]) -> Iterator[tuple[float, float | None]]:
-    """Yield the periods that the chains cover together; the end is None for the present."""
-    rest = sorted(chains, key=lambda chain: chain.since_s)
-    while rest:
-        joined = [rest.pop(0)]
-        while rest and rest[0].since_s <= max(chain.end_s for chain in joined):
-            joined.append(rest.pop(0))
-        is_open = any(chain.is_current for chain in joined)
-        yield joined[0].since_s, None if is_open else max(chain.until_s for chain in joined)
+def ranges(chains: Iterable[Chain]) -> list[Period]:
+    """Return the periods that the chains cover together; the end is None for the present."""
+    return _joined((one.since_s, None if one.is_current else one.until_s) for one in chains)
+
+
+def _joined(periods: Iterable[Period]) -> list[Period]:
+    joined: list[Period] = []
+    for start_s, end_s in sorted(periods, key=lambda period: period[0]):
+        if joined and start_s <= (joined[-1][1] or math.inf):
+            first_s, last_s = joined.pop()
+            joined.append((first_s, max(last_s, end_s) if last_s and end_s else None))
+        else:
+            joined.append((start_s, end_s))
+    return joined
 
 
 def reach(chains: Iterable[Chain]) -> str:
@@ -163,9 +206,24 @@ def reach(chains: Iterable[Chain]) -> str:
     return f"the history reaches {', and '.join(periods)}" if periods else "the history is empty"
 
 
+def as_json(chains: Sequence[Chain]) -> dict[str, Any]:
+    """Return the record of the task `history`."""
+    ids = continued(chains)
+    return {
+        "history": reach_as_json(chains),
+        "uncertain": periods_as_json(uncertain(chains)),
+        "deletions": [{**one.as_json(), "without": one.id in ids} for one in deletions(chains)],
+    }
+
+
 def reach_as_json(chains: Iterable[Chain]) -> list[dict[str, str | None]]:
     """Return these periods for a record."""
-    return [{"from": iso(start), "to": iso(end) if end else None} for start, end in ranges(chains)]
+    return periods_as_json(ranges(chains))
+
+
+def periods_as_json(periods: Iterable[Period]) -> list[dict[str, str | None]]:
+    """Return periods for a record."""
+    return [{"from": iso(start), "to": iso(end) if end else None} for start, end in periods]
 
 
 def shown(at_s: float) -> str:

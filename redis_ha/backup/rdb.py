@@ -2,7 +2,7 @@
 
 import time
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Any
 
@@ -50,14 +50,16 @@ class BackupFile:
 
     Args:
         keys: the number of keys, None if no server has loaded it.
+        origin: the encrypted or packed file that it comes from.
     """
 
     path: Path
     size: int
     keys: int | None
+    origin: Path | None = None
 
     def as_json(self) -> dict[str, Any]:
-        return {**asdict(self), "path": str(self.path)}
+        return {"path": str(self.path), "size": self.size, "keys": self.keys}
 
     def __str__(self) -> str:
         size = f"{self.size / 1e6:.1f} MB"

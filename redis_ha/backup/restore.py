@@ -6,6 +6,7 @@ from functools import partial
 
 from redis_ha.backup import source
 from redis_ha.backup.append_only import AppendOnlyFiles
+from redis_ha.backup.plan import Done, Plan, count_keys
 from redis_ha.backup.source import Source
 from redis_ha.cluster import persist, query, wait
 from redis_ha.cluster.client import redis_client, send
@@ -38,15 +39,51 @@ Saved = dict[str, set[str]]
 """For each node, the names of its old data in the data folder."""
 
 
-def planned_steps(environment: Environment, file: Source) -> list[str]:
-    """Return what `restore` will do, one sentence for each step."""
+@contextmanager
+def planned(
+    environment: Environment, file: Source, log: Log, *, is_check: bool = False
+) -> Iterator[Plan]:
+    """Copy data to the master's node, and do all that may be refused while clients get answers.
+
+    Args:
+        is_check: the plan will not be applied, so the data go to a temporary folder.
+
+    Raises:
+        CheckFailed: a disk is too full.
+        RedisHaError: the nodes cannot take the data.
+    """
+    require_loadable(environment, file)
+    name, master = environment.topology.name, _master(environment, query.read_snapshot(environment))
+
+    def apply(on_step: OnStep, log: Log) -> Done:
+        run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
+        snapshot = replace_data(run, master, loader(run, master, file))
+        return Done(f"{name} has the data of {source.name(file)}", snapshot)
+
+    for note in source.notes(file):
+        log(note)
+    for_each(environment.redis_nodes, _require_installed)
+    with master.upload({}) if is_check else upload_folder(master) as folder:
+        keys = source.upload(environment, master, file, folder, log)
+        for_each(environment.redis_nodes, lambda node: require_room(node, source.size(file)))
+        steps = replacing_steps(master.name, "the data of the backup")
+        question = f"this replaces all data of {name}"
+        yield Plan(question, steps, apply, count_keys(environment, master), keys)
+
+
+def require_loadable(environment: Environment, file: Source) -> None:
+    """Check that the servers read this kind of files."""
     if isinstance(file, AppendOnlyFiles) and not environment.topology.redis.is_append_only:
         raise RedisHaError("append-only files need `appendonly = true` in `redis.directives`")
-    master = _master(environment, query.read_snapshot(environment))
-    return [
-        f"copy the data to {master.name}, and load them into a temporary server there",
-        *replacing_steps(master.name, "the data of the backup"),
-    ]
+
+
+def _require_installed(node: Node) -> None:
+    if not node.run("ls", node.path(DATA), sudo=True, check=False).ok:
+        raise RedisHaError(
+            "it has no Redis yet",
+            node=node.name,
+            fix=f"on new machines, `{CMD} up --from BACKUP` starts the set with the data",
+        )
 
 
 def replacing_steps(master: str, new_data: str) -> list[str]:
@@ -60,41 +97,28 @@ def replacing_steps(master: str, new_data: str) -> list[str]:
     ]
 
 
-def check(environment: Environment, file: Source, log: Log) -> None:
-    """Load the data into a temporary server, as `restore` does first; change nothing.
-
-    Raises:
-        RedisHaError: `restore` would refuse them.
-    """
-    master = _master(environment, query.read_snapshot(environment))
-    with master.upload({}) as folder:
-        source.upload(environment, master, file, folder, log)
-    for_each(environment.redis_nodes, lambda node: require_room(node, _size(file)))
-
-
 def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -> Snapshot:
-    """Start all nodes with the data of a backup; return the state when the cluster is healthy.
+    """Start all nodes with the data of a backup; it fails as `planned` and `replace_data` do."""
+    with planned(environment, file, log) as checked:
+        return checked.apply(on_step, log).snapshot
+
+
+def loader(run: ScriptRun, master: Node, file: Source) -> Load:
+    """Return the function that loads a backup from the `FOLDER` of a node."""
+    if isinstance(file, AppendOnlyFiles):
+        return partial(data.load_append_only, run, master, FOLDER, file.manifest)
+    return partial(data.load_snapshot, run, master, f"{FOLDER}/{file.path.name}")
+
+
+def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
+    """Stop the set, and start it with the data in the `FOLDER` of a node.
 
     The next run continues an interrupted one.
 
     Raises:
-        CheckFailed: a disk is too full, and nothing was changed; or the set comes up with the
-            new data, and is not healthy yet.
-        RedisHaError: the nodes cannot take the data, and nothing was changed; or the set has not
-            come up with them, and has its old data again.
+        CheckFailed: the set comes up with the new data, and is not healthy yet.
+        RedisHaError: the set has not come up with them, and has its old data again.
     """
-    master = _master(environment, query.read_snapshot(environment))
-    run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
-    _prepare(run, master, file)
-    if isinstance(file, AppendOnlyFiles):
-        load = partial(data.load_append_only, run, master, FOLDER, file.manifest)
-    else:
-        load = partial(data.load_snapshot, run, master, f"{FOLDER}/{file.path.name}")
-    return replace_data(run, master, load)
-
-
-def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
-    """Stop the set, and start it with the data in the `FOLDER` of a node."""
     environment, log = run.environment, run.log
     persist.persist_all(environment, log)
     before = query.read_snapshot(environment)  # a failover may have happened meanwhile
@@ -259,25 +283,6 @@ def _start(node: Node, names: Iterable[str]) -> bool:
     return True
 
 
-def _prepare(run: ScriptRun, master: Node, file: Source) -> None:
-    """Do all that may be refused, while clients still get answers."""
-
-    def prepare(node: Node) -> None:
-        if node is master:
-            source.upload(run.environment, node, file, new_upload(node), run.log)
-        require_room(node, _size(file))
-
-    try:
-        for_each(run.environment.redis_nodes, prepare)
-    except RedisHaError:
-        delete_upload(master)
-        raise
-
-
-def _size(file: Source) -> int:
-    return sum(path.stat().st_size for path in source.files_of(file))
-
-
 def require_room(node: Node, size: int) -> None:
     """Check that a node has room for the new data, and that `save_data` keeps the old."""
     folder = node.path(DATA)
@@ -295,12 +300,17 @@ def require_room(node: Node, size: int) -> None:
         )
 
 
-def new_upload(node: Node) -> str:
-    """Return the empty `FOLDER` of a node."""
+@contextmanager
+def upload_folder(node: Node) -> Iterator[str]:
+    """Yield the empty `FOLDER` of a node, and remove it at the end."""
     folder = f"{node.path(DATA)}/{FOLDER}"
     delete_upload(node)
     node.run("mkdir", "-m", "700", folder, sudo=True)
-    return folder
+    try:
+        yield folder
+    finally:
+        with suppress(RedisHaError):  # it must not hide why the node is gone
+            delete_upload(node)
 
 
 def delete_upload(node: Node) -> None:

@@ -3,17 +3,21 @@
 import bz2
 import gzip
 import lzma
+import mmap
+import re
 import shutil
 import tempfile
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from redis_ha import encryption
 from redis_ha.backup import append_only, rdb, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
+from redis_ha.backup.history import shown
 from redis_ha.backup.rdb import BackupFile
 from redis_ha.cluster.redis_replies import MIB
 from redis_ha.errors import Diagnosis, RedisHaError, Unwritable
@@ -32,6 +36,19 @@ COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
 }
 """How to read a file, by its first bytes."""
 UNCHANGED = "nothing was changed"
+APPLY = f"; if the set runs, apply that with `{CMD} up`; then repeat the command"
+"""On new nodes a plain `up` would open an empty set to clients."""
+NEXT_SNAPSHOT = re.compile(rb"\xff.{8}(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
+"""The end of a snapshot with its checksum, and the start of another."""
+NEWER_S = 60
+"""A server that stops writes both kinds of files within this time."""
+SETTINGS_THAT_HELP = {
+    r"module|Unknown command": "load the module with `loadmodule` in `redis.directives`",
+    r"format version": "install a server that reads this format; Valkey tries newer formats with "
+    '`rdb-version-check = "relaxed"` in `redis.directives`',
+    r"more (than \d+ )?databases": "raise `redis.databases`",
+}
+"""By a pattern for the error of a server."""
 
 
 @contextmanager
@@ -52,7 +69,8 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
             encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
         if plain.is_file():
             plain = _unpacked(plain, Path(folder, f"unpacked{suffix}"), path)
-        yield append_only.read(plain) or _snapshot(plain, path)
+        found = append_only.read(plain) or _snapshot(plain, path)
+        yield found if plain == path else replace(found, origin=path)
 
 
 def _start(path: Path) -> bytes:
@@ -85,6 +103,12 @@ def _snapshot(path: Path, given: Path) -> BackupFile:
         )
     if not rdb.is_snapshot(path):
         raise RedisHaError(f"{given} is not complete")
+    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
+        if NEXT_SNAPSHOT.search(content):
+            raise RedisHaError(
+                f"{given} has several snapshots, and a server would load only the first",
+                fix="name one of them; to join data, copy the keys into one Redis first",
+            )
     return BackupFile(path, path.stat().st_size, None)
 
 
@@ -93,25 +117,59 @@ def files_of(source: Source) -> tuple[Path, ...]:
     return source.files if isinstance(source, AppendOnlyFiles) else (source.path,)
 
 
-def upload(environment: Environment, node: Node, source: Source, folder: str, log: Log) -> None:
+def size(source: Source) -> int:
+    """Return the bytes of these files."""
+    return sum(path.stat().st_size for path in files_of(source))
+
+
+def name(source: Source) -> Path:
+    """Return the file or the folder with the data, as the operator knows it."""
+    return source.origin or source.path
+
+
+def notes(source: Source) -> Iterator[str]:
+    """Yield which files were chosen, and a warning if newer ones lie beside them."""
+    written_s = max(path.stat().st_mtime for path in files_of(source))
+    if not source.path.is_dir():
+        yield f"the data are {name(source)}, written {shown(name(source).stat().st_mtime)}"
+        return
+    yield f"the data are the append-only files in {source.path}, written {shown(written_s)}"
+    for snapshot in sorted(source.path.parent.glob("*.rdb")):
+        if (saved_s := snapshot.stat().st_mtime) > written_s + NEWER_S:
+            yield f"warning: {snapshot} is newer, from {shown(saved_s)}; name that file to take it"
+
+
+def upload(
+    environment: Environment, node: Node, source: Source, folder: str, log: Log, config: str = ""
+) -> trial.Counts | None:
     """Copy data to a folder of a node, and load them into a temporary server there.
+
+    Args:
+        config: as for `trial.load_on`.
+
+    Returns:
+        The keys, None if no server could load them.
 
     Raises:
         RedisHaError: the node's Redis cannot load them, or would lose some of their keys.
     """
     files = trial.copy(files_of(source), node, folder, sudo=True)
     manifest = source.manifest if isinstance(source, AppendOnlyFiles) else ""
-    loaded = trial.load_on(node, files, environment.topology.redis.databases, manifest)
-    if loaded.obstacle or (loaded.error and manifest):
+    loaded = trial.load_on(node, files, environment.topology.redis.databases, manifest, config)
+    if loaded.obstacle or (loaded.error and manifest and not _setting_for(loaded.error)):
         _run_checker(node, source, folder)  # it names the position of a damage
-    judge(environment, node, loaded, log)
+    return judge(environment, node, loaded, log)
 
 
-def judge(environment: Environment, node: Node, loaded: trial.Trial, log: Log) -> None:
-    """Log what a temporary server has loaded, or raise the errors of `upload`."""
+def judge(
+    environment: Environment, node: Node, loaded: trial.Trial, log: Log
+) -> trial.Counts | None:
+    """Log what a temporary server has loaded; return and raise as `upload` does."""
     databases = environment.topology.redis.databases
     if loaded.error:
-        raise RedisHaError(f"cannot load the data: {loaded.error}", server=node.name, fix=UNCHANGED)
+        setting = _setting_for(loaded.error)
+        fix = f"{UNCHANGED}: {setting}{APPLY}" if setting else UNCHANGED
+        raise RedisHaError(f"cannot load the data: {loaded.error}", server=node.name, fix=fix)
     if reason := database_refusal(databases, loaded.counts):
         raise RedisHaError(reason, fix=UNCHANGED)
     limits = (loaded.maxmemory, environment.topology.redis.maxmemory_bytes)
@@ -121,23 +179,29 @@ def judge(environment: Environment, node: Node, loaded: trial.Trial, log: Log) -
         log(f"warning: some writes fail and are lost, the first with {printable(failure)}")
     if loaded.obstacle:
         log(f"{node.name}: the data are checked, but not loaded: {printable(loaded.obstacle)}")
-    else:
-        keys, memory = sum(loaded.counts.values()), loaded.used_memory / MIB
-        log(f"{node.name}: a temporary server has loaded {keys:,} keys in {memory:,.1f} MiB")
+        return None
+    keys, memory = sum(loaded.counts.values()), loaded.used_memory / MIB
+    expired = f"; {loaded.expired:,} more have expired, and stay gone" if loaded.expired else ""
+    log(f"{node.name}: a temporary server has loaded {keys:,} keys in {memory:,.1f} MiB{expired}")
+    return loaded.counts
+
+
+def _setting_for(error: str) -> str:
+    return next((fix for text, fix in SETTINGS_THAT_HELP.items() if re.search(text, error)), "")
 
 
 def _too_large(loaded: trial.Trial, limit: int) -> Diagnosis:
-    size = f"{'at least ' if loaded.obstacle else ''}{loaded.used_memory / MIB:,.1f} MiB"
+    used = f"{'at least ' if loaded.obstacle else ''}{loaded.used_memory / MIB:,.1f} MiB"
     return Diagnosis(
-        f"the data take {size} of memory, and `maxmemory` is {limit / MIB:,.1f} MiB",
-        fix=f"{UNCHANGED}: raise `redis.maxmemory`, run `{CMD} up`, and repeat the command",
+        f"the data take {used} of memory, and `maxmemory` is {limit / MIB:,.1f} MiB",
+        fix=f"{UNCHANGED}: raise `redis.maxmemory`{APPLY}",
     )
 
 
 def _run_checker(node: Node, source: Source, folder: str) -> None:
     """Check the files on a node with `redis-check-rdb` or `redis-check-aof`."""
     if isinstance(source, AppendOnlyFiles):
-        append_only.check(source, lambda tool, name: trial.check_on(node, tool, f"{folder}/{name}"))
+        append_only.check(source, lambda tool, file: trial.check_on(node, tool, f"{folder}/{file}"))
     elif not (result := trial.check_on(node, trial.CHECK, f"{folder}/{source.path.name}")).ok:
         reason = last_line(result.stdout + result.stderr)
         raise RedisHaError(f"cannot load the data: {reason}", server=node.name, fix=UNCHANGED)

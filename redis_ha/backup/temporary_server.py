@@ -1,7 +1,7 @@
 """Load data into a temporary server, and print the fields of `trial.Trial` as JSON.
 
-This program also runs on nodes: Python 3.9, standard library only. The server has no port, and is a
-replica without a master, so it neither evicts nor expires keys.
+This program also runs on nodes: Python 3.9, standard library only. The server has no port. It loads
+as a replica without a master, so it neither evicts nor expires keys meanwhile.
 """
 
 from __future__ import annotations
@@ -19,13 +19,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
 DATA_SETTINGS = re.compile(
     r"\s*(databases|maxmemory|loadmodule|rename-command|rdbchecksum|sanitize-dump-payload"
+    r"|rdb-version-check|[\w-]+\.[\w.-]+"  # the settings of modules have a dot
     r"|proto-max-bulk-len|list-compress-depth|hll-\S+|(hash|list|set|zset|stream-node)-max-\S+)\s",
     re.IGNORECASE,
 )
@@ -34,6 +35,12 @@ SOCKET, LOG = "socket", "log"
 OWN_SETTINGS = (
     *("port 0", f"unixsocket {SOCKET}", "replicaof 127.0.0.1 0"),
     *('save ""', "aof-load-truncated no"),
+    *("notify-keyspace-events Ex", "client-output-buffer-limit pubsub 0 0 0"),
+)
+PROMOTION = ("CONFIG SET maxmemory 0", "CONFIG SET appendonly no", "REPLICAOF NO ONE")
+"""After these commands the server removes expired keys. It evicts none, and writes no file."""
+VISIT_KEYS = (
+    "EVAL \"local at = '0' repeat at = redis.call('SCAN', at, 'COUNT', 1000)[1] until at == '0'\" 0"
 )
 STARTED = "Server initialized"
 LOG_WARNING = re.compile(r"^\d+:\w .*? # (?!WARNING|Warning)(.+)", re.MULTILINE)
@@ -46,8 +53,8 @@ REPLY_S, INTERVAL_S = 600, 0.02
 Info = dict[str, str]
 
 
-def parse_options() -> argparse.Namespace:
-    """Return the options of the command line."""
+def parse_options(words: Sequence[str]) -> argparse.Namespace:
+    """Return the options of a command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="+", type=Path, help="a snapshot, or append-only files")
     parser.add_argument("--manifest", help="the lines that name the append-only files")
@@ -56,7 +63,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--config", type=Path, help="the configuration of the real server")
     parser.add_argument("--account", help="USER:GROUP of the server; it gets the files")
     parser.add_argument("--memory", type=float, default=spare_memory(), help="a limit in bytes")
-    return parser.parse_args()
+    return parser.parse_args(words)
 
 
 def spare_memory() -> float:
@@ -87,7 +94,9 @@ def start(options: argparse.Namespace, stack: ExitStack) -> subprocess.Popen[byt
     files = [stack.enter_context(path.open("rb")) for path in options.files]
     lines = [f"databases {options.databases}", *data_settings(options.config), *OWN_SETTINGS]
     server = Path(shutil.which(options.server) or options.server).absolute()
-    os.chdir(stack.enter_context(tempfile.TemporaryDirectory(prefix="redis-ha-try.")))
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="redis-ha-try."))
+    stack.callback(os.chdir, Path.cwd())
+    os.chdir(folder)
     data = Path("appendonlydir" if options.manifest else ".")
     data.mkdir(exist_ok=True)
     for file, path in zip(files, options.files):  # noqa: B905 - Python 3.9
@@ -118,16 +127,28 @@ def hand_over(account: str | None) -> dict[str, Any]:
     return {"user": user, "group": group, "extra_groups": []}
 
 
-def read_info() -> Info:
-    """Return INFO of the server, empty if it does not answer."""
+def read_info(*commands: str) -> Info:
+    """Return INFO of the server, empty if it does not answer.
+
+    Args:
+        commands: come first. Each has a reply of one line.
+    """
     with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(REPLY_S)
         connection.connect(SOCKET)
-        connection.sendall(b"INFO\r\n")
+        connection.sendall("".join(f"{line}\r\n" for line in (*commands, "INFO")).encode())
         with connection.makefile("rb") as stream:
+            for _ in commands:
+                stream.readline()
             text = stream.read(int(stream.readline()[1:])).decode(errors="replace")
         return dict(re.findall(r"^(\w+):(.*)\r$", text, re.MULTILINE))
     return {}
+
+
+def count_keys(info: Info) -> dict[str, int]:
+    """Return the number of keys in each database."""
+    databases = (name for name in info if re.fullmatch(r"db\d+", name))
+    return {name[2:]: int(re.findall(r"\d+", info[name])[0]) for name in databases}
 
 
 def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
@@ -143,9 +164,7 @@ def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
         return {"error": "they use more databases than the server has"}
     sizes = {name: info.get(name, 0) for name in ("used_memory", "maxmemory")}
     if info.get("loading") == "0" and int(sizes["used_memory"]) <= memory:
-        databases = (name for name in info if re.fullmatch(r"db\d+", name))
-        counts = {name[2:]: re.findall(r"\d+", info[name])[0] for name in databases}
-        return {**sizes, "counts": counts, "failures": FAILED_COMMAND.findall(log)[:1]}
+        return {**sizes, "counts": count_keys(info), "failures": FAILED_COMMAND.findall(log)[:1]}
     if server.returncode in (None, -signal.SIGKILL):
         return {**sizes, "obstacle": "the machine has too little free memory"}
     if warning := LOG_WARNING.search(log.partition(STARTED)[2]):
@@ -153,16 +172,39 @@ def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
     return {"obstacle": f"the server does not start: {log.strip()[-200:]}"}
 
 
+def load(options: argparse.Namespace, stack: ExitStack) -> dict[str, Any]:
+    """Start the server, and return what it makes of the data. It ends with the stack."""
+    server = stack.enter_context(start(options, stack))
+    stack.callback(server.kill)
+    return watch(server, options.memory)
+
+
+def without_expired(counts: dict[str, int]) -> dict[str, Any]:
+    """Let the server remove its expired keys; return the fields that this changes."""
+    visits = (command for database in counts for command in (f"SELECT {database}", VISIT_KEYS))
+    if not (info := read_info(*PROMOTION, *visits)):
+        return {}
+    living = {**dict.fromkeys(counts, 0), **count_keys(info)}
+    expired = sum(counts.values()) - sum(living.values())
+    return {"counts": living, "expired": expired, "used_memory": info["used_memory"]}
+
+
+def die_first() -> None:
+    """Let a kernel without memory kill this process and its server, and not the real one."""
+    with suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text("1000")
+
+
 def main() -> None:
     """Print the result, and leave no server and no folder."""
-    options = parse_options()
+    options = parse_options(sys.argv[1:])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with suppress(OSError):  # without memory the kernel kills this server, and not the real one
-        Path("/proc/self/oom_score_adj").write_text("1000")
+    die_first()
     with ExitStack() as stack:
-        server = stack.enter_context(start(options, stack))
-        stack.callback(server.kill)
-        json.dump(watch(server, options.memory), sys.stdout)
+        result = load(options, stack)
+        if "counts" in result:
+            result.update(without_expired(result["counts"]))
+        json.dump(result, sys.stdout)
 
 
 if __name__ == "__main__":

@@ -1,9 +1,10 @@
 """Judge data by loading them into a temporary server, on this machine or on a node."""
 
+import json
 import shlex
 import shutil
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -11,16 +12,20 @@ from pathlib import Path
 
 from pydantic import TypeAdapter
 
-from redis_ha import proc
+from redis_ha import interrupt, proc
+from redis_ha.concurrency import for_each
 from redis_ha.errors import ProviderError, RedisHaError
 from redis_ha.nodes import TRANSFER_S, Node
-from redis_ha.proc import Result
+from redis_ha.proc import OnLine, Result
 from redis_ha.providers.local import find_tool, locate_server
 from redis_ha.roles.redis import ACCOUNT
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import last_line
 
 PROGRAM = Path(__file__).with_name("temporary_server.py")
+PACKAGE = PROGRAM.parent
+NODE_MODULES = ("clock.py", "history_files.py", PROGRAM.name, "merge/*.py")
+"""The files of this package that run on nodes."""
 CHECK = "redis-check-rdb"
 NODE_PYTHON = "/usr/bin/python3"
 Counts = dict[int, int]
@@ -34,6 +39,7 @@ class Trial:
     Args:
         error: why it refuses them.
         obstacle: why it could not try, or not to the end. This says nothing about the data.
+        counts, expired: the keys whose time to live has not ended, and the number of the others.
         failures: the first command of append-only files that has failed, with its error.
         used_memory: the bytes that it has taken so far.
         maxmemory: the limit in the configuration of the node, 0 for none.
@@ -42,6 +48,7 @@ class Trial:
     error: str = ""
     obstacle: str = ""
     counts: Counts = field(default_factory=dict)
+    expired: int = 0
     used_memory: int = 0
     maxmemory: int = 0
     failures: tuple[str, ...] = ()
@@ -52,36 +59,68 @@ def load_here(snapshot: Path, databases: int) -> Trial:
     try:
         options = (f"--server={locate_server()}", f"--databases={databases}", "--", str(snapshot))
     except ProviderError:
-        return Trial(obstacle="this machine has no redis-server")
+        return Trial(obstacle="this machine has no redis-server; install it to check backups")
     command = (sys.executable, "-I", str(PROGRAM), *options)
     return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S))
 
 
-def load_on(node: Node, files: Sequence[str], databases: int, manifest: str = "") -> Trial:
+def load_on(
+    node: Node, files: Sequence[str], databases: int, manifest: str = "", config: str = ""
+) -> Trial:
     """Load files of a node with the program and the settings of its Redis.
 
     Args:
         databases: their number, if the node has lost its configuration.
         manifest: the lines that name append-only files; empty for a snapshot.
+        config: a file of the node with other settings.
     """
+    options = (*server_options(node, databases, config), f"--manifest={manifest}")
+    with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
+        return _read(_run_python(node, f"{folder}/{PROGRAM.name}", *options, *files))
+
+
+def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
+    """Return the options of `temporary_server` for a server like that of a node."""
     adopted = node.servers.adopted
     account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
-    options = (
+    return (
         f"--server={_server_of(node)}",
-        f"--config={node.path(node.processes.named(REDIS).config)}",
+        f"--config={config or node.path(node.processes.named(REDIS).config)}",
         f"--databases={databases}",
-        f"--manifest={manifest}",
         f"--account={account if node.is_machine else ''}",
     )
-    return _read(run_program(node, PROGRAM, *options, *files))
 
 
-def run_program(node: Node, program: Path, *words: str) -> Result:
-    """Run a Python file of this package as root on a node, whatever its exit status."""
+def run_module(
+    node: Node, module: str, request: Mapping[str, object], on_line: OnLine | None = None
+) -> Result:
+    """Call `main` of one of the `NODE_MODULES` as root on a node. Ctrl-C ends it there too.
+
+    Args:
+        request: its argument. It travels in a private file, so it may have passwords.
+    """
+    sources = (path for pattern in NODE_MODULES for path in PACKAGE.glob(pattern))
+    files = {f"redis_ha/backup/{path.relative_to(PACKAGE)}": path.read_bytes() for path in sources}
+    files |= {
+        "redis_ha/__init__.py": b"",
+        "redis_ha/backup/__init__.py": b"",
+        "__main__.py": (PACKAGE / "on_node.py").read_bytes(),
+        "request.json": json.dumps(request).encode(),
+    }
+
+    def run(_: Node) -> Result:
+        with interrupt.resumable():
+            return _run_python(node, "-B", folder, module, on_line=on_line)
+
+    with node.upload(files) as folder:
+        return for_each([node], run)[node.name]
+
+
+def _run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result:
     python = NODE_PYTHON if node.is_machine else sys.executable
-    with node.upload({program.name: program.read_bytes()}) as folder:
-        command = (python, "-I", f"{folder}/{program.name}", *words)
-        return node.run(*command, sudo=True, check=False, timeout_s=TRANSFER_S)
+    return node.run(
+        python, "-I", *words, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
+    )
 
 
 def _server_of(node: Node) -> str:

@@ -1,187 +1,241 @@
-"""Restore data that a node builds from its history. They do not leave the nodes."""
+"""Undo deletions while clients write. The package `merge` does the work on a node."""
 
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
-from functools import partial
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
 
-from redis_ha.backup import history, restore, source, trial
-from redis_ha.backup.history import Chain, shown
-from redis_ha.backup.history_files import BASE, COMMANDS
+from pydantic import TypeAdapter
+
+from redis_ha.backup import history, restore, trial
+from redis_ha.backup.history import Chain, Deletion, shown
+from redis_ha.backup.merge.master import Access
+from redis_ha.backup.merge.rules import Outcome
+from redis_ha.backup.plan import Done, Group, Plan, count_keys
 from redis_ha.backup.source import UNCHANGED
 from redis_ha.backup.trial import Counts
-from redis_ha.cluster import query
-from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.cluster import health, query
+from redis_ha.cluster.redis_replies import MIB
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import data, plan
-from redis_ha.provision.capacity import databases_in_use
-from redis_ha.provision.scripts import OnStep, ScriptRun
-from redis_ha.text import printable
-from redis_ha.wait import poll
+from redis_ha.provision.scripts import OnStep
+from redis_ha.text import last_line, printable, shorten
 
-MANIFEST = f"file {BASE} seq 1 type b\nfile {COMMANDS} seq 1 type i\n"
-CATCH_UP_S = 30.0
-BUSY = ("aof_buffer_length", "aof_rewrite_in_progress", "aof_rewrite_scheduled", "loading")
-"""With one of these fields of INFO, the append-only files may lack writes."""
+CONFLICTS = "/var/lib/redis-ha/conflicts"
+"""The folder on a node with the old values of conflicts."""
+MEANINGS = {
+    Outcome.BACK: "not written: comes back",
+    Outcome.MERGED: "added to or taken from: is merged",
+    Outcome.REPLACED: "replaced or deleted: stays as it is",
+    Outcome.EXPIRED: "the old value has expired: stays as it is",
+    Outcome.CONFLICT: "in conflict: stays as it is",
+    Outcome.EARLIER: "done by an earlier run",
+}
+WARNINGS = (
+    "the history lacks a DEL that found nothing, so sessions and cache entries that were ended "
+    "since the deletion come back; flush the caches afterwards, and end such sessions again",
+    "an application whose counter began anew may have used an id again",
+)
+CONTINUE = "repeat the command: it continues, and adds nothing twice"
+
+
+@dataclass(frozen=True)
+class Report:
+    """What a run on the node has found or done.
+
+    Args:
+        examples: the database and the name of some keys.
+        created: the keys that a database would gain.
+        needed_bytes, free_bytes: the memory of the old keys, and what the master has left.
+        error, is_full: why it has stopped early.
+    """
+
+    counts: Mapping[Outcome, int] = field(default_factory=dict)
+    examples: Mapping[Outcome, Sequence[tuple[int, str]]] = field(default_factory=dict)
+    created: Counts = field(default_factory=dict)
+    needed_bytes: int = 0
+    free_bytes: int = 0
+    error: str = ""
+    is_full: bool = False
+
+    def count(self, *outcomes: Outcome) -> int:
+        return sum(self.counts.get(outcome, 0) for outcome in outcomes)
+
+    def names(self, outcome: Outcome) -> list[str]:
+        """Return the examples of a result, with their databases if there are several."""
+        databases = {database for keys in self.examples.values() for database, _ in keys}
+        return [
+            printable(shorten(name)) + (f" (database {database})" if len(databases) > 1 else "")
+            for database, name in self.examples.get(outcome, ())
+        ]
+
+    @property
+    def groups(self) -> list[Group]:
+        return [
+            Group(meaning, self.count(outcome), self.names(outcome)[:3])
+            for outcome, meaning in MEANINGS.items()
+            if outcome is not Outcome.EARLIER or self.count(outcome)
+        ]
 
 
 @dataclass(frozen=True)
 class Undo:
-    """The data to build.
+    """Deletions, and the chain that has all writes since then."""
 
-    Args:
-        action, words: what `history_files` does with the chain.
-        description: ends the phrase "the data".
-    """
-
+    environment: Environment
+    deletions: Sequence[Deletion]
     chain: Chain
-    action: str
-    words: tuple[str, ...]
-    description: str
+    master: Node
 
+    @property
+    def node(self) -> Node:
+        return self.environment.node(self.chain.node)
 
-def until(environment: Environment, at_s: float) -> Undo:
-    """Find the data of a time.
+    def __str__(self) -> str:
+        first, *others = self.deletions
+        return f"the {first}" + (f" and {len(others)} more" if others else "")
 
-    Raises:
-        RedisHaError: the time is outside the history.
-    """
-    chains = history.read(environment)
-    if not (fitting := [chain for chain in chains if chain.since_s <= at_s <= chain.end_s]):
-        raise RedisHaError(f"no node has the data of {shown(at_s)}: {history.reach(chains)}")
-    return Undo(_best(environment, fitting), "until", (str(at_s),), f"of {shown(at_s)}")
+    def run(self, log: Log, conflicts: str = "") -> Report:
+        """Return the report of the node.
 
+        Args:
+            conflicts: the file for the old values of conflicts. Without it nothing is written.
+        """
 
-def without(environment: Environment, ids: Sequence[str]) -> Undo:
-    """Find the present data as they would be without some deletions.
+        def on_line(line: str) -> None:
+            if line.startswith("note "):
+                log(line.removeprefix("note "))
 
-    Raises:
-        RedisHaError: an id is unknown, or no node has all writes since then.
-    """
-    chains, wanted = history.read(environment, lists=True), {*ids}
-    found = [deletion for deletion in history.deletions(chains) if deletion.id in wanted]
-    if unknown := wanted - {deletion.id for deletion in found}:
-        raise RedisHaError(
-            f"the history has no `{printable(min(unknown))}`", fix=f"`{CMD} history` lists the ids"
+        with restore.upload_folder(self.node) as folder:
+            request = {
+                **history.paths_on(self.environment, self.node),
+                "chain": self.chain.name,
+                "ids": [deletion.id for deletion in self.deletions],
+                "folder": folder,
+                "server": trial.server_options(
+                    self.node, self.environment.topology.redis.databases
+                ),
+                "master": _access(self.environment, self.master)._asdict(),
+                "conflicts": conflicts,
+            }
+            result = trial.run_module(self.node, "merge.main", request, on_line)
+        if not result.ok:
+            return Report(error=last_line(result.stderr) or "it was killed")
+        return TypeAdapter(Report).validate_json(last_line(result.stdout))
+
+    def apply(self, _: OnStep, log: Log) -> Done:
+        """Copy the old keys to the master.
+
+        Raises:
+            CheckFailed: it has stopped early; the next run continues.
+        """
+        file = f"{self.deletions[0].id}-{time.strftime('%Y%m%d-%H%M%S')}.aof"
+        path = self.node.path(f"{CONFLICTS}/{file}")
+        report = self.run(log, path)
+        stopped = f"the undo has stopped after {report.count(*Outcome):,} keys"
+        if report.is_full:
+            raise CheckFailed(
+                f"{stopped}, because more would not fit into `maxmemory`",
+                fix=f"raise `redis.maxmemory`, run `{CMD} up`, and {CONTINUE}",
+            )
+        if report.error:
+            raise CheckFailed(f"{stopped}: {report.error}", fix=CONTINUE)
+        back, merged = report.count(Outcome.BACK), report.count(Outcome.MERGED)
+        verdict = (
+            f"{self.environment.topology.name} has the data without {self}: {back:,} keys are "
+            f"back, and {merged:,} are merged"
         )
-    current = (chain for chain in chains if chain.is_current)
-    if not (fitting := [one for one in current if wanted <= {each.id for each in one.deletions}]):
-        raise RedisHaError(
-            f"no node has all writes since the {found[0]}: each has got other data since then",
-            fix=f"`{CMD} restore --until '{shown(found[0].at_s)}'` drops the later writes",
-        )
-    chain = _best(environment, fitting)
-    first = min(deletion.file for deletion in chain.deletions if deletion.id in wanted)
-    description = f"without the {' and the '.join(map(str, found))}"
-    return Undo(chain, "without", (first, *sorted(wanted)), description)
-
-
-def _best(environment: Environment, chains: Sequence[Chain]) -> Chain:
-    """Return the chain to build from. Its node becomes master."""
-    master = query.read_snapshot(environment).master
-
-    def rank(chain: Chain) -> tuple[bool, bool, bool, float]:
-        is_eligible = bool(environment.node(chain.node).spec.priority)
-        return chain.is_current, chain.node == master, is_eligible, chain.until_s
-
-    return max(chains, key=rank)
-
-
-def planned_steps(undo: Undo) -> list[str]:
-    """Return what `apply` will do, one sentence for each step."""
-    return [
-        "refuse all writes",
-        f"build the data {undo.description} on {undo.chain.node}",
-        *restore.replacing_steps(undo.chain.node, "these data"),
-    ]
-
-
-def preview(environment: Environment, undo: Undo, log: Log) -> tuple[Counts, Counts | None]:
-    """Return the keys now and afterwards; the latter are None if no server can load them."""
-    node = environment.node(undo.chain.node)
-    try:
-        after = _build(environment, undo, log)
-    finally:
-        restore.delete_upload(node)
-    with redis_client(environment, node) as client:
-        return databases_in_use(client.info("keyspace")), after
-
-
-def apply(environment: Environment, undo: Undo, on_step: OnStep, log: Log) -> Snapshot:
-    """Refuse writes, build the data, and start all nodes with them. It fails as `restore` does."""
-    node = environment.node(undo.chain.node)
-    run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=node.name)
-    with ExitStack() as stack:
-        for server in environment.redis_nodes:  # a failover may make any of them master
-            stack.enter_context(restore.refusing_writes(environment, server))
-        stack.callback(restore.delete_upload, node)
-        with _at_the_end(environment, undo):
-            _build(environment, undo, log)
-        load = partial(data.load_append_only, run, node, restore.FOLDER, MANIFEST)
-        return restore.replace_data(run, node, load)
-
-
-def _build(environment: Environment, undo: Undo, log: Log) -> Counts | None:
-    """Write the data to the node's folder for uploads, and load them into a temporary server."""
-    node = environment.node(undo.chain.node)
-    folder = restore.new_upload(node)
-    chain = f"{history.folder_on(node)}/{undo.chain.name}"
-    size = int(history.run_on(node, undo.action, chain, folder, *undo.words))
-    for server in environment.redis_nodes:
-        restore.require_room(server, size)
-    files = [f"{folder}/{name}" for name in (BASE, COMMANDS)]
-    loaded = trial.load_on(node, files, environment.topology.redis.databases, MANIFEST)
-    source.judge(environment, node, loaded, log)
-    return None if loaded.obstacle else loaded.counts
+        notes = [*_conflicts(report, f"{path} on {self.node.name}")]
+        return Done(verdict, query.read_snapshot(self.environment), notes)
 
 
 @contextmanager
-def _at_the_end(environment: Environment, undo: Undo) -> Iterator[None]:
-    """Check that the chain has all confirmed writes, before the block and after it.
+def planned(environment: Environment, ids: Sequence[str], log: Log) -> Iterator[Plan]:
+    """Find out what an undo does with each deleted key.
 
     Raises:
-        CheckFailed: it may lack some.
+        RedisHaError: an id is unknown, or no node has all writes since then.
+        CheckFailed: the set has no master.
     """
-    if undo.action == "until":
-        yield
-        return
-    node, before = environment.node(undo.chain.node), query.read_snapshot(environment)
-    master = next((server for server in before.nodes if server.name == before.master), None)
-    if not master or not restore.all_follow(before, environment.node(master.name)):
-        raise CheckFailed(
-            "not all servers follow one master, so one of them may have newer writes",
-            fix=f"{UNCHANGED}: run `{CMD} up`, and repeat the command",
-        )
-    if not poll(partial(_has_all, environment, node, undo.chain, master), timeout_s=CATCH_UP_S):
-        raise CheckFailed("its history lacks the last writes", node=node.name, fix=UNCHANGED)
-    yield
-    if _processes(query.read_snapshot(environment)) != _processes(before):
-        raise CheckFailed(
-            "a server has restarted or changed its role, and may have accepted writes",
-            fix=f"{UNCHANGED}: repeat the command",
-        )
-
-
-def _has_all(environment: Environment, node: Node, chain: Chain, master: RedisState) -> bool:
-    """Say whether a chain has the writes that a master had."""
-    with redis_client(environment, node) as client:
-        info = client.info()
-    has_writes = (
-        info["master_replid"] == master.info["master_replid"]
-        and info["master_repl_offset"] >= master.info["master_repl_offset"]
+    chains = history.read(environment)
+    deletions = _find(chains, {*ids})
+    master = environment.node(health.require_master(query.read_snapshot(environment)))
+    undo = Undo(environment, deletions, _chain(chains, deletions, master), master)
+    report = undo.run(log)
+    if report.error:
+        raise RedisHaError(report.error, node=undo.node.name, fix=UNCHANGED)
+    now = count_keys(environment, master) or {}
+    numbers = {*now, *report.created}
+    afterwards = {number: now.get(number, 0) + report.created.get(number, 0) for number in numbers}
+    steps = (
+        f"load the data from before {undo} into a temporary server on {undo.node.name}",
+        f"copy the deleted keys to the master {master.name}; no server stops, and clients go on",
     )
-    if not has_writes or not info["aof_enabled"] or any(map(info.get, BUSY)):
-        return False
-    return any(c.name == chain.name and c.is_current for c in history.read_on(environment, node))
+    warnings = [*WARNINGS, *_warnings(environment, report)]
+    question = f"this adds the deleted keys to the data of {environment.topology.name}"
+    yield Plan(question, steps, undo.apply, now, afterwards, warnings, report.groups)
 
 
-def _processes(snapshot: Snapshot) -> list[tuple[object, ...]]:
-    return [
-        (server.role, server.info.get("run_id"), server.settings.get(restore.MIN_REPLICAS))
-        for server in snapshot.nodes
-    ]
+def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
+    found = [deletion for deletion in history.deletions(chains) if deletion.id in ids]
+    if unknown := ids - {deletion.id for deletion in found}:
+        raise RedisHaError(
+            f"the history has no `{printable(min(unknown))}`", fix=f"`{CMD} history` lists the ids"
+        )
+    if unmarked := [deletion for deletion in found if not deletion.is_marked]:
+        raise RedisHaError(
+            f"the master's guard has not marked the {unmarked[0]} yet, so its id will change",
+            fix=f"`{CMD} up` starts a stopped guard, and `{CMD} history` then lists the new id",
+        )
+    return found
+
+
+def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node) -> Chain:
+    """Return a chain with all writes since the deletions. That of the master has them first."""
+    ids, first = {deletion.id for deletion in deletions}, deletions[0]
+    current = (chain for chain in chains if chain.is_current)
+    if not (fitting := [one for one in current if ids <= {each.id for each in one.deletions}]):
+        until = "TIME" if first.is_uncertain else f"'{shown(first.at_s)}'"
+        raise RedisHaError(
+            f"no node has all writes since the {first}: each has got other data since then",
+            fix=f"`{CMD} restore --until {until}` drops the later writes",
+        )
+    return max(fitting, key=lambda chain: chain.node == master.name)
+
+
+def _access(environment: Environment, master: Node) -> Access:
+    options: Mapping[str, Any] = environment.client_options("redis")
+    if options.get("may_be_plain"):
+        raise RedisHaError("a change of TLS is not finished", fix=f"`{CMD} up` ends it")
+    logins = [(options.get("user"), options["password"])]
+    logins += [(other.user, other.password) for other in options.get("others", ())]
+    return Access(
+        master.address,
+        environment.redis_port(master),
+        [(user or "default", password) for user, password in logins],
+        environment.tls.trusted if options.get("tls") else "",
+        environment.topology.redis.min_replicas_to_write,
+    )
+
+
+def _warnings(environment: Environment, report: Report) -> Iterator[str]:
+    if report.needed_bytes > report.free_bytes:
+        needed, free = report.needed_bytes / MIB, max(0, report.free_bytes) / MIB
+        yield (
+            f"the keys take about {needed:,.1f} MiB, and the master has {free:,.1f} MiB left; the "
+            "undo stops before Redis evicts a key, so raise `redis.maxmemory` first"
+        )
+    if not history.is_kept(environment):
+        yield f"{history.OFF}; after a rewrite, an interrupted undo cannot continue"
+
+
+def _conflicts(report: Report, place: str) -> Iterator[str]:
+    if count := report.count(Outcome.CONFLICT):
+        names = report.names(Outcome.CONFLICT)
+        more = f", and {count - len(names):,} more" if count > len(names) else ""
+        yield f"{count:,} keys are in conflict, and stay as they are: {', '.join(names)}{more}"
+        yield f"their old values are in {place}; `redis-cli --pipe` loads it into a spare Redis"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,7 +15,18 @@ from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from redis_ha.backup.history import Chain
+    from redis_ha.backup.plan import Plan
     from redis_ha.nodes.environment import Environment
+
+KEY_OPTIONS = {
+    "key": Option(
+        "the file with the private key of an encrypted backup", default="none", value="FILE"
+    ),
+    "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
+}
 
 
 @server_task(
@@ -62,14 +73,11 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
             value="TIME",
         ),
         "without": Option(
-            "instead of a file, all writes but these deletions of `history`, with commas between",
+            "instead of a file, undo these deletions of `history`, with commas between",
             default="none",
             value="ID",
         ),
-        "key": Option(
-            "the file with the private key of an encrypted backup", default="none", value="FILE"
-        ),
-        "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
+        **KEY_OPTIONS,
         "check": "load the data into a temporary server and show the steps, without changes",
         "yes": "do not ask for confirmation",
         "confirm": CONFIRM,
@@ -90,56 +98,60 @@ def restore(
 ) -> None:
     """Replace all data by a backup, or undo a mistake.
 
-    The present data stay on the nodes, with the date in their names.
-    They come back if the set does not come up.
+    It shows what it will do, and asks. With --yes or --confirm it never asks.
+    Replaced data stay on the nodes, and come back if the set does not come up.
+    With --without no server stops: the deleted keys join the present ones.
     """
-    from redis_ha.backup import restore as restore_module
-    from redis_ha.backup.source import opened
+    from redis_ha.backup.request import Request
     from redis_ha.encryption import Key
 
-    if sum(map(bool, (file, until, without))) > 1:
-        raise RedisHaError("name only one of a file, `--until` and `--without`")
-    if not (file or until or without):
-        raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
-    name = environment.topology.name
-    is_confirmed = check or _is_confirmed(environment, confirm, yes=yes)
-    environment.require_up()
-    if not file:
-        _undo(environment, until, without, check=check, is_confirmed=is_confirmed)
-        return
-    with opened(Path(file).expanduser(), Key(key, key_command)) as source:
-        for number, step in enumerate(restore_module.planned_steps(environment, source), 1):
-            note(f"{number}. {step}")
+    request = Request(file, until, without, Key(key, key_command))
+    is_confirmed = not check and _is_confirmed(environment, confirm, yes=yes)
+    is_check = check or (_is_production(environment) and not is_confirmed)
+    with ExitStack() as stack:
+        with output.spinner("loading the data into a temporary server"):
+            plan = stack.enter_context(request.planned(environment, note, is_check=is_check))
+        _show_plan(plan)
         if check:
-            restore_module.check(environment, source, note)
             return
-        if not output.confirm(yes=is_confirmed)(f"this replaces all data of {name}"):
-            raise RedisHaError(f"nothing was changed; `{CMD} restore {file} --yes` does not ask")
-        with environment.changing(), output.Steps() as steps:
-            snapshot = restore_module.restore(environment, source, steps.add, progress)
-    verdict(f"{name} has the data of {file}", good=True)
-    status.show_cluster(snapshot)
+        if not is_confirmed:
+            _ask(environment, plan.question)
+        with output.Steps() as steps:
+            done = plan.apply(steps.add, progress)
+    verdict(done.verdict, good=True)
+    for line in done.notes:
+        say(line)
+    status.show_cluster(done.snapshot)
 
 
 @environment_task(TaskGroup.RECOVER, help={"json": "print the periods and the deletions as JSON"})
 def history(environment: Environment, json: bool = False) -> None:
     """List flushes and large deletions that can be undone.
 
-    The nodes keep their writes for `backup.history_hours`.
-    A large deletion is one command with 99 keys or more.
+    The nodes keep their writes for `backup.history_hours`, or else until Redis
+    rewrites its files. A large deletion is one command with 99 keys or more.
     """
     from redis_ha.backup import history as kept
     from redis_ha.cluster import living
 
     environment = living.without_dead_nodes(environment, note)
     with output.spinner("reading the history"):
-        chains = kept.read(environment, lists=True)
-    deletions, continued = kept.deletions(chains), kept.continued(chains)
+        chains = kept.read(environment)
+    if not kept.is_kept(environment):
+        note(kept.OFF)
     if json:
-        records = [{**one.as_json(), "without": one.id in continued} for one in deletions]
-        print_json({"history": kept.reach_as_json(chains), "deletions": records})
-        return
+        print_json(kept.as_json(chains))
+    else:
+        _show_history(chains)
+
+
+def _show_history(chains: Sequence[Chain]) -> None:
+    from redis_ha.backup import history as kept
+
+    deletions, continued = kept.deletions(chains), kept.continued(chains)
     say(f"{kept.reach(chains)}{'' if deletions else ', and has no flush and no large deletion'}")
+    for period in kept.uncertain(chains):
+        say(f"{kept.doubt(period)}; `--until` refuses them")
     rows = [(*one.row, "--without" if one.id in continued else "--until") for one in deletions]
     if rows:
         columns = ("=id", "=time", "command", ">database", ">keys", "=undo")
@@ -147,53 +159,47 @@ def history(environment: Environment, json: bool = False) -> None:
         say(f"`{CMD} restore --without ID` keeps the later writes, and `--until TIME` drops them")
 
 
-def _undo(
-    environment: Environment, until: str, without: str, *, check: bool, is_confirmed: bool
-) -> None:
-    """Show the keys of the data from the history, and restore them."""
-    from redis_ha.backup import undo
-    from redis_ha.backup.history import parse_time
+def _show_plan(plan: Plan) -> None:
+    if plan.groups:
+        rows = ((group.meaning, group.count, ", ".join(group.examples)) for group in plan.groups)
+        output.show(output.table("", ("the key since the deletion", ">keys", "examples"), rows))
+    output.show(output.table("", (">database", ">keys now", ">keys afterwards"), plan.databases))
+    for number, step in enumerate(plan.steps, 1):
+        note(f"{number}. {step}")
+    for warning in plan.warnings:
+        note(f"warning: {warning}")
 
-    name = environment.topology.name
-    with environment.changing():
-        with output.spinner("building the data from the history"):
-            if until:
-                wanted = undo.until(environment, parse_time(until, datetime.now().astimezone()))
-            else:
-                wanted = undo.without(environment, [word.strip() for word in without.split(",")])
-            before, after = undo.preview(environment, wanted, note)
-        rows = (
-            (number, before.get(number, 0), None if after is None else after.get(number, 0))
-            for number in sorted({*before, *(after or ())})
-        )
-        output.show(output.table("", (">database", ">keys now", ">keys afterwards"), rows))
-        for number, step in enumerate(undo.planned_steps(wanted), 1):
-            note(f"{number}. {step}")
-        if check:
-            return
-        if not output.confirm(yes=is_confirmed)(f"this replaces all data of {name}"):
-            raise RedisHaError("nothing was changed; with `--yes` the command does not ask")
-        with output.Steps() as steps:
-            snapshot = undo.apply(environment, wanted, steps.add, progress)
-    verdict(f"{name} has the data {wanted.description}", good=True)
-    status.show_cluster(snapshot)
+
+def _is_production(environment: Environment) -> bool:
+    from redis_ha.providers import ExistingMachines
+
+    return isinstance(environment.provider, ExistingMachines)
 
 
 def _is_confirmed(environment: Environment, confirm: str, *, yes: bool) -> bool:
-    """Say whether `restore` needs no question. On existing machines it never asks.
+    """Say whether the options confirm a `restore`.
 
     Raises:
-        RedisHaError: it is not allowed on them, or not confirmed.
+        RedisHaError: `--confirm` is not allowed on these machines, or has another name.
     """
-    from redis_ha.providers import ExistingMachines
-
-    if not isinstance(environment.provider, ExistingMachines):
+    if not _is_production(environment):
         return yes
-    if yes and not confirm:
+    if confirm:
+        require_permission(environment, "restore", confirm)
+    elif yes:
         note(
             "warning: `--yes` replaces the data of production servers without a permission; add "
             f"`restore` to `hosts.allow`, and use `--confirm {environment.topology.name}`"
         )
-    else:
-        require_permission(environment, "restore", confirm)
-    return True
+    return yes or bool(confirm)
+
+
+def _ask(environment: Environment, question: str) -> None:
+    """Ask for the confirmation. Production servers take none but the option.
+
+    Raises:
+        RedisHaError: it is not given; the message names the way on.
+    """
+    require_permission(environment, "restore", "")
+    if not output.confirm(yes=False)(question):
+        raise RedisHaError("nothing was changed; with `--yes` the command does not ask")

@@ -6,10 +6,12 @@ import os
 import shutil
 import sys
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import proc, roles
 from redis_ha.cli import connect, options, output, parser, status
+from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
 from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
@@ -75,6 +77,12 @@ def init(production: bool = False) -> None:
             "the newest",
             "NODE",
         ),
+        "from_": Option(
+            "on new nodes: start with these data, any file or folder that `restore` takes",
+            default="no data",
+            value="BACKUP",
+        ),
+        **KEY_OPTIONS,
     },
 )
 def up(
@@ -87,12 +95,17 @@ def up(
     in_place: bool = False,
     evict: bool = False,
     verbose: bool = False,
+    from_: str = "",
+    key: str = "",
+    key_command: str = "",
 ) -> None:
     """Start the nodes, and apply the inventory.
 
     Safe to repeat: it changes only what differs from the inventory.
+    With --from, clients get no answer until the set has the data.
     """
     from redis_ha.cluster import guards, peers
+    from redis_ha.encryption import Key
     from redis_ha.operations import lifecycle
 
     steps = output.Steps()
@@ -101,6 +114,7 @@ def up(
         steps.add,
         progress,
         data_from=environment.node(data_from).name if data_from else None,
+        backup=(Path(from_).expanduser(), Key(key, key_command)) if from_ else None,
         in_place=in_place,
         may_evict=evict,
         confirm=output.confirm(yes=yes),

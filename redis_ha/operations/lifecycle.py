@@ -3,19 +3,22 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
+from pathlib import Path
 
 from redis_ha import recover, roles, state
+from redis_ha.backup import new_set, source
 from redis_ha.cluster import handover, persist, processes
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CheckFailed
+from redis_ha.encryption import Key
+from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
 from redis_ha.provision import apply, inventory_changes, machines, replacement
-from redis_ha.provision.plan import Confirm, never_confirm
-from redis_ha.provision.scripts import OnStep
+from redis_ha.provision.plan import Confirm, never_confirm, required_roles
+from redis_ha.provision.scripts import OnStep, ScriptRun
 
 Display = AbstractContextManager[object]
 """Shows that work is in progress. It starts after the logins, which may ask for passwords."""
@@ -63,6 +66,7 @@ def up(
     log: Log = no_log,
     *,
     data_from: str | None = None,
+    backup: tuple[Path, Key] | None = None,
     in_place: bool = False,
     may_evict: bool = False,
     confirm: Confirm = never_confirm,
@@ -74,25 +78,35 @@ def up(
 
     Args:
         data_from, in_place, may_evict, confirm, confirm_tls: as in `apply.provision`.
+        backup: the data for new nodes, and the key if they are encrypted.
         only_required: leave out the optional roles. A change of users or TLS needs them to end.
 
     Raises:
         RedisHaError: the cluster is not up; `apply.provision` lists the reasons.
     """
+    if backup and data_from:
+        raise RedisHaError("name only one of `--from` and `--data-from`")
     inventory_changes.confirm_new_environment(environment, confirm)
     if isinstance(environment.provider, ExistingMachines):
         environment.provider.log_in()
     if not only_required:
         _require_sources(environment)
-    with environment.changing(), display:
+    opened = source.opened(*backup) if backup else nullcontext()
+    with opened as file, environment.changing(), display:
         unusable = _check_machines(environment, on_step, log)
+        if file:
+            new_set.require_new(environment, file)
         removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
         environment = handover.as_on_nodes(environment)
+        if file:
+            data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
         snapshot = apply.provision_required(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )
         snapshot = replacement.finish(environment, removal, snapshot, log)
+        if file:
+            new_set.finish(environment)
         environment.journal.forget()
         inventory_changes.save_applied(environment)
         if only_required:

@@ -1,0 +1,226 @@
+"""What clients have done to keys since a deletion, by the commands in the history.
+
+These are the commands as Redis records them: BLMOVE is LMOVE there, and GETDEL is DEL.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable
+
+from .protocol import Words
+
+REPLACED, UNKNOWN = b"replaced", b"unknown"
+"""The kinds of changes besides the names of types."""
+NUMBER = re.compile(rb"-?\d+(\.\d+)?")
+ZADD_OPTIONS = frozenset({b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"})
+
+
+class Change:
+    """The writes to one key. Members are also the fields of a hash.
+
+    Attributes:
+        kind: the type for which they only add and take, else `REPLACED` or `UNKNOWN`.
+        assigned: the members that were added or got a value.
+        removed: those that were removed by name.
+        counted: the sum of the increments of each member.
+        is_trimmed: members of a sorted set were removed without their names.
+        pushed: the end of a list that got the first push, LEFT or RIGHT.
+    """
+
+    def __init__(self, kind: bytes) -> None:
+        self.kind = kind
+        self.assigned: set[bytes] = set()
+        self.removed: set[bytes] = set()
+        self.counted: dict[bytes, float] = {}
+        self.is_trimmed = False
+        self.pushed = b""
+
+    def count(self, member: bytes, increment: bytes) -> None:
+        self.counted[member] = self.counted.get(member, 0) + float(increment)
+
+
+REPLACEMENT = Change(REPLACED)
+"""The change of all replaced keys. No later write matters for them."""
+
+
+class Changes:
+    """The changes of the keys that a deletion has removed.
+
+    Args:
+        keys: their names in each database.
+    """
+
+    def __init__(self, keys: dict[int, set[bytes]]) -> None:
+        self.database = 0
+        """The database of the next command."""
+        self._keys = keys
+        self._changes: dict[tuple[int, bytes], Change] = {}
+        self._replaced_databases: set[int] = set()
+
+    def of(self, database: int, key: bytes) -> Change | None:
+        """Return the change of a key, None if it was not written."""
+        if database in self._replaced_databases:
+            return REPLACEMENT
+        return self._changes.get((database, key))
+
+    def add(self, name: bytes, words: Words) -> None:
+        """Note a command. `words` are its arguments."""
+        EFFECTS.get(name, _unknown)(self, words)
+
+    def replace(self, keys: Iterable[bytes], database: int | None = None) -> None:
+        number = self.database if database is None else database
+        for key in keys:
+            if key in self._keys.get(number, ()):
+                self._changes[number, key] = REPLACEMENT
+
+    def replace_databases(self, databases: Collection[int] | None = None) -> None:
+        """Note that some databases have other keys now; by default all."""
+        self._replaced_databases.update(self._keys if databases is None else databases)
+
+    def write(self, key: bytes, kind: bytes) -> Change:
+        """Note a write for a type; return the record for its details."""
+        place = self.database, key
+        change = self._changes.get(place)
+        if change is REPLACEMENT or key not in self._keys.get(self.database, ()):
+            return Change(kind)  # nothing reads it
+        if change is None:
+            change = self._changes[place] = Change(kind)
+        elif change.kind != kind:
+            change.kind = UNKNOWN
+        return change
+
+
+Effect = Callable[[Changes, Words], object]
+
+
+def _unknown(changes: Changes, words: Words) -> None:
+    """APPEND, PFADD, XADD and the commands of modules all begin with their key."""
+    for key in words[:1]:
+        changes.write(key, UNKNOWN)
+
+
+def _replacing(keys: slice) -> Effect:
+    return lambda changes, words: changes.replace(words[keys])
+
+
+def _writing(kind: bytes) -> Effect:
+    return lambda changes, words: changes.write(words[0], kind)
+
+
+def _assigning(kind: bytes, members: slice) -> Effect:
+    return lambda changes, words: changes.write(words[0], kind).assigned.update(words[members])
+
+
+def _removing(kind: bytes) -> Effect:
+    return lambda changes, words: changes.write(words[0], kind).removed.update(words[1:])
+
+
+def _option(words: Words, name: bytes, start: int) -> Words:
+    """Return the words after an option, none without it."""
+    names = [word.upper() for word in words[start:]]
+    return words[start + names.index(name) + 1 :] if name in names else []
+
+
+def _set(changes: Changes, words: Words) -> None:
+    """Redis records INCRBYFLOAT as `SET key number KEEPTTL`, so that may be either."""
+    if words[2:] == [b"KEEPTTL"] and NUMBER.fullmatch(words[1]):
+        changes.write(words[0], UNKNOWN)
+    else:
+        changes.replace(words[:1])
+
+
+def _copy(changes: Changes, words: Words) -> None:
+    database = _option(words, b"DB", 2)
+    changes.replace(words[1:2], int(database[0]) if database else None)
+
+
+def _move(changes: Changes, words: Words) -> None:
+    changes.replace(words[:1])
+    changes.replace(words[:1], int(words[1]))
+
+
+def _store(changes: Changes, words: Words) -> None:
+    changes.replace(_option(words, b"STORE", 1)[:1] or _option(words, b"STOREDIST", 1)[:1])
+
+
+def _hsetex(changes: Changes, words: Words) -> None:
+    changes.write(words[0], b"hash").assigned.update(_option(words, b"FIELDS", 1)[1::2])
+
+
+def _hgetdel(changes: Changes, words: Words) -> None:
+    changes.write(words[0], b"hash").removed.update(words[3:])
+
+
+def _smove(changes: Changes, words: Words) -> None:
+    changes.write(words[0], b"set").removed.add(words[2])
+    changes.write(words[1], b"set").assigned.add(words[2])
+
+
+def _zadd(changes: Changes, words: Words) -> None:
+    change = changes.write(words[0], b"zset")
+    start = next(at for at in range(1, len(words)) if words[at].upper() not in ZADD_OPTIONS)
+    options, members = {word.upper() for word in words[1:start]}, words[start + 1 :: 2]
+    if b"INCR" in options:
+        change.count(members[0], words[start])
+    elif b"XX" in options:  # it has skipped the members that were not there
+        change.assigned.update(change.counted.keys() & members)
+    elif b"NX" in options:  # it has skipped those that were there
+        change.assigned.update({*members} - change.counted.keys())
+    else:
+        change.assigned.update(members)
+
+
+def _trim(changes: Changes, words: Words) -> None:
+    changes.write(words[0], b"zset").is_trimmed = True
+
+
+def _push(changes: Changes, key: bytes, end: bytes) -> None:
+    change = changes.write(key, b"list")
+    change.pushed = change.pushed or end.upper()
+
+
+def _lmove(changes: Changes, words: Words) -> None:
+    """RPOPLPUSH has no words for the ends."""
+    changes.write(words[0], b"list")
+    _push(changes, words[1], words[3] if words[2:] else b"LEFT")
+
+
+_EFFECTS: dict[bytes, Effect] = {
+    b"MULTI EXEC FUNCTION SCRIPT PFCOUNT": lambda *_: None,
+    b"PEXPIREAT PERSIST HPEXPIREAT HPERSIST": lambda *_: None,  # an earlier write made the key
+    b"FLUSHALL": lambda changes, _: changes.replace_databases(),
+    b"FLUSHDB": lambda changes, _: changes.replace_databases([changes.database]),
+    b"SWAPDB": lambda changes, words: changes.replace_databases([*map(int, words)]),
+    b"DEL UNLINK": _replacing(slice(None)),
+    b"RENAME RENAMENX": _replacing(slice(2)),
+    b"MSET MSETNX": _replacing(slice(0, None, 2)),
+    b"MSETEX": lambda changes, words: changes.replace(words[1 : 2 * int(words[0]) : 2]),
+    b"SETNX SETEX PSETEX GETSET GETDEL DELEX DELIFEQ RESTORE": _replacing(slice(1)),
+    b"SDIFFSTORE SINTERSTORE SUNIONSTORE GEOSEARCHSTORE": _replacing(slice(1)),
+    b"ZDIFFSTORE ZINTERSTORE ZUNIONSTORE ZRANGESTORE": _replacing(slice(1)),
+    b"BITOP": _replacing(slice(1, 2)),
+    b"SORT GEORADIUS GEORADIUSBYMEMBER": _store,
+    b"SET": _set,
+    b"COPY": _copy,
+    b"MOVE": _move,
+    b"INCR INCRBY DECR DECRBY": _writing(b"string"),
+    b"HSET HMSET HSETNX": _assigning(b"hash", slice(1, None, 2)),
+    b"HSETEX": _hsetex,
+    b"HINCRBY": lambda changes, words: changes.write(words[0], b"hash").count(words[1], words[2]),
+    b"HDEL": _removing(b"hash"),
+    b"HGETDEL": _hgetdel,
+    b"SADD": _assigning(b"set", slice(1, None)),
+    b"SREM": _removing(b"set"),
+    b"SMOVE": _smove,
+    b"ZADD": _zadd,
+    b"ZINCRBY": lambda changes, words: changes.write(words[0], b"zset").count(words[2], words[1]),
+    b"ZREM": _removing(b"zset"),
+    b"ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE": _trim,
+    b"LPUSH LPUSHX": lambda changes, words: _push(changes, words[0], b"LEFT"),
+    b"RPUSH RPUSHX": lambda changes, words: _push(changes, words[0], b"RIGHT"),
+    b"LMOVE RPOPLPUSH": _lmove,
+    b"LPOP RPOP LREM LTRIM LINSERT": _writing(b"list"),
+    b"XGROUP": lambda changes, words: changes.write(words[1], UNKNOWN),
+}
+EFFECTS = {name: effect for names, effect in _EFFECTS.items() for name in names.split()}

@@ -1,0 +1,183 @@
+"""Write the old keys of one database to the master, in batches.
+
+A batch watches its keys, and then reads the history up to that moment. So its transaction fails if
+a client writes one of the keys after the decision, and the batch decides again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from secrets import token_hex
+from typing import NamedTuple
+
+from . import later_writes, rules
+from .changes import Changes
+from .later_writes import BARRIER, FINISHED, RECORD, LaterWrites
+from .master import Master
+from .old_data import OldData, OldKey
+from .protocol import Command, Refused
+from .rules import Outcome
+
+LARGE = 1 << 18
+"""A key of more bytes goes in pieces, and a batch has about as many bytes."""
+COPIES = 4
+"""While it is written, a value is also in the buffers of the client and of the replication."""
+ATTEMPTS = 50
+"""Clients may write a key so often that a watched transaction never succeeds. After this number of
+attempts, only the history decides. The commands of a merge overwrite nothing in any case."""
+DRAFT_MS = 60_000
+"""A large key grows under another name, which expires if the undo is interrupted."""
+WRITES = (Outcome.BACK, Outcome.MERGED)
+
+
+class Step(NamedTuple):
+    """What one transaction does to a key, and its position afterwards."""
+
+    outcome: Outcome
+    commands: Sequence[Command] = ()
+    position: bytes = FINISHED
+
+
+class Undo:
+    """The undo of one deletion."""
+
+    def __init__(
+        self, deletion: str, old: OldData, writes: LaterWrites, changes: Changes, master: Master
+    ) -> None:
+        self._deletion, self._old, self._master = deletion, old, master
+        self._writes, self._changes = writes, changes
+        self._database = 0
+        self._draft = b"redis-ha:undo:draft:" + token_hex(4).encode()
+
+    def select(self, database: int) -> None:
+        self._database = database
+        self._old.select(database)
+        self._master.call("SELECT", database)
+
+    def predict(self, key: OldKey) -> Outcome:
+        """Return the result for a key, by the history that was read so far."""
+        place = self._database, key.name
+        position = self._writes.positions.get(place)
+        return rules.outcome(key, self._changes.of(*place), position, self._master)
+
+    def copy(self, keys: Sequence[OldKey]) -> Iterator[tuple[OldKey, Outcome]]:
+        """Write some keys; yield the result for each one."""
+        self._writes.read(self._changes)
+        batch: list[OldKey] = []
+        size = 0
+        for key in keys:
+            if (outcome := self.predict(key)) not in WRITES:
+                yield key, outcome
+            elif key.size > LARGE and key.kind in rules.ADDITIONS:
+                yield from self._copy_large(key, outcome)
+            else:
+                batch.append(key)
+                size += key.size
+            if size > LARGE:
+                yield from self._copy_whole(batch)
+                batch, size = [], 0
+        if batch:
+            yield from self._copy_whole(batch)
+
+    def _copy_whole(self, keys: list[OldKey]) -> Iterator[tuple[OldKey, Outcome]]:
+        self._old.read_dumps(keys)
+        return self._finish(keys, COPIES * sum(key.size for key in keys))
+
+    def _copy_large(self, key: OldKey, outcome: Outcome) -> Iterator[tuple[OldKey, Outcome]]:
+        """A key that nobody has written appears at once, by a new name."""
+        room = COPIES * LARGE + key.size // 4  # its table may double
+        if (self._database, key.name) not in self._writes.positions:
+            self._master.require_room(key.size + room)
+        if outcome is Outcome.BACK:
+            self._write_draft(key, room)
+        yield from self._finish([key], room)
+
+    def _write_draft(self, key: OldKey, room: int) -> None:
+        position = None
+        while position != FINISHED:
+            self._master.require_room(room)
+            if position:
+                self._watch_draft()
+            piece, position = rules.next_piece(key.items, position)
+            additions = rules.additions(key, self._draft, piece)
+            if not self._master.commit([*additions, ("PEXPIRE", self._draft, DRAFT_MS)]):
+                raise OSError("a client has deleted the draft of a large key")
+
+    def _watch_draft(self) -> None:
+        if not self._master.pipeline([("WATCH", self._draft), ("EXISTS", self._draft)])[1]:
+            raise OSError("the draft of a large key has vanished")
+
+    def _finish(self, keys: list[OldKey], room: int) -> Iterator[tuple[OldKey, Outcome]]:
+        """Repeat transactions until all keys are done. After a failure, halve the batch."""
+        failures = 0
+        while keys:
+            self._master.require_room(room, len(keys))
+            steps = self._attempt(keys, is_watched=failures < ATTEMPTS)
+            if steps is None and len(keys) > 1:
+                half = len(keys) // 2
+                yield from self._finish(keys[:half], room)
+                keys = keys[half:]
+            elif steps is None:
+                failures += 1
+            else:
+                done = [pair for pair in zip(keys, steps) if pair[1].position == FINISHED]
+                yield from ((key, step.outcome) for key, step in done)
+                keys = [key for key, step in zip(keys, steps) if step.position != FINISHED]
+
+    def _attempt(self, keys: list[OldKey], *, is_watched: bool) -> list[Step] | None:
+        """Decide and write in one transaction; return None if a client was in between."""
+        self._writes.read(self._changes)  # less to read while the keys are watched
+        names, barrier = [key.name for key in keys], token_hex(8).encode()
+        self._master.pipeline(
+            [
+                ("WATCH", RECORD, *(names if is_watched else ())),
+                ("EXISTS", *names),  # removes expired keys, which the history then shows
+                ("SET", BARRIER, barrier),
+                ("DEL", BARRIER),
+            ]
+        )
+        self._writes.read_until(self._changes, barrier)
+        steps = [self._step(key, is_watched=is_watched) for key in keys]
+        positions = {
+            name: step.position for name, step in zip(names, steps) if step.outcome in WRITES
+        }
+        commands = [command for step in steps for command in step.commands]
+        record = later_writes.record(self._deletion, positions)
+        replies = self._master.commit([*record, *commands, ("UNLINK", self._draft)])
+        if replies is None:
+            return None
+        results = iter(replies[len(record) :])
+        return [_checked(step, [next(results) for _ in step.commands]) for step in steps]
+
+    def _step(self, key: OldKey, *, is_watched: bool) -> Step:
+        outcome, place = self.predict(key), (self._database, key.name)
+        if outcome is Outcome.BACK:
+            return Step(outcome, self._creation(key))
+        change, position = self._changes.of(*place), self._writes.positions.get(place)
+        if outcome is not Outcome.MERGED or change is None:
+            return Step(outcome)
+        commands, position = rules.merge(key, change, position, self._master)
+        # A key that clients have emptied gets its old time to live. Any other keeps its own.
+        if key.expires_ms and is_watched and not self._master.call("EXISTS", key.name):
+            commands.append(("PEXPIREAT", key.name, key.expires_ms))
+        return Step(outcome, commands, position)
+
+    def _creation(self, key: OldKey) -> list[Command]:
+        if key.dump:
+            return [("RESTORE", key.name, key.expires_ms, key.dump, "ABSTTL")]
+        if not key.items:  # it has just expired
+            return []
+        self._watch_draft()
+        rename = "RENAMENX", self._draft, key.name
+        if key.expires_ms:
+            return [("PEXPIREAT", self._draft, key.expires_ms), rename]
+        return [("PERSIST", self._draft), rename]
+
+
+def _checked(step: Step, replies: Sequence[object]) -> Step:
+    """A command fails if a counter overflows, or if an unknown command has created the key."""
+    has_failed = any(
+        isinstance(reply, Refused) or (command[0] == "RENAMENX" and not reply)
+        for command, reply in zip(step.commands, replies)
+    )
+    return Step(Outcome.CONFLICT) if has_failed else step

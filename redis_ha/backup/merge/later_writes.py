@@ -1,0 +1,137 @@
+"""Follow the history from a deletion to the present.
+
+Each transaction of an undo begins with a record of the keys that it writes. The same transaction
+deletes the record's key. So the progress is in the history of every node, and not among the data.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import ExitStack
+from typing import IO
+
+from redis_ha.backup import history_files
+from redis_ha.backup.history_files import Files
+
+from .changes import Changes
+from .protocol import Command, Words, read_commands
+
+RECORD = b"redis-ha:undo"
+BARRIER = b"redis-ha:undo:barrier"
+"""A write to this key shows when the history has all writes before it."""
+FINISHED = b""
+"""The position of a key that needs nothing more."""
+ARRIVES_S, INTERVAL_S = 30, 0.001
+Place = tuple[str, int]
+"""The name of a file in its chain, and the position after a command."""
+
+
+def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
+    """Return the commands that note how far a transaction brings some keys."""
+    pairs = (word for pair in positions.items() for word in pair)
+    return [("RPUSH", RECORD, deletion, *pairs), ("DEL", RECORD)]
+
+
+def begun(files: Files) -> set[str]:
+    """Return the ids of the deletions whose undo has written something."""
+    pattern = rf"\d+\r\n\$5\r\nRPUSH\r\n\${len(RECORD)}\r\n{RECORD.decode()}"
+    ids = set()
+    for name in history_files.commands_from(files, min(files)):
+        with files[name].open("rb") as file:
+            for command in history_files.scan(files, name, pattern):
+                file.seek(command.start)
+                words = next(read_commands(file))
+                if words[1:2] == [RECORD]:
+                    ids.add(words[2].decode(errors="replace"))
+    return ids
+
+
+class LaterWrites:
+    """The writes since a deletion.
+
+    Args:
+        list_files: returns the present files of the chain.
+        deletion: its id.
+        undone: the later deletions that are undone too. They and their undo count as no writes.
+
+    Attributes:
+        positions: how far this undo has brought each key, also in an earlier run.
+    """
+
+    def __init__(
+        self,
+        list_files: Callable[[], Files],
+        deletion: str,
+        start: history_files.Command,
+        undone: Mapping[str, Place],
+        stack: ExitStack,
+    ) -> None:
+        self.positions: dict[tuple[int, bytes], bytes] = {}
+        self._list_files, self._stack = list_files, stack
+        self._deletion, self._undone = deletion.encode(), {*map(str.encode, undone)}
+        self._skipped: Collection[Place] = {*undone.values()}
+        self._files: dict[str, IO[bytes]] = {}
+        self._name, self._database = start.file, start.database
+        self._is_in_undo = False
+        self._open_files()
+        self._files[self._name].seek(start.end)
+
+    def read(self, changes: Changes) -> list[bytes]:
+        """Add the new commands to the changes; return the values of the barriers among them."""
+        barriers = []
+        changes.database = self._database
+        for name, *words in self._commands():
+            command = name.upper()
+            if command == b"SELECT":
+                changes.database = self._database = int(words[0])
+            elif self._is_in_undo:
+                self._is_in_undo = command != b"EXEC"
+            elif command == b"RPUSH" and words[0] == RECORD:
+                self._read_record(words[1], words[2:])
+            elif command == b"SET" and words[0] == BARRIER:
+                barriers.append(words[1])
+            elif not self._is_undone(command):
+                changes.add(command, words)
+        return barriers
+
+    def read_until(self, changes: Changes, barrier: bytes) -> None:
+        """Read all commands before a barrier.
+
+        Raises:
+            TimeoutError: the history does not get it.
+        """
+        deadline_s = time.monotonic() + ARRIVES_S
+        while barrier not in self.read(changes):
+            if time.monotonic() > deadline_s:
+                raise TimeoutError("the history of this node lacks the last writes")
+            time.sleep(INTERVAL_S)
+            self._open_files()
+
+    def _read_record(self, deletion: bytes, pairs: Words) -> None:
+        self._is_in_undo = deletion == self._deletion or deletion in self._undone
+        if deletion == self._deletion:
+            for key, position in zip(pairs[::2], pairs[1::2]):
+                self.positions[self._database, key] = position
+
+    def _is_undone(self, command: bytes) -> bool:
+        if not self._skipped or command not in (b"FLUSHDB", b"FLUSHALL", b"DEL", b"UNLINK"):
+            return False
+        return (self._name, self._files[self._name].tell()) in self._skipped
+
+    def _commands(self) -> Iterator[Words]:
+        """A file is complete as soon as the next one exists."""
+        while True:
+            following = history_files.incremental(int(self._name.partition(".")[0]) + 1)
+            yield from read_commands(self._files[self._name])
+            if following not in self._files:
+                return
+            self._files.pop(self._name).close()
+            self._name = following
+
+    def _open_files(self) -> None:
+        """Open files early, because a rewrite may delete them."""
+        files = self._list_files()
+        for name in history_files.commands_from(files, self._name):
+            if name not in self._files:
+                self._files[name] = self._stack.enter_context(files[name].open("rb"))

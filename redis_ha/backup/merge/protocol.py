@@ -1,0 +1,88 @@
+"""The Redis protocol with bytes: a client, and a reader of append-only files."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterable, Iterator, Sequence
+from typing import IO, Any
+
+Command = Sequence[object]
+Words = list[bytes]
+"""A command of an append-only file."""
+
+
+class Refused(OSError):
+    """An error reply."""
+
+
+class Client:
+    """A connection to a server. All methods raise `OSError` if it does not answer."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection, self._replies = connection, connection.makefile("rb")
+
+    def call(self, *command: object) -> Any:
+        """Return the reply to a command, or raise it as `Refused`."""
+        return self.pipeline([command])[0]
+
+    def pipeline(self, commands: Sequence[Command]) -> list[Any]:
+        """Return the replies to commands, or raise the first error among them."""
+        self._connection.sendall(encode(commands))
+        replies = [self.receive() for _ in commands]
+        for reply in replies:
+            if isinstance(reply, Refused):
+                raise reply
+        return replies
+
+    def receive(self) -> Any:
+        """Return the next reply. An error is returned as `Refused`."""
+        line = self._replies.readline()
+        kind, text = line[:1], line[1:-2]
+        if not line.endswith(b"\r\n"):
+            raise ConnectionError("the server has closed the connection")
+        if kind == b"+":
+            return text
+        if kind == b"-":
+            return Refused(text.decode(errors="replace"))
+        number = int(text)
+        if kind == b":":
+            return number
+        if number < 0:
+            return None
+        if kind == b"*":
+            return [self.receive() for _ in range(number)]
+        return self._replies.read(number + 2)[:-2]
+
+    def close(self) -> None:
+        self._replies.close()
+        self._connection.close()
+
+
+def encode(commands: Iterable[Command]) -> bytes:
+    """Return commands as a server reads them."""
+    parts = []
+    for command in commands:
+        parts.append(b"*%d\r\n" % len(command))
+        for word in command:
+            text = word if isinstance(word, bytes) else str(word).encode()
+            parts.append(b"$%d\r\n%s\r\n" % (len(text), text))
+    return b"".join(parts)
+
+
+def read_commands(file: IO[bytes]) -> Iterator[Words]:
+    """Yield the complete commands of a file that grows, and stop before an incomplete one."""
+    while (header := file.readline()).endswith(b"\n"):
+        if header.startswith(b"#"):  # an annotation
+            continue
+        words, consumed = [], len(header)
+        for _ in range(int(header[1:])):
+            line = file.readline()
+            size = int(line[1:]) + 2 if line.endswith(b"\n") else 0
+            word = file.read(size)
+            consumed += len(line) + len(word)
+            if not size or len(word) < size:
+                file.seek(-consumed, 1)
+                return
+            words.append(word[:-2])
+        yield words
+    file.seek(-len(header), 1)

@@ -1,0 +1,109 @@
+"""Give new nodes the data of a backup, before any server starts."""
+
+import hashlib
+
+from redis_ha.backup import restore, source
+from redis_ha.backup.plan import SESSIONS
+from redis_ha.backup.source import Source
+from redis_ha.cluster import query
+from redis_ha.concurrency import for_each, run_each
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.provision import first_master
+from redis_ha.provision.first_master import StoredData
+from redis_ha.provision.scripts import ScriptRun
+
+PLACED = "/var/lib/redis-ha/backup-placed"
+"""The digest of the backup that a node has got. It stays until the set is up."""
+
+
+def require_new(environment: Environment, file: Source) -> None:
+    """Check that no node that takes commands has data, except from an interrupted run.
+
+    Raises:
+        RedisHaError: one has.
+    """
+    restore.require_loadable(environment, file)
+    names = _nodes_with_data(environment)
+    if names and not _is_placed(_first_master(environment), file):
+        raise RedisHaError(
+            f"`--from` is for new nodes, and there are data on {', '.join(names)}",
+            fix=f"they were not changed: `{CMD} up` starts the set with them, and `{CMD} restore` "
+            "then replaces them",
+        )
+
+
+def place(run: ScriptRun, file: Source) -> str | None:
+    """Install the packages, and put the data on the first master; return its name.
+
+    That node is selected, so the guards admit no other master. After an interrupted run that has
+    started servers, the guards decide as always, and the result is None.
+
+    Raises:
+        RedisHaError: a node has data, or cannot take these.
+    """
+    environment = run.environment
+    master = _first_master(environment)
+    require_new(environment, file)
+    if names := _nodes_with_data(environment):
+        run.log("the nodes have this backup from an interrupted run")
+        return master.name if names == [master.name] else None
+    run.prepare()
+    for note in source.notes(file):
+        run.log(note)
+    with restore.upload_folder(master) as folder:
+        with master.upload({"redis.conf": _settings(environment)}) as upload:
+            source.upload(environment, master, file, folder, run.log, f"{upload}/redis.conf")
+        for_each(environment.redis_nodes, lambda node: restore.require_room(node, source.size(file)))
+        with master.upload({"digest": _digest(file).encode()}) as upload:
+            options = ("-D", "-m", "600", f"{upload}/digest", master.path(PLACED))
+            master.run("install", *options, sudo=True)
+        first_master.select(run, master)
+        restore.loader(run, master, file)()
+    run.log(f"warning: {SESSIONS}")
+    return master.name
+
+
+def finish(environment: Environment) -> None:
+    """Note that the set is up. From now on its nodes count as having data."""
+    master = _first_master(environment)
+    master.run("rm", "-f", master.path(PLACED), sudo=True)
+
+
+def _first_master(environment: Environment) -> Node:
+    return environment.node(environment.topology.first_master.name)
+
+
+def _nodes_with_data(environment: Environment) -> list[str]:
+    """Return the nodes with data files, or with a master that has no files."""
+    running = environment.provider.running()
+    nodes = [node for node in environment.redis_nodes if node.name in running]
+    stored = run_each(nodes, lambda node: first_master.read_stored(environment, node))
+    names = {name for name, one in stored.items() if isinstance(one, StoredData) and one.exists}
+    if nodes and not environment.topology.redis.is_append_only:
+        names |= {server.name for server in query.read_snapshot(environment).masters}
+    return sorted(names)
+
+
+def _is_placed(master: Node, file: Source) -> bool:
+    path = master.path(PLACED)
+    try:
+        digest = master.read(path)[path]
+    except RedisHaError:
+        return False
+    return digest is not None and digest == _digest(file)
+
+
+def _digest(file: Source) -> str:
+    digests = []
+    for path in source.files_of(file):
+        with path.open("rb") as content:
+            digests.append(hashlib.file_digest(content, "sha256").hexdigest())
+    return " ".join(digests)
+
+
+def _settings(environment: Environment) -> bytes:
+    """Return the lines of the inventory for a temporary server: a new node has no file yet."""
+    return "".join(f"{line}\n" for line in environment.topology.redis.lines).encode()

@@ -1,0 +1,67 @@
+"""The three forms of `restore`: a file, a time, or deletions to undo."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from redis_ha.backup import history, restore, rewind, source, undo
+from redis_ha.backup.plan import Plan
+from redis_ha.cluster import living
+from redis_ha.encryption import Key
+from redis_ha.errors import RedisHaError, Unreachable
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+
+
+@dataclass(frozen=True)
+class Request:
+    """The options of `restore`, as they were typed.
+
+    Raises:
+        RedisHaError: they name no form, or several.
+    """
+
+    file: str
+    until: str
+    without: str
+    key: Key
+
+    def __post_init__(self) -> None:
+        forms = [form for form in (self.file, self.until, self.without) if form]
+        if len(forms) > 1:
+            raise RedisHaError("name only one of a file, `--until` and `--without`")
+        if not forms:
+            raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
+
+    @contextmanager
+    def planned(self, environment: Environment, log: Log, *, is_check: bool) -> Iterator[Plan]:
+        """Lock the environment, and yield the plan. Only the check of a file needs no lock."""
+        if self.without:
+            environment = living.without_dead_nodes(environment, log)
+        else:
+            self._require_up(environment)
+        with ExitStack() as stack:
+            if not (self.file and is_check):
+                stack.enter_context(environment.changing())
+            if self.file:
+                file = stack.enter_context(source.opened(Path(self.file).expanduser(), self.key))
+                planning = restore.planned(environment, file, log, is_check=is_check)
+            elif self.until:
+                at_s = history.parse_time(self.until, datetime.now().astimezone())
+                planning = rewind.planned(environment, at_s, log)
+            else:
+                ids = [word.strip() for word in self.without.split(",")]
+                planning = undo.planned(environment, ids, log)
+            yield stack.enter_context(planning)
+
+    def _require_up(self, environment: Environment) -> None:
+        try:
+            environment.require_up()
+        except Unreachable as error:
+            if not self.file:
+                raise
+            fix = f"if they are new, `{CMD} up --from {self.file}` starts them with the data"
+            raise Unreachable(str(error), fix=fix) from None

@@ -1,0 +1,144 @@
+"""One real server with append-only files, on which the undo runs in this process."""
+
+import time
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+
+import redis
+
+from redis_ha import proc
+from redis_ha.backup import history_files
+from redis_ha.backup.merge import main
+from redis_ha.backup.merge.protocol import read_commands
+from redis_ha.guard.mark import Mark
+from redis_ha.providers import local
+from redis_ha.wait import wait_until
+from tests.php.servers import free_port
+
+PASSWORD = "secret"
+MARKS = count(1)
+READS = {
+    "string": ("GET",),
+    "list": ("LRANGE", 0, -1),
+    "set": ("SMEMBERS",),
+    "hash": ("HGETALL",),
+    "zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+    "stream": ("XRANGE", "-", "+"),
+}
+
+
+@dataclass(frozen=True)
+class Value:
+    """The type and the content of a key. Members are a mapping, also those of a set."""
+
+    kind: str = "none"
+    content: object = None
+    expires_ms: int = -2
+
+    @property
+    def members(self) -> dict:
+        return self.content if isinstance(self.content, dict) else {}
+
+
+@dataclass(frozen=True)
+class Bench:
+    client: redis.Redis
+    folder: Path
+    port: int
+
+    def __call__(self, *words):
+        return self.client.execute_command(*words)
+
+    def run(self, *lines):
+        for line in lines:
+            self(*line.split())
+
+    def value(self, key) -> Value:
+        if (kind := self("TYPE", key)) == "none":
+            return Value()
+        command, *options = READS[kind]
+        content = self(command, key, *options)
+        if kind == "set":
+            content = dict.fromkeys(content)
+        elif kind in ("hash", "zset"):
+            values = map(float if kind == "zset" else str, content[1::2])
+            content = dict(zip(content[::2], values, strict=True))
+        return Value(kind, content, self("PEXPIRETIME", key))
+
+    def info(self, section, field) -> int:
+        return int(self("INFO", section).partition(f"\n{field}:")[2].split()[0])
+
+    def reset(self) -> None:
+        """Begin with no keys, and with files that have no commands."""
+        self.run("FLUSHALL", "SELECT 0", "CONFIG SET maxmemory 0")
+        self.rewrite()
+
+    def rewrite(self) -> None:
+        self("BGREWRITEAOF")
+        wait_until(
+            lambda: not self.info("persistence", "aof_rewrite_in_progress"),
+            what="a rewrite",
+            timeout_s=60,
+            interval_s=0.005,
+        )
+
+    @property
+    def paths(self) -> dict[str, str]:
+        manifest = self.folder / "appendonlydir" / "appendonly.aof.manifest"
+        return {"history": str(self.folder / "none"), "manifest": str(manifest)}
+
+    def deletions(self) -> list[str]:
+        """Write a mark as a guard does; return the ids of all deletions."""
+        self(*Mark("abc", 1, 1, next(MARKS) * 1000, "def").command)
+        (chain,) = history_files.main(**self.paths, now_s=time.time())
+        return [deletion["id"] for deletion in chain["deletions"]]
+
+    def undo(self, ids=None, *, is_preview=False) -> dict:
+        """Return the report of an undo, by default of the first deletion."""
+        conflicts = self.folder / "conflicts" / "old.aof"
+        conflicts.unlink(missing_ok=True)
+        (work := self.folder / "work").mkdir(exist_ok=True)
+        return main.main(
+            **self.paths,
+            chain=history_files.PRESENT,
+            ids=ids or self.deletions()[:1],
+            folder=str(work),
+            server=[f"--server={local.locate_server()}", "--databases=16"],
+            master={"address": "127.0.0.1", "port": self.port, "logins": [["wrong"], [PASSWORD]]},
+            conflicts="" if is_preview else str(conflicts),
+        )
+
+    def conflicts(self) -> set[str]:
+        """Return the keys whose old values the last undo has saved."""
+        with suppress(FileNotFoundError), (self.folder / "conflicts" / "old.aof").open("rb") as file:
+            return {words[1].decode() for words in read_commands(file) if words[0] == b"RESTORE"}
+        return set()
+
+
+@contextmanager
+def running(folder: Path):
+    """Start the server that PATH has."""
+    port = free_port()
+    options = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(folder), "--hz", "200")
+    files = ("--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0")
+    login = {"password": PASSWORD, "protocol": 2, "retry": None}
+
+    def connect():
+        with suppress(redis.ConnectionError):
+            return redis.Redis(
+                *("127.0.0.1", port),
+                **login,
+                decode_responses=True,
+                encoding_errors="surrogateescape",
+                single_connection_client=True,
+            )
+        return None
+
+    with (
+        proc.background(str(local.locate_server()), *options, *files, "--requirepass", PASSWORD),
+        wait_until(connect, what="the server answers", timeout_s=60) as client,
+    ):
+        client.response_callbacks.clear()
+        yield Bench(client, folder, port)
