@@ -132,12 +132,12 @@ groups:
           description: The timer does not run, or the backups fail. `redis-ha backup` takes one now.
 
       - alert: RedisHaBackupFailed
-        expr: redis_ha_warning{kind="backup_failed"}
+        expr: redis_ha_warning{kind=~"backup_failed|backup_not_loaded"}
         labels:
           severity: warning
         annotations:
-          summary: "The last backup of {{ $labels.set }} has failed"
-          description: It was not taken, or does not load. `redis-ha monitor --once` prints the error, and `redis-ha backup` tries again.
+          summary: "The last backup of {{ $labels.set }} has failed, or is not checked"
+          description: It was not taken, or no server has loaded it. `redis-ha monitor --once` prints the error, and `redis-ha backup` tries again.
 
       - alert: RedisHaBackupNotCopied
         expr: redis_ha_warning{kind="backup_not_copied"}

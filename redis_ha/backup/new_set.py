@@ -2,21 +2,21 @@
 
 import hashlib
 
+from redis_ha import state
 from redis_ha.backup import restore, source
 from redis_ha.backup.plan import SESSIONS
 from redis_ha.backup.source import Source
 from redis_ha.cluster import query
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
-from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import first_master
 from redis_ha.provision.first_master import StoredData
 from redis_ha.provision.scripts import ScriptRun
 
-PLACED = "/var/lib/redis-ha/backup-placed"
-"""The digest of the backup that a node has got. It stays until the set is up."""
+PLACED = "backup-placed"
+"""The file in the folder of an environment with the digest of its backup, until the set is up."""
 
 
 def require_new(environment: Environment, file: Source) -> None:
@@ -27,7 +27,7 @@ def require_new(environment: Environment, file: Source) -> None:
     """
     restore.require_loadable(environment, file)
     names = _nodes_with_data(environment)
-    if names and not _is_placed(_first_master(environment), file):
+    if names and not _is_placed(environment, file):
         raise RedisHaError(
             f"`--from` is for new nodes, and there are data on {', '.join(names)}",
             fix=f"they were not changed: `{CMD} up` starts the set with them, and `{CMD} restore` "
@@ -45,7 +45,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
         RedisHaError: a node has data, or cannot take these.
     """
     environment = run.environment
-    master = _first_master(environment)
+    master = environment.node(environment.topology.first_master.name)
     require_new(environment, file)
     if names := _nodes_with_data(environment):
         run.log("the nodes have this backup from an interrupted run")
@@ -57,9 +57,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
         with master.upload({"redis.conf": _settings(environment)}) as upload:
             source.upload(environment, master, file, folder, run.log, f"{upload}/redis.conf")
         for_each(environment.redis_nodes, lambda node: restore.require_room(node, source.size(file)))
-        with master.upload({"digest": _digest(file).encode()}) as upload:
-            options = ("-D", "-m", "600", f"{upload}/digest", master.path(PLACED))
-            master.run("install", *options, sudo=True)
+        state.write_private(environment.folder / PLACED, _digest(file))
         first_master.select(run, master)
         restore.loader(run, master, file)()
     run.log(f"warning: {SESSIONS}")
@@ -68,12 +66,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
 
 def finish(environment: Environment) -> None:
     """Note that the set is up. From now on its nodes count as having data."""
-    master = _first_master(environment)
-    master.run("rm", "-f", master.path(PLACED), sudo=True)
-
-
-def _first_master(environment: Environment) -> Node:
-    return environment.node(environment.topology.first_master.name)
+    (environment.folder / PLACED).unlink(missing_ok=True)
 
 
 def _nodes_with_data(environment: Environment) -> list[str]:
@@ -87,13 +80,9 @@ def _nodes_with_data(environment: Environment) -> list[str]:
     return sorted(names)
 
 
-def _is_placed(master: Node, file: Source) -> bool:
-    path = master.path(PLACED)
-    try:
-        digest = master.read(path)[path]
-    except RedisHaError:
-        return False
-    return digest is not None and digest == _digest(file)
+def _is_placed(environment: Environment, file: Source) -> bool:
+    path = environment.folder / PLACED
+    return path.exists() and path.read_text(encoding="utf-8") == _digest(file)
 
 
 def _digest(file: Source) -> str:

@@ -43,7 +43,7 @@ NEXT_SNAPSHOT = re.compile(rb"\xff.{8}(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", r
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
-    r"module|Unknown command": "load the module with `loadmodule` in `redis.directives`",
+    r"module|[Uu]nknown command": "load the module with `loadmodule` in `redis.directives`",
     r"format version": "install a server that reads this format; Valkey tries newer formats with "
     '`rdb-version-check = "relaxed"` in `redis.directives`',
     r"more (than \d+ )?databases": "raise `redis.databases`",

@@ -37,7 +37,8 @@ MEANINGS = {
 }
 WARNINGS = (
     "the history lacks a DEL that found nothing, so sessions and cache entries that were ended "
-    "since the deletion come back; flush the caches afterwards, and end such sessions again",
+    f"since the deletion come back; afterwards, `{CMD} connect -- -n DATABASE FLUSHDB` ends all "
+    "in a database that has nothing else",
     "an application whose counter began anew may have used an id again",
 )
 CONTINUE = "repeat the command: it continues, and adds nothing twice"

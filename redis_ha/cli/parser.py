@@ -140,8 +140,14 @@ class Line:
             hint, names = did_you_mean(word, self.members), ", ".join(self.members)
             raise RedisHaError(f"no `{self.family} {word}`{hint}; there are {names}")
         else:
-            hint = did_you_mean(word, first_words(self.tasks))
-            raise RedisHaError(f"no task `{word}`{hint}; {ALL}")
+            raise RedisHaError(self._unknown_word(word))
+
+    def _unknown_word(self, word: str) -> str:
+        hint = did_you_mean(word, first_words(self.tasks))
+        if self.task and self.task.words and not hint:
+            values = " and ".join(f"one {flag.value}" for flag in self.task.words)
+            return f"`{self.name}` takes {values}, and `{word}` is no task; {ALL}"
+        return f"no task `{word}`{hint}; {ALL}"
 
     def _is_choice(self, word: str) -> bool:
         """Say whether a task name directly after a task is a value for it: `drill switchover`."""

@@ -69,6 +69,12 @@ class Reading:
         if backup.after_error:
             problem = f"the last backup was not copied: {backup.after_error}"
             yield Diagnosis(problem, kind="backup_not_copied")
+        if backup.file and backup.keys is None:
+            yield Diagnosis(
+                "no server has loaded the last backup, so it may be damaged",
+                fix="the machine that takes it needs `redis-server`, and memory for the data",
+                kind="backup_not_loaded",
+            )
         if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
             since = f" since {utc(backup.good_s)}" if backup.good_s else ""
             fix = f"`{CMD} backup` takes one"

@@ -105,15 +105,16 @@ def up(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )
         snapshot = replacement.finish(environment, removal, snapshot, log)
-        if file:
-            new_set.finish(environment)
         environment.journal.forget()
+        if file:  # new nodes have no copy of an inventory that was applied before
+            (environment.folder / state.APPLIED).unlink(missing_ok=True)
         inventory_changes.save_applied(environment)
         if only_required:
             return UpResult(snapshot, {}, [], unusable)
         missing = apply.provision_optional(
             environment, on_step, log, snapshot, confirm, confirm_tls=confirm_tls
         )
+        new_set.finish(environment)
         states = processes.follow_processes(environment, snapshot, missing)
     problems = [*processes.process_problems(states), *_essential(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)

@@ -67,7 +67,7 @@ def test_restore_replaces_the_data_of_all_nodes(
     write(environment, {**dict.fromkeys(keys, AFTER), f"{PREFIX}new": AFTER})
     lines: list[str] = []
     restore.restore(environment, file, lambda _: None, lines.append)
-    assert f"a temporary server has loaded {file.keys:,} keys" in lines[0]
+    assert f"a temporary server has loaded {file.keys:,} keys" in lines[1]
     names = [node.name for node in environment.redis_nodes]
     assert values(environment, keys) == {name: {BEFORE} for name in names}
     assert values(environment, [f"{PREFIX}new"]) == {name: {None} for name in names}

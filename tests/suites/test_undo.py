@@ -1,6 +1,7 @@
 """A mistaken FLUSHDB is undone after a rewrite and a failover, while a client writes."""
 
 import itertools
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -81,6 +82,10 @@ def wait_for_history(environment: Environment) -> None:
     )
 
 
+def run_ids(environment: Environment) -> list[str]:
+    return [server.info["run_id"] for server in wait.wait_healthy(environment).nodes]
+
+
 def undo_a_flush(nodes: LocalSet) -> str:
     """Return the time of the flush."""
     environment = nodes.environment
@@ -95,14 +100,14 @@ def undo_a_flush(nodes: LocalSet) -> str:
         rewrite(environment)
         nodes.fail_over()
         wait_for_writes(confirmed)
-        (flush,) = (
-            deletion
-            for deletion in nodes.run("history", "--json").record["deletions"]
-            if deletion["database"] == DATABASE
-        )
-        assert flush["command"] == "FLUSHDB"
+        record = nodes.run("history", "--json").record
+        (flush,) = record["deletions"]  # the drill has deleted its keys too
+        assert record["uncertain"] == []
+        assert (flush["command"], flush["uncertain"]) == ("FLUSHDB", False)
+        processes = run_ids(environment)
         result = nodes.run("restore", "--without", flush["id"], "--yes")
-        assert "keys afterwards" in result.out
+        assert re.search(r"replaced or deleted.* 1 +old:0", result.out)
+        assert run_ids(environment) == processes
         wait_for_writes(confirmed)
     with master(environment) as client:
         assert {*OLD, *confirmed} - {*client.keys()} == set()
@@ -147,7 +152,7 @@ def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server
         deletion = nodes.run("history", "--json").record["deletions"][-1]
         assert (deletion["command"], deletion["keys"]) == ("DEL", len(OLD))
         checked = nodes.run("restore", "--without", deletion["id"], "--check")
-        assert "WRONGTYPE" in checked.err
+        assert re.search(r"in conflict.* 1 +old:1", checked.out)
         nodes.run("restore", "--until", moment, "--yes")
         with master(environment) as client:
             assert {*OLD, *earlier} <= {*client.keys()}

@@ -2,13 +2,15 @@
 
 import os
 import random
+import shutil
 import time
 from datetime import datetime
 from types import SimpleNamespace
 
 import pytest
+from pydantic import TypeAdapter
 
-from redis_ha.backup import history, history_files
+from redis_ha.backup import history, history_files, rewind
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
 from redis_ha.guard.history import FOLDER, History
@@ -21,7 +23,7 @@ def command(*words):
 
 
 def mark(at_s):
-    return command(*Mark("abc", 1, 1, at_s * 1000, "def").command)
+    return command(*Mark("abc", 1, 1, round(at_s * 1000), "def").command)
 
 
 class Data:
@@ -56,14 +58,17 @@ class Data:
         self.kept.follow(own, server)
 
     @property
-    def chains(self):
-        return history_files.main("list", str(self.folder / FOLDER), str(self.manifest))
+    def paths(self):
+        return str(self.folder / FOLDER), str(self.manifest)
 
-    def build(self, action, *words):
+    @property
+    def chains(self):
+        return history_files.main(*self.paths, now_s=time.time())
+
+    def until(self, at_s):
         target = self.folder / "restore"
         target.mkdir(exist_ok=True)
-        chain = self.folder / FOLDER / self.chains[-1]["name"]
-        history_files.main(action, str(chain), str(target), *words)
+        history_files.main(*self.paths, until=(self.chains[-1]["name"], at_s, str(target)))
         names = history_files.BASE, history_files.COMMANDS
         return tuple((target / name).read_bytes() for name in names)
 
@@ -150,19 +155,18 @@ def test_deletions_are_found_with_their_database_and_never_in_values(data):
     assert len({deletion["id"] for deletion in listed}) == len(listed)
 
 
-def test_without_removes_one_command_and_lets_later_writes_succeed(data):
-    first = command("SET", "a", 1), command("FLUSHDB"), mark(110)
-    data.write(*first, command("FLUSHDB"), mark(120))
-    data.rewrite()
-    data.look()
-    kept = command("SET", "a", "NX") + command("SET", "a", 4, "XX")
-    data.write(command("setnx", "a", 2), command("SET", "a", 3, "nx"), kept)
-    deletion = data.chains[0]["deletions"][1]
-    later = command("SET", "a", 2), command("SET", "a", 3), kept
-    built = data.build("without", deletion["file"], deletion["id"])
-    assert built == (b"base 1", b"".join([*first, mark(120), *later]))
-    with pytest.raises(SystemExit, match="no longer"):
-        data.build("without", deletion["file"], "another")
+def test_deletions_of_a_drill_are_not_listed(data):
+    own = [f"redis-ha:drill:{number}" for number in range(100)]
+    data.write(command("UNLINK", *own), command("UNLINK", *own, "cart"), mark(110))
+    assert [deletion["keys"] for deletion in data.chains[0]["deletions"]] == [101]
+
+
+def test_present_files_serve_without_a_history(data):
+    shutil.rmtree(data.folder / FOLDER)
+    data.write(command("SET", "a", 1), mark(110), command("FLUSHDB"), mark(120))
+    (chain,) = data.chains
+    assert (chain["is_current"], len(chain["deletions"])) == (True, 1)
+    assert data.until(120) == (b"base 1", command("SET", "a", 1) + mark(110))
 
 
 def test_until_ends_at_the_last_mark_before_the_time(data):
@@ -171,8 +175,45 @@ def test_until_ends_at_the_last_mark_before_the_time(data):
     data.rewrite()
     data.look()
     data.write(command("SET", "a", 2), mark(210))
-    assert data.build("until", "120") == (b"base 1", first)
-    assert data.build("until", "205") == (b"base 2", b"")
+    assert data.until(105) == (b"base 1", b"")
+    assert data.until(120) == (b"base 1", first)
+    assert data.until(211) == (b"base 2", command("SET", "a", 2) + mark(210))
+
+
+def test_first_mark_of_a_master_has_no_time_of_its_own(data):
+    first = command(*Mark("abc", 2, 2, 110_001, "eee", 1, 110_000).command)
+    data.write(mark(110), command("FLUSHDB"), first, mark(900))
+    (chain,) = data.chains
+    assert (chain["deletions"][0]["at_s"], chain["uncertain"]) == (900, [])
+    assert data.until(900) == (b"base 1", mark(110))
+
+
+HOUR_AHEAD = (110, 111, 3712, 3715, 3715.001, 3715.002)
+
+
+@pytest.mark.parametrize(
+    ("marks", "uncertain"),
+    [
+        ((110, 111, 5000, 5001), []),
+        (HOUR_AHEAD, [(111, None)]),
+        ((*HOUR_AHEAD, 3800), [(111, 3800)]),
+        ((*range(101, 200), *(199 + n / 1000 for n in range(1, 40)), 203), [(199, 203)]),
+        ((110, 111, time.time() + 3600), [(111, None)]),
+    ],
+    ids=["idle", "ahead", "caught up", "back", "still ahead"],
+)
+def test_step_of_the_clock_makes_a_period_uncertain(data, marks, uncertain):
+    data.write(*map(mark, marks))
+    assert data.chains[0]["uncertain"] == uncertain
+
+
+def test_uncertain_time_is_named_and_refused(data):
+    data.write(*map(mark, HOUR_AHEAD[:-1]), command("FLUSHDB"), mark(HOUR_AHEAD[-1]), mark(3800))
+    chains = TypeAdapter(list[history.Chain]).validate_python(data.chains)
+    assert history.deletions(chains)[0].row[1] == "uncertain"
+    assert rewind.fitting(chains, 111) == rewind.fitting(chains, 3800) == chains
+    with pytest.raises(RedisHaError, match=r"a clock has stepped, so the times from .* uncertain"):
+        rewind.fitting(chains, 200)
 
 
 def test_the_periods_of_all_nodes_are_joined():

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import proc
-from redis_ha.backup import source, trial
+from redis_ha.backup import source, temporary_server, trial
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError
 from redis_ha.providers import local
@@ -55,8 +55,9 @@ def upload(tmp_path):
         (gzip.compress(bytes(1 << 22)), "is no snapshot"),
         (gzip.compress(EMPTY)[:-5], "cannot be unpacked"),
         (b"BZh and a text", "cannot be unpacked"),
+        (EMPTY + EMPTY, "has several snapshots"),
     ],
-    ids=["empty", "text", "cut", "packed zeros", "cut gzip", "no bzip2"],
+    ids=["empty", "text", "cut", "packed zeros", "cut gzip", "no bzip2", "joined"],
 )
 def test_wrong_file_is_an_error_of_the_user(tmp_path, content, reason):
     (path := tmp_path / "dump.rdb").write_bytes(content)
@@ -85,6 +86,32 @@ def test_keys_are_counted_in_all_databases(upload, write_snapshot):
     assert "has loaded 1 keys" in upload(commands("SET a 1", "SET b 2", "DEL a"))
 
 
+def test_expired_keys_are_named_and_take_no_room(upload):
+    large = "SETRANGE large 30000000 x", "PEXPIREAT large 1"
+    text = upload(commands("SET a 1", "SELECT 3", "SET b 1 PXAT 1", *large), "maxmemory 20mb\n")
+    assert "has loaded 1 keys" in text
+    assert "2 more have expired" in text
+
+
+def test_server_gets_the_settings_that_decide_whether_data_load(tmp_path):
+    lines = ["rdb-version-check relaxed", "search.threads 2", "loadmodule a.so"]
+    (path := tmp_path / "redis.conf").write_text("\n".join([*lines, "logfile a.log"]))
+    assert [*temporary_server.data_settings(path)] == lines
+
+
+def test_newer_snapshot_beside_append_only_files_is_named(tmp_path):
+    (folder := tmp_path / "appendonlydir").mkdir()
+    (folder / "a.manifest").write_text("file a.aof seq 1 type i\n")
+    (folder / "a.aof").touch()
+    (tmp_path / "dump.rdb").write_bytes(EMPTY)
+    with source.opened(tmp_path, Key()) as data:
+        (chosen,) = source.notes(data)
+        os.utime(folder / "a.aof", (0, 0))
+        _, warning = source.notes(data)
+    assert f"the append-only files in {folder}" in chosen
+    assert f"{tmp_path}/dump.rdb is newer" in warning
+
+
 def test_server_touches_nothing_that_the_configuration_names(upload, write_snapshot, tmp_path):
     config = f"dir {tmp_path}/missing\nlogfile {tmp_path}/log\nrequirepass secret\nappendonly yes\n"
     assert "has loaded 1 keys" in upload(write_snapshot("SET a 1"), config)
@@ -94,12 +121,12 @@ def test_server_touches_nothing_that_the_configuration_names(upload, write_snaps
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (lambda write: write("SELECT 20", "SET a 1"), "more than 16 databases"),
+        (lambda write: write("SELECT 20", "SET a 1"), "more than 16 databases.*`redis.databases`"),
         (lambda write: write("SET a before").replace(b"before", b"BEFORE"), "Wrong RDB checksum"),
-        (lambda _: b"REDIS0079\xff" + bytes(8), "Can't handle RDB format version 79"),
-        (lambda _: b"REDIS0009\x07\x01a\x81" + bytes(8) + b"\0\xff" + bytes(8), "module"),
+        (lambda _: b"REDIS0079\xff" + bytes(8), "format version 79.*rdb-version-check"),
+        (lambda _: b"REDIS0009\x07\x01a\x81" + bytes(8) + b"\0\xff" + bytes(8), "loadmodule"),
         (lambda _: commands("SET a 1", "SELECT 20", "FLUSHDB"), "more databases than"),
-        (lambda _: commands("JSON.SET a $ 1"), "JSON.SET"),
+        (lambda _: commands("JSON.SET a $ 1"), "JSON.SET.*loadmodule"),
         (lambda _: commands("SET a b", "SET a b")[:-4], "not complete after 27 of 50 bytes"),
         (lambda write: write("SET a 1", "SETRANGE large 30000000 x"), "`maxmemory` is 20.0 MiB"),
     ],

@@ -41,8 +41,17 @@ def test_restore_with_yes_only_warns(capsys: pytest.CaptureFixture[str]) -> None
 
 @pytest.mark.parametrize(
     ("allowed", "typed", "yes"),
-    [((), "", False), ((), "default", True), (("restore",), "", False), (("restore",), "x", True)],
+    [((), "default", True), (("restore",), "x", True)],
 )
 def test_other_forms_of_restore_need_the_permission(allowed, typed, yes) -> None:
     with pytest.raises(RedisHaError, match=r"is not allowed|needs a confirmation"):
         backup._is_confirmed(machines(*allowed), typed, yes=yes)
+
+
+@pytest.mark.parametrize(
+    ("allowed", "way_on"), [((), "add it to `allow`"), (("restore",), "add `--confirm default`")]
+)
+def test_restore_without_options_gets_to_its_plan_and_then_names_the_way_on(allowed, way_on) -> None:
+    assert not backup._is_confirmed(machines(*allowed), "", yes=False)
+    with pytest.raises(RedisHaError, match=way_on):
+        backup._ask(machines(*allowed), "a question")

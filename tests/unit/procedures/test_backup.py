@@ -10,6 +10,7 @@ from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster import switchover
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
+from redis_ha.operations import lifecycle
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb as snapshots
 from tests.unit.procedures.sets import KEYS
@@ -26,6 +27,11 @@ def backup(tmp_path):
 
 def restore_from(fake, data):
     return restore.restore(fake.environment, data, fake.on_step, fake.log)
+
+
+def check(fake, data):
+    with restore.planned(fake.environment, data, fake.log, is_check=True) as plan:
+        return plan
 
 
 def kept_data(fake):
@@ -152,7 +158,7 @@ def test_sentinels_stop_before_their_redis(fake, backup):
 
 def test_present_master_gets_the_backup(fake, backup):
     switchover.switch_over(fake.environment, "redis3")
-    assert "start redis3 as master" in "".join(restore.planned_steps(fake.environment, backup))
+    assert "start redis3 as master" in "".join(check(fake, backup).steps)
     assert (restore_from(fake, backup).master, fake.keys()) == ("redis3", [OLDER] * 3)
 
 
@@ -172,7 +178,7 @@ def test_restore_of_append_only_files(fake, backup):
 def test_servers_without_append_only_files_get_a_snapshot(empty, backup):
     fake = sets.adopted(empty)
     with pytest.raises(RedisHaError, match="need `appendonly = true`"):
-        restore.planned_steps(fake.environment, AppendOnlyFiles(backup.path, (), ""))
+        check(fake, AppendOnlyFiles(backup.path, (), ""))
     restore_from(fake, backup)
     assert (fake.keys(), kept_data(fake)) == ([OLDER] * 3, [[KEYS]] * 3)
 
@@ -191,7 +197,7 @@ def change_format(fake, backup):
 def test_refused_restore_stops_no_server(fake, backup, spoil, reason):
     spoil(fake, backup)
     with pytest.raises(RedisHaError, match=reason):
-        restore.check(fake.environment, backup, fake.log)
+        check(fake, backup)
     fake.forget_events()
     with pytest.raises(RedisHaError, match=reason):
         restore_from(fake, backup)
@@ -225,3 +231,31 @@ def test_set_that_takes_writes_keeps_the_restored_data(fake, backup):
     with pytest.raises(CheckFailed, match="the set has the restored data, but"):
         restore_from(fake, backup)
     assert fake.keys() == [OLDER] * 3
+
+
+def up_from(fake, backup):
+    return lifecycle.up(
+        fake.environment, fake.on_step, fake.log, backup=(backup.path, encryption.Key())
+    )
+
+
+def test_new_set_starts_no_server_before_it_has_the_data(empty, backup):
+    up_from(empty, backup)
+    assert (empty.keys(), empty.problems()) == ([OLDER] * 3, [])
+    earlier = empty.events[: empty.events.index("redis1 load 2 keys")]
+    assert not [event for event in earlier if "start" in event]
+    with pytest.raises(RedisHaError, match="is for new nodes"):
+        up_from(empty, backup)
+
+
+def test_up_from_refuses_nodes_with_data(fake, backup):
+    with pytest.raises(RedisHaError, match="there are data on redis1, redis2, redis3"):
+        up_from(fake, backup)
+    assert (fake.keys(), fake.events) == ([KEYS] * 3, [])
+
+
+def test_new_nodes_stay_closed_if_they_cannot_load_the_backup(empty, backup):
+    change_format(empty, backup)
+    with pytest.raises(RedisHaError, match=r"cannot load.*rdb-version-check"):
+        up_from(empty, backup)
+    assert not [machine for machine in empty.world.machines.values() if machine.running]

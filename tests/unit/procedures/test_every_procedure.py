@@ -11,6 +11,7 @@ from redis_ha import secrets, state
 from redis_ha.backup import restore
 from redis_ha.backup.rdb import BackupFile
 from redis_ha.cluster import query
+from redis_ha.encryption import Key
 from redis_ha.inventory.access import Access
 from redis_ha.operations import adoption, lifecycle, renewal, rotation
 from redis_ha.provision import upgrade
@@ -55,9 +56,18 @@ def backup():
     return BackupFile(path, path.stat().st_size, 1)
 
 
+def write_backup():
+    state.STATE.mkdir(exist_ok=True)
+    (state.STATE / "backup.rdb").write_bytes(rdb.dump({"of": "yesterday"}))
+
+
 def with_backup(fake):
     sets.with_one_password(fake)
-    (state.STATE / "backup.rdb").write_bytes(rdb.dump({"of": "yesterday"}))
+    write_backup()
+
+
+def up_from_backup(fake):
+    lifecycle.up(fake.environment, fake.on_step, fake.log, backup=(backup().path, Key()))
 
 
 def leave(fake, *, is_check=False):
@@ -99,8 +109,9 @@ PROCEDURES = {
     "restore": Procedure(
         with_backup,
         lambda fake: restore.restore(fake.environment, backup(), fake.on_step, fake.log),
-        check=lambda fake: restore.planned_steps(fake.environment, backup()),
+        check=lambda fake: restore.require_loadable(fake.environment, backup()),
     ),
+    "up from a backup": Procedure(lambda _: write_backup(), up_from_backup, check=id),
     "renewal": Procedure(
         sets.with_tls, lambda fake: renewal.renew(fake.environment, fake.on_step, fake.log)
     ),

@@ -127,6 +127,8 @@ def test_text_of_a_check_is_one_line_and_begins_no_figures():
         (6, 7.5, {}, ["backup_late"]),
         (6, 1, {"error": "refused"}, ["backup_failed"]),
         (6, 1, {"after_error": "status 1"}, ["backup_not_copied"]),
+        (6, 1, {"file": "a.rdb", "keys": None}, ["backup_not_loaded"]),
+        (6, 1, {"file": "a.rdb", "keys": 0}, []),
     ],
 )
 def test_problems_of_backups(fake, tmp_path, hours, age_h, errors, kinds):

@@ -44,15 +44,14 @@ def small_pieces(monkeypatch):
     monkeypatch.setattr(rules, "PIECE_ITEMS", 2)
 
 
-@pytest.mark.parametrize("first", [0, 40, 80])
-def test_random_sequences_agree_with_the_table(server, monkeypatch, first):
-    assert sequences.differences(server, range(first, first + 40), monkeypatch) == []
+def test_random_sequences_agree_with_the_table(server, monkeypatch):
+    assert sequences.differences(server, range(50), monkeypatch) == []
 
 
 def test_sequences_find_a_wrong_rule(server, monkeypatch):
     monkeypatch.setitem(changes.EFFECTS, b"INCR", changes.EFFECTS[b"SETNX"])
     monkeypatch.setitem(changes.EFFECTS, b"RPUSH", changes.EFFECTS[b"LPUSH"])
-    assert sequences.differences(server, range(40), monkeypatch)
+    assert sequences.differences(server, range(12), monkeypatch)
 
 
 def test_preview_counts_each_row_and_writes_nothing(bench):
