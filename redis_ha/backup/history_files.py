@@ -245,12 +245,12 @@ def describe(name: str, files: Files, manifest: Path, now_s: float | None) -> di
     if now_s is None:
         return chain
     started_s, content = time.monotonic(), read_chain(files)
-    deletions = [_as_json(one, files) for one in content.deletions if not one.command.is_own]
+    deletions = [_as_json(one) for one in content.deletions if not one.command.is_own]
     uncertain = content.clock.uncertain(now_s + time.monotonic() - started_s)
     return {**chain, "deletions": deletions, "uncertain": uncertain}
 
 
-def _as_json(deletion: Deletion, files: Files) -> dict[str, Any]:
+def _as_json(deletion: Deletion) -> dict[str, Any]:
     command = deletion.command
     return {
         "id": deletion.id,

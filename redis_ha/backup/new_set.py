@@ -55,8 +55,11 @@ def place(run: ScriptRun, file: Source) -> str | None:
         run.log(note)
     with restore.upload_folder(master) as folder:
         with master.upload({"redis.conf": _settings(environment)}) as upload:
-            source.upload(environment, master, file, folder, run.log, f"{upload}/redis.conf")
-        for_each(environment.redis_nodes, lambda node: restore.require_room(node, source.size(file)))
+            config = f"{upload}/redis.conf"
+            source.upload(environment, master, file, folder, run.log, config=config)
+        for_each(
+            environment.redis_nodes, lambda node: restore.require_room(node, source.size(file))
+        )
         state.write_private(environment.folder / PLACED, _digest(file))
         first_master.select(run, master)
         restore.loader(run, master, file)()

@@ -140,7 +140,7 @@ def notes(source: Source) -> Iterator[str]:
 
 
 def upload(
-    environment: Environment, node: Node, source: Source, folder: str, log: Log, config: str = ""
+    environment: Environment, node: Node, source: Source, folder: str, log: Log, *, config: str = ""
 ) -> trial.Counts | None:
     """Copy data to a folder of a node, and load them into a temporary server there.
 

@@ -144,13 +144,13 @@ def test_page_leads_from_a_backup_to_new_machines(
             assert (code, "up --from" in output) == (2, True), output
             start_s = now_s()
             follow(reader, up, BACKUP=backup.name)
-            print(f"`up --from` took {now_s() - start_s:.0f} s")
+            print(f"`up --from` took {now_s() - start_s:.0f} s")  # noqa: T201
             follow(reader, status)
             wait_until(lambda: len(accepted) > 20, what="accepted writes", timeout_s=60)
             keys = {**accepted}
             assert all(keys.values())
             assert client.exists(*SESSIONS, *keys) == len(SESSIONS) + len(keys)
-            print(f"{len(keys)} writes were accepted, and all are there")
+            print(f"{len(keys)} writes were accepted, and all are there")  # noqa: T201
         assert credentials(reader) == before
         code, output = reader.run(f"./inv up --from {backup.name} --key backup.key")
         assert (code, "is for new nodes" in output) == (2, True), output

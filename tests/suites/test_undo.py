@@ -1,6 +1,7 @@
 """A mistaken FLUSHDB is undone after a rewrite and a failover, while a client writes."""
 
 import itertools
+import os
 import re
 import threading
 import time
@@ -12,14 +13,17 @@ import pytest
 import redis
 
 from redis_ha.backup import history
+from redis_ha.backup.merge.protocol import encode
 from redis_ha.cluster import wait
 from redis_ha.cluster.client import redis_client
 from redis_ha.errors import RedisHaError
-from redis_ha.nodes.environment import Environment
+from redis_ha.guard.mark import READ, Mark
+from redis_ha.nodes.environment import Environment, opened
 from redis_ha.wait import wait_until
+from tests.contract.inv import Inv
 from tests.servers import SERVERS, Server
 from tests.suites.bare_sets import provided
-from tests.suites.local_set import LocalSet, started
+from tests.suites.local_set import NODES, LocalSet, started, succeeded
 
 NETWORK, DATABASE = 202, 3
 OLD = {f"old:{number}": "value" for number in range(2000)}
@@ -157,3 +161,54 @@ def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server
         with master(environment) as client:
             assert {*OLD, *earlier} <= {*client.keys()}
             assert not client.exists("later")
+
+
+def test_new_set_starts_with_a_backup_and_undoes_a_flush_without_a_history(tmp_path: Path) -> None:
+    """The history is off here, so the undo has only the present files."""
+    path = tmp_path / "appendonly.aof"
+    path.write_bytes(encode([("SELECT", DATABASE), ("MSET", *itertools.chain(*OLD.items()))]))
+    network = f"127.{NETWORK}.{os.getpid() % 250}.0/24"
+    inventory = tmp_path / "undo.toml"
+    inventory.write_text(f'{NODES.read_text()}\n[local]\nnetwork = "{network}"\n')
+    inv = Inv(inventory)
+    try:
+        assert "up --from" in inv("restore", str(path), "--yes").error
+        succeeded(inv("up", "--from", str(path)))
+        with opened(str(inventory), inv.provider) as environment, master(environment) as client:
+            assert client.dbsize() == len(OLD)
+            client.flushdb()
+            assert "is for new nodes" in inv("up", "--from", str(path)).error
+            (flush,) = succeeded(inv("history", "--json")).record["deletions"]
+            assert "history is off" in inv("restore", "--without", flush["id"], "--yes").err
+            assert client.dbsize() == len(OLD)
+    finally:
+        inv("down", "--purge")
+
+
+@pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
+def test_every_server_refuses_a_time_after_a_step_of_the_clock(
+    tmp_path: Path, server: Server
+) -> None:
+    with with_history(tmp_path, server) as nodes, master(nodes.environment) as client:
+        wait_for_history(nodes.environment)
+
+        def mark() -> Mark:
+            return Mark.parse(client.execute_command(*READ))
+
+        def write_and_wait(values: dict[str, str]) -> None:
+            before = mark()
+            client.mset(values)
+            wait_until(lambda: mark() != before, what="a mark", timeout_s=60)
+
+        write_and_wait({"early": "value"})
+        # The guard writes this mark if its clock is an hour ahead for a moment.
+        client.execute_command(*mark()._replace(time_ms=int(time.time() + 3600) * 1000).command)
+        write_and_wait(OLD)
+        moment = history.iso(time.time())
+        client.flushdb()
+        refused = nodes.inv("restore", "--until", moment, "--yes")
+        assert (refused.status, "uncertain" in refused.error) == (2, True)
+        (flush,) = nodes.run("history", "--json").record["deletions"]
+        assert flush["uncertain"]
+        nodes.run("restore", "--without", flush["id"], "--yes")
+        assert client.dbsize() == len(OLD) + 1

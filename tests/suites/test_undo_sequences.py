@@ -1,4 +1,4 @@
-"""Random commands around a deletion agree with the table of the manual, on every server. Nightly."""
+"""Random commands around a deletion agree with the manual, on every server. Nightly."""
 
 from pathlib import Path
 

@@ -77,7 +77,8 @@ class Run:
         deletions = [(one.id, one.command) for one in history_files.read_chain(files).deletions]
         if {*wanted} - dict(deletions).keys():
             raise FileNotFoundError("the history no longer has these commands")
-        undone, later = {*wanted, *later_writes.begun(files)}, {}
+        undone = {*wanted, *later_writes.begun(files)}
+        later: dict[str, later_writes.Place] = {}
         for name, command in reversed(deletions):
             if name in wanted:
                 with ExitStack() as stack:

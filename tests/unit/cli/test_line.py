@@ -53,7 +53,10 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
     ("typed", "message"),
     [
         ("stauts", "no task `stauts` (did you mean `status`?); `./inv` shows all"),
-        ("restore a.rdb b.rdb", "`restore` takes one FILE, and `b.rdb` is no task; `./inv` shows all"),
+        (
+            "restore a.rdb b.rdb",
+            "`restore` takes one FILE, and `b.rdb` is no task; `./inv` shows all",
+        ),
         ("zzz", "no task `zzz`; `./inv` shows all"),
         ("status redis1", "no task `redis1`; `./inv` shows all"),
         ("log redis", "no task `log` (did you mean `logs`?); `./inv` shows all"),

@@ -51,7 +51,9 @@ def test_other_forms_of_restore_need_the_permission(allowed, typed, yes) -> None
 @pytest.mark.parametrize(
     ("allowed", "way_on"), [((), "add it to `allow`"), (("restore",), "add `--confirm default`")]
 )
-def test_restore_without_options_gets_to_its_plan_and_then_names_the_way_on(allowed, way_on) -> None:
+def test_restore_without_options_gets_to_its_plan_and_then_names_the_way_on(
+    allowed, way_on
+) -> None:
     assert not backup._is_confirmed(machines(*allowed), "", yes=False)
     with pytest.raises(RedisHaError, match=way_on):
         backup._ask(machines(*allowed), "a question")

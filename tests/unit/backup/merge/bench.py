@@ -112,7 +112,10 @@ class Bench:
 
     def conflicts(self) -> set[str]:
         """Return the keys whose old values the last undo has saved."""
-        with suppress(FileNotFoundError), (self.folder / "conflicts" / "old.aof").open("rb") as file:
+        with (
+            suppress(FileNotFoundError),
+            (self.folder / "conflicts" / "old.aof").open("rb") as file,
+        ):
             return {words[1].decode() for words in read_commands(file) if words[0] == b"RESTORE"}
         return set()
 

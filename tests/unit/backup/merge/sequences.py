@@ -128,16 +128,27 @@ class Sequence:
         form, meaning = self.chance.choice(forms)
         key, other = self.chance.sample(self.keys, 2)
         before = {name: self.bench.value(name) for name in (key, other)}
+        if form.startswith("HINCRBY ") and self._hides_increments(key, before[key]):
+            meaning = "assign"
         changes = self.bench.info("persistence", "rdb_changes_since_last_save")
         words = self._send(form, key, other)
         if self.bench.info("persistence", "rdb_changes_since_last_save") != changes:
             self._note(kind, meaning, words, (key, other), before)
 
+    def _hides_increments(self, key: str, value: Value) -> bool:
+        """Valkey records only the result of HINCRBY if a field of the hash has a time to live."""
+        if value.kind != "hash" or "valkey_version:9" not in self.bench("INFO", "server"):
+            return False
+        return max(self.bench("HPEXPIRETIME", key, "FIELDS", len(MEMBERS), *MEMBERS)) > 0
+
     def _send(self, form: str, key: str, other: str = "") -> list[str]:
         """Send a command, sometimes in a script. There it never blocks."""
         first, second = self.chance.sample(MEMBERS, 2)
         fixed = {"K": key, "L": other, "M": first, "N": second, "T": FAR_MS}
-        drawn = {"I": lambda: self.chance.randint(1, 9), "V": lambda: f"v{self.chance.randrange(9)}"}
+        drawn = {
+            "I": lambda: self.chance.randint(1, 9),
+            "V": lambda: f"v{self.chance.randrange(9)}",
+        }
         words = [str(drawn[w]() if w in drawn else fixed.get(w, w)) for w in form.split()]
         self.sent.append(" ".join(words))
         is_wrapped = words[0].startswith(("BL", "BR", "BZ")) or self.chance.random() < 0.2

@@ -1,0 +1,168 @@
+"""A large undo disturbs no client, and survives Ctrl-C and a crash of the master. Nightly."""
+
+import itertools
+import re
+import signal
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+import redis
+
+from redis_ha.cluster import wait
+from redis_ha.nodes.environment import Environment
+from redis_ha.wait import now_s, poll, wait_until
+from tests.suites.local_set import LocalSet, started
+from tests.suites.test_undo import NETWORK, master, wait_for_history
+
+pytestmark = pytest.mark.timeout(2400)
+TABLES = '[redis]\nmaxmemory = "2gb"\n[backup]\nhistory_hours = 1\n'
+CHUNK = 2000
+FILL = """
+for number = ARGV[1], ARGV[1] + ARGV[2] - 1 do
+  redis.call('SET', 'session:' .. number, string.rep(redis.sha1hex(number), 5), 'EX', 86400)
+end"""
+COUNT = "for n = ARGV[1], ARGV[1] + ARGV[2] - 1 do redis.call('INCRBY', 'n:' .. n, ARGV[3]) end"
+LONGEST_S, LONGEST_PAUSE_S, GROWTH = 30, 0.2, 10
+
+
+@dataclass
+class Writes:
+    """What a writer has done.
+
+    Args:
+        sessions: the confirmed value of each session that it has replaced.
+    """
+
+    sessions: dict[str, str] = field(default_factory=dict)
+    count: int = 0
+    errors: int = 0
+    pause_s: float = 0
+
+
+@contextmanager
+def writer(client: redis.Redis, keys: int) -> Iterator[Writes]:
+    """Replace old sessions and raise an old counter, as fast as a replica confirms it."""
+    writes, ends = Writes(), threading.Event()
+
+    def write() -> None:
+        last_s = now_s()
+        for number in itertools.takewhile(lambda _: not ends.is_set(), itertools.count()):
+            key = f"session:{number * 7919 % keys}"
+            commands = client.pipeline(transaction=False).set(key, number).incr("visits")
+            try:
+                writes.errors += not commands.wait(1, 900).execute()[-1]
+            except redis.RedisError:
+                writes.errors += 1
+            writes.sessions[key], writes.count = str(number), number + 1
+            writes.pause_s, last_s = max(writes.pause_s, now_s() - last_s), now_s()
+
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        yield writes
+    finally:
+        ends.set()
+        thread.join()
+
+
+def memory_mib(environment: Environment) -> float:
+    """Return the memory of the undo's program and of its temporary server."""
+    pages = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            words = (process / "cmdline").read_text(errors="replace")
+            if "merge.main" in words and str(environment.folder) in words:
+                children = (process / "task" / process.name / "children").read_text().split()
+                for pid in (process.name, *children):
+                    pages += int(Path("/proc", pid, "statm").read_text().split()[1])
+    return pages / 256
+
+
+def fill(client: redis.Redis, script: str, keys: int, *words: object) -> None:
+    for first in range(0, keys, CHUNK):
+        client.eval(script, 0, first, CHUNK, *words)
+
+
+def last_deletion(nodes: LocalSet) -> str:
+    return str(nodes.run("history", "--json").record["deletions"][-1]["id"])
+
+
+def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
+    """Return the seconds and the memory of the command, and the longest pause of the writer."""
+    with (
+        started(folder / "undo.toml", NETWORK, TABLES) as nodes,
+        master(nodes.environment) as client,
+    ):
+        wait_for_history(nodes.environment)
+        fill(client, FILL, keys)
+        client.set("visits", 10**9)
+        client.flushdb()
+        deletion, sizes = last_deletion(nodes), [0.0]
+        with writer(client, keys) as writes:
+            start_s = now_s()
+            with nodes.inv.start("restore", "--without", deletion, "--yes") as process:
+                poll(
+                    lambda: (
+                        sizes.append(memory_mib(nodes.environment)) or process.poll() is not None
+                    ),
+                    timeout_s=1800,
+                    interval_s=0.5,
+                )
+                assert process.wait() == 0, process.communicate()
+            seconds = now_s() - start_s
+        print(  # noqa: T201
+            f"{keys:,} sessions: {seconds:.1f} s, {max(sizes):.0f} MiB, {writes.count:,} writes, "
+            f"longest pause {writes.pause_s:.3f} s"
+        )
+        assert (writes.errors, client.dbsize()) == (0, keys + 1)
+        assert int(client.get("visits")) == 10**9 + writes.count
+        names = [*writes.sessions]
+        for first in range(0, len(names), CHUNK):
+            part = names[first : first + CHUNK]
+            assert client.mget(part) == [writes.sessions[name] for name in part]
+    return seconds, max(sizes), writes.pause_s
+
+
+def test_undo_of_many_sessions_disturbs_no_writer(tmp_path: Path, time_limit) -> None:
+    seconds, memory, pause_s = undo_sessions(tmp_path, 100_000)
+    more_seconds, more_memory, _ = undo_sessions(tmp_path, 1_000_000)
+    assert 0 < more_memory <= GROWTH * memory
+    time_limit(seconds, LONGEST_S)
+    time_limit(pause_s, LONGEST_PAUSE_S)
+    time_limit(more_seconds, GROWTH * seconds)
+
+
+def test_second_run_adds_nothing_twice_after_ctrl_c_and_a_crash(tmp_path: Path) -> None:
+    keys = 40_000
+    with started(tmp_path / "undo.toml", NETWORK, TABLES) as nodes:
+        environment = nodes.environment
+        wait_for_history(environment)
+        with master(environment) as client:
+            fill(client, COUNT, keys, 100)
+            client.flushdb()
+            fill(client, COUNT, keys, 1)
+        command = ("restore", "--without", last_deletion(nodes), "--yes")
+
+        def wait_for(key: str) -> None:
+            with master(environment) as client:
+                wait_until(lambda: client.get(key) != "1", what=key, timeout_s=300, interval_s=0.01)
+
+        with nodes.inv.start(*command) as process:
+            wait_for("n:0")
+            process.send_signal(signal.SIGINT)
+            assert "repeat the command" in process.communicate()[1]
+        assert memory_mib(environment) == 0
+        with nodes.inv.start(*command) as process:
+            wait_for("n:2")
+            environment.node(str(wait.wait_healthy(environment).master)).units.crash("redis")
+            assert "adds nothing twice" in process.communicate()[1]
+            assert process.returncode == 1
+        wait.wait_healthy(environment)
+        assert re.search(r"done by an earlier run +\d{4}", nodes.run(*command).out)
+        with master(environment) as client:
+            assert {*client.mget(f"n:{number}" for number in range(keys))} == {"101"}
+            assert client.dbsize() == keys
