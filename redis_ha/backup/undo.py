@@ -122,6 +122,7 @@ class Undo:
                 ),
                 "master": _access(self.environment, self.master)._asdict(),
                 "conflicts": conflicts,
+                "is_on_replica": self.node is not self.master,
             }
             result = trial.run_module(self.node, "merge.main", request, on_line)
         if not result.ok:

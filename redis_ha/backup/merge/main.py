@@ -49,6 +49,7 @@ class Request(NamedTuple):
     server: Sequence[str]
     master: dict[str, Any]
     conflicts: str = ""
+    is_on_replica: bool = False
 
 
 class Run:
@@ -90,7 +91,8 @@ class Run:
     def _files(self) -> Files:
         """Return the files of the chain. A full copy leaves a gap that only a guard notices."""
         request = self._request
-        if request.chain == history_files.PRESENT and self._count_copies() != self._copies:
+        may_have_gap = request.is_on_replica and request.chain == history_files.PRESENT
+        if may_have_gap and self._count_copies() != self._copies:
             raise OSError("a replica has copied the master meanwhile")
         return history_files.files_of(Path(request.history), Path(request.manifest), request.chain)
 
@@ -128,12 +130,14 @@ class Run:
         if not self._request.conflicts:
             for key in keys:
                 self._predict(database, key, undo.predict(key))
+                key.release()
             return
         for key, outcome in undo.copy(keys):
             self._count(database, key, outcome)
             if outcome is Outcome.CONFLICT:
                 old.read_dumps([key])
                 self._save(database, key)
+            key.release()
         if time.monotonic() - self._reported_s > PROGRESS_S:
             self._reported_s = time.monotonic()
             sys.stdout.write(f"note {sum(self._counts.values()):,} keys are done\n")

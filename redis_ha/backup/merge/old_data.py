@@ -66,6 +66,12 @@ class OldKey:
         """Return the items of a list, the last one first."""
         return numbered([item.value for item in reversed(self.items)])
 
+    def release(self) -> None:
+        """Free the memory of its content. A batch may have many large keys."""
+        self.dump = None
+        for name in ("items", "reversed_items"):
+            vars(self).pop(name, None)
+
     def field_ends_ms(self, fields: Sequence[bytes]) -> dict[bytes, int]:
         """Return the end of each field of a hash that has one; 1 if it has just expired."""
         with suppress(Refused):  # older servers have no such fields

@@ -117,7 +117,7 @@ def test_rewrite_during_the_undo_hides_no_write(bench, monkeypatch):
 
 
 def test_undo_stops_before_an_eviction_and_continues_with_more_memory(bench):
-    bench("MSET", *(word for number in range(800) for word in (number, "x" * 10_000)))
+    bench("EVAL", "for n = 1, 800 do redis.call('SETRANGE', n, 10000, 'x') end", 0)
     bench.run("FLUSHDB SYNC", "SET present 1")
     limit = bench.info("memory", "used_memory") + (4 << 20)
     bench.run(f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")
