@@ -40,9 +40,11 @@ def new_reader(folder: Path) -> Iterator[Reader]:
 
 
 def enter_servers(reader: Reader, machines: Machines, recipient: str) -> None:
-    """Write the inventory, and accept the host keys."""
     own = machines.inventory(TABLES.format(recipient=recipient), allow='["restore"]').inventory
     shutil.copy(own, reader.folder / "inventories/production.toml")
+
+
+def accept_host_keys(reader: Reader, machines: Machines) -> None:
     machines.accept_host_keys()
     (reader.folder / STATE).mkdir(parents=True, exist_ok=True)
     shutil.copy(state.folder(NAME, "hosts") / "known_hosts", reader.folder / STATE)
@@ -127,6 +129,7 @@ def test_page_leads_from_a_backup_to_new_machines(
         key = reader.follow(Step("age-keygen -o backup.key"))
         recipient = key.split()[-1]
         enter_servers(reader, machines, recipient)
+        accept_host_keys(reader, machines)
         reader.follow(Step("./inv up"))
         before = credentials(reader)
         with closing(application(machines, *before)) as client:
@@ -140,6 +143,7 @@ def test_page_leads_from_a_backup_to_new_machines(
         enter_servers(reader, machines, recipient)
         with closing(application(machines, *before)) as client, retrying(client) as accepted:
             follow(reader, take_secrets)
+            accept_host_keys(reader, machines)
             code, output = reader.run(f"./inv restore {backup.name} --key backup.key")
             assert (code, "up --from" in output) == (2, True), output
             start_s = now_s()
