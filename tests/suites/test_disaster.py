@@ -8,7 +8,7 @@ import shutil
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -50,12 +50,19 @@ def accept_host_keys(reader: Reader, machines: Machines) -> None:
     shutil.copy(state.folder(NAME, "hosts") / "known_hosts", reader.folder / STATE)
 
 
-def application(machines: Machines, passwords: dict[str, str], ca: str) -> redis.Redis:
-    """Return a client that asks the Sentinels, and trusts only this CA."""
+@contextmanager
+def application(machines: Machines, passwords: dict[str, str], ca: str) -> Iterator[redis.Redis]:
+    """Yield a client that asks the Sentinels, and trusts only this CA."""
     login = {"username": "app", "password": passwords["user_app"], "retry": None}
     options = {**login, "ssl": True, "ssl_ca_data": ca, "socket_timeout": 2}
     places = [(address, 26379) for name, address in machines.addresses.items() if name != JUMP]
-    return Sentinel(places, sentinel_kwargs=options, **options).master_for("mymaster")
+    sentinel = Sentinel(places, sentinel_kwargs=options, **options)
+    client = sentinel.master_for("mymaster")
+    try:
+        yield client
+    finally:
+        for one in (client, *sentinel.sentinels):
+            one.connection_pool.disconnect()
 
 
 @contextmanager
@@ -132,7 +139,7 @@ def test_page_leads_from_a_backup_to_new_machines(
         accept_host_keys(reader, machines)
         reader.follow(Step("./inv up"))
         before = credentials(reader)
-        with closing(application(machines, *before)) as client:
+        with application(machines, *before) as client:
             backup = Path(mend_mistakes(reader, client, earlier))
         for path in (backup, reader.folder / "backup.key", reader.folder / "production.age"):
             shutil.copy(path, safe)
@@ -141,7 +148,7 @@ def test_page_leads_from_a_backup_to_new_machines(
     with servers(request, tmp_path_factory) as machines, new_reader(tmp_path / "b/new") as reader:
         shutil.copytree(safe, reader.folder, dirs_exist_ok=True)
         enter_servers(reader, machines, recipient)
-        with closing(application(machines, *before)) as client, retrying(client) as accepted:
+        with application(machines, *before) as client, retrying(client) as accepted:
             follow(reader, take_secrets)
             accept_host_keys(reader, machines)
             code, output = reader.run(f"./inv restore {backup.name} --key backup.key")
