@@ -1,6 +1,7 @@
 """A large undo disturbs no client, and survives Ctrl-C and a crash of the master. Nightly."""
 
 import itertools
+import os
 import re
 import signal
 import threading
@@ -82,9 +83,16 @@ def memory_mib(environment: Environment) -> float:
     return pages / 256
 
 
+def processor_s() -> float:
+    """Return the processor time of the commands that have ended, with their temporary servers."""
+    times = os.times()
+    return times.children_user + times.children_system
+
+
 def fill(client: redis.Redis, script: str, keys: int, *words: object) -> None:
     for first in range(0, keys, CHUNK):
         client.eval(script, 0, first, CHUNK, *words)
+        client.wait(2, 900)  # replicas that lag would make the master refuse writes
 
 
 def last_deletion(nodes: LocalSet) -> str:
@@ -103,7 +111,7 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
         client.flushdb()
         deletion, sizes = last_deletion(nodes), [0.0]
         with writer(client, keys) as writes:
-            start_s = now_s()
+            start_s, start_cpu_s = now_s(), processor_s()
             with nodes.inv.start("restore", "--without", deletion, "--yes") as process:
                 poll(
                     lambda: (
@@ -115,8 +123,8 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
                 assert process.wait() == 0, process.communicate()
             seconds = now_s() - start_s
         print(  # noqa: T201
-            f"{keys:,} sessions: {seconds:.1f} s, {max(sizes):.0f} MiB, {writes.count:,} writes, "
-            f"longest pause {writes.pause_s:.3f} s"
+            f"{keys:,} sessions: {seconds:.1f} s, {processor_s() - start_cpu_s:.1f} s of processor "
+            f"time, {max(sizes):.0f} MiB, {writes.count:,} writes, longest pause {writes.pause_s:.3f} s"
         )
         assert (writes.errors, client.dbsize()) == (0, keys + 1)
         assert int(client.get("visits")) == 10**9 + writes.count

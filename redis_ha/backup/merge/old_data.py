@@ -21,6 +21,16 @@ READS = {
     b"list": ("LRANGE", 0, -1),
 }
 """The command for all items of a type. The key is its first argument."""
+DESCRIBE = """
+local lines = {}
+for number, key in ipairs(KEYS) do
+  local kind, expires_ms = redis.call('TYPE', key).ok, redis.call('PEXPIRETIME', key)
+  local size = redis.call('MEMORY', 'USAGE', key, 'SAMPLES', 0) or 0
+  lines[number] = string.format('%s %.0f %d', kind, expires_ms, size)
+end
+return table.concat(lines, '\\n')
+"""
+"""Returns a line for each key. No key expires during a script, and it is faster than a pipeline."""
 
 
 class Item(NamedTuple):
@@ -118,20 +128,10 @@ class OldData:
 
     def describe(self, names: Sequence[bytes]) -> list[OldKey]:
         """Return some keys of the selected database."""
-        questions = [
-            question
-            for name in names
-            for question in (
-                ("PEXPIRETIME", name),
-                ("MEMORY", "USAGE", name, "SAMPLES", 0),
-                ("TYPE", name),  # last: it tells whether the key has lived until now
-            )
-        ]
-        replies = self._server.pipeline(questions)
-        facts = zip(names, replies[::3], replies[1::3], replies[2::3])
+        lines = self._server.call("EVAL", DESCRIBE, len(names), *names).splitlines()
         return [
-            OldKey(self._server, name, kind, max(0, expires_ms), size or 0)
-            for name, expires_ms, size, kind in facts
+            OldKey(self._server, name, kind, max(0, int(expires_ms)), int(size))
+            for name, (kind, expires_ms, size) in zip(names, map(bytes.split, lines))
         ]
 
     def read_dumps(self, keys: Sequence[OldKey]) -> None:
