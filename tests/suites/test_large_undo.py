@@ -124,7 +124,8 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
             seconds = now_s() - start_s
         print(  # noqa: T201
             f"{keys:,} sessions: {seconds:.1f} s, {processor_s() - start_cpu_s:.1f} s of processor "
-            f"time, {max(sizes):.0f} MiB, {writes.count:,} writes, longest pause {writes.pause_s:.3f} s"
+            f"time, {max(sizes):.0f} MiB, {writes.count:,} writes, "
+            f"longest pause {writes.pause_s:.3f} s"
         )
         assert (writes.errors, client.dbsize()) == (0, keys + 1)
         assert int(client.get("visits")) == 10**9 + writes.count
