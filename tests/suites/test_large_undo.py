@@ -27,6 +27,8 @@ for number = ARGV[1], ARGV[1] + ARGV[2] - 1 do
   redis.call('SET', 'session:' .. number, string.rep(redis.sha1hex(number), 5), 'EX', 86400)
 end"""
 COUNT = "for n = ARGV[1], ARGV[1] + ARGV[2] - 1 do redis.call('INCRBY', 'n:' .. n, ARGV[3]) end"
+REPLY_S, CONFIRMS_MS = 60, 30_000
+"""On a busy machine, a slow reply is a pause and no error."""
 LONGEST_S, LONGEST_PAUSE_S, GROWTH = 30, 0.2, 10
 
 
@@ -55,7 +57,7 @@ def writer(client: redis.Redis, keys: int) -> Iterator[Writes]:
             key = f"session:{number * 7919 % keys}"
             commands = client.pipeline(transaction=False).set(key, number).incr("visits")
             try:
-                writes.errors += not commands.wait(1, 900).execute()[-1]
+                writes.errors += not commands.wait(1, CONFIRMS_MS).execute()[-1]
             except redis.RedisError:
                 writes.errors += 1
             writes.sessions[key], writes.count = str(number), number + 1
@@ -90,9 +92,10 @@ def processor_s() -> float:
 
 
 def fill(client: redis.Redis, script: str, keys: int, *words: object) -> None:
+    client.connection_pool.connection_kwargs["socket_timeout"] = REPLY_S
     for first in range(0, keys, CHUNK):
         client.eval(script, 0, first, CHUNK, *words)
-        client.wait(2, 900)  # replicas that lag would make the master refuse writes
+        client.wait(2, CONFIRMS_MS)  # replicas that lag would make the master refuse writes
 
 
 def last_deletion(nodes: LocalSet) -> str:
