@@ -86,6 +86,10 @@ def wait_for_history(environment: Environment) -> None:
     )
 
 
+def mark_of(client: redis.Redis) -> Mark:
+    return Mark.parse(client.execute_command(*READ))
+
+
 def run_ids(environment: Environment) -> list[str]:
     return [server.info["run_id"] for server in wait.wait_healthy(environment).nodes]
 
@@ -148,8 +152,13 @@ def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server
             earlier = {*confirmed}
             for _ in range(5):  # a mark follows them
                 wait_for_writes(confirmed)
-            moment = history.iso(time.time())
+            moment_s = time.time()
+            moment = history.iso(moment_s)
             with master(environment) as client:
+                # A guard reads its clock before it writes a mark, and may be slow in between.
+                wait_until(
+                    lambda: mark_of(client).time_ms > moment_s * 1000, what="a mark", timeout_s=60
+                )
                 client.delete(*OLD)
                 client.set("later", "value")
                 client.rpush("old:1", "a list")
@@ -192,17 +201,15 @@ def test_every_server_refuses_a_time_after_a_step_of_the_clock(
     with with_history(tmp_path, server) as nodes, master(nodes.environment) as client:
         wait_for_history(nodes.environment)
 
-        def mark() -> Mark:
-            return Mark.parse(client.execute_command(*READ))
-
         def write_and_wait(values: dict[str, str]) -> None:
-            before = mark()
+            before = mark_of(client)
             client.mset(values)
-            wait_until(lambda: mark() != before, what="a mark", timeout_s=60)
+            wait_until(lambda: mark_of(client) != before, what="a mark", timeout_s=60)
 
         write_and_wait({"early": "value"})
         # The guard writes this mark if its clock is an hour ahead for a moment.
-        client.execute_command(*mark()._replace(time_ms=int(time.time() + 3600) * 1000).command)
+        ahead = mark_of(client)._replace(time_ms=int(time.time() + 3600) * 1000)
+        client.execute_command(*ahead.command)
         write_and_wait(OLD)
         moment = history.iso(time.time())
         client.flushdb()
