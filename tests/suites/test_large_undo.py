@@ -20,7 +20,8 @@ from tests.suites.local_set import LocalSet, started
 from tests.suites.test_undo import NETWORK, master, wait_for_history
 
 pytestmark = pytest.mark.timeout(2400)
-TABLES = '[redis]\nmaxmemory = "2gb"\n[backup]\nhistory_hours = 1\n'
+TABLES = '[redis]\nmaxmemory = "2gb"\nmin_replicas_max_lag = 30\n[backup]\nhistory_hours = 1\n'
+"""On a busy machine, replicas lag for seconds while the test fills the set."""
 CHUNK = 2000
 FILL = """
 for number = ARGV[1], ARGV[1] + ARGV[2] - 1 do
