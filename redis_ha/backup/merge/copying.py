@@ -25,8 +25,8 @@ COPIES = 4
 ATTEMPTS = 50
 """Clients may write a key so often that a watched transaction never succeeds. After this number of
 attempts, only the history decides. The commands of a merge overwrite nothing in any case."""
-DRAFT_MS = 60_000
-"""A large key grows under another name, which expires if the undo is interrupted."""
+DRAFT, DRAFT_MS = b"redis-ha:undo:draft:", 60_000
+"""A key is first written under another name, which expires if the undo is interrupted."""
 WRITES = (Outcome.BACK, Outcome.MERGED)
 
 
@@ -47,7 +47,7 @@ class Undo:
         self._deletion, self._old, self._master = deletion, old, master
         self._writes, self._changes = writes, changes
         self._database = 0
-        self._draft = b"redis-ha:undo:draft:" + token_hex(4).encode()
+        self._draft = DRAFT + token_hex(4).encode()
 
     def select(self, database: int) -> None:
         self._database = database
@@ -127,6 +127,7 @@ class Undo:
     def _attempt(self, keys: list[OldKey], *, is_watched: bool) -> list[Step] | None:
         """Decide and write in one transaction; return None if a client was in between."""
         self._writes.read(self._changes)  # less to read while the keys are watched
+        drafts = self._restore_drafts(keys)
         names, barrier = [key.name for key in keys], token_hex(8).encode()
         self._master.pipeline(
             [
@@ -143,7 +144,7 @@ class Undo:
         }
         commands = [command for step in steps for command in step.commands]
         record = later_writes.record(self._deletion, positions)
-        replies = self._master.commit([*record, *commands, ("UNLINK", self._draft)])
+        replies = self._master.commit([*record, *commands, ("UNLINK", self._draft, *drafts)])
         if replies is None:
             return None
         results = iter(replies[len(record) :])
@@ -162,16 +163,32 @@ class Undo:
             commands.append(("PEXPIREAT", key.name, key.expires_ms))
         return Step(outcome, commands, position)
 
+    def _draft_of(self, key: OldKey) -> bytes:
+        """Return the name under which a key waits. A second run replaces a whole one."""
+        return DRAFT + key.name if key.dump else self._draft
+
+    def _restore_drafts(self, keys: Sequence[OldKey]) -> list[bytes]:
+        """Write the whole keys that may come back as drafts; return the names of these.
+
+        RESTORE must not be in a transaction. When Redis 7.0 and Valkey load an append-only file,
+        they skip the commands of a transaction that the user `default` may not run.
+        """
+        wanted = [
+            key for key in keys if key.dump and not self._changes.of(self._database, key.name)
+        ]
+        self._master.pipeline(
+            [("RESTORE", self._draft_of(key), DRAFT_MS, key.dump, "REPLACE") for key in wanted]
+        )
+        return [self._draft_of(key) for key in keys if key.dump]
+
     def _creation(self, key: OldKey) -> list[Command]:
-        if key.dump:
-            return [("RESTORE", key.name, key.expires_ms, key.dump, "ABSTTL")]
-        if not key.items:  # it has just expired
-            return []
-        self._watch_draft()
-        rename = "RENAMENX", self._draft, key.name
-        if key.expires_ms:
-            return [("PEXPIREAT", self._draft, key.expires_ms), rename]
-        return [("PERSIST", self._draft), rename]
+        if not key.dump:
+            if not key.items:  # it has just expired
+                return []
+            self._watch_draft()
+        draft = self._draft_of(key)
+        lifetime = ("PEXPIREAT", draft, key.expires_ms) if key.expires_ms else ("PERSIST", draft)
+        return [lifetime, ("RENAMENX", draft, key.name)]
 
 
 def _checked(step: Step, replies: Sequence[object]) -> Step:

@@ -1,5 +1,6 @@
 """The undo on a real server: random sequences, and clients that write meanwhile."""
 
+import re
 import time
 
 import pytest
@@ -154,6 +155,18 @@ def test_two_flushes_are_undone_in_any_order(bench, runs):
     for numbers in runs:
         bench.undo([ids[number] for number in numbers])
     assert bench("MGET", "first", "second", "count") == ["1", "1", "111"]
+
+
+def test_transactions_need_no_more_rights_than_applications_have(bench):
+    """Some servers load the transactions of their files with the rights of `default`."""
+    bench.run("SET a 1", "XADD b * c d", "HINCRBY e f 1", "FLUSHDB", "HINCRBY e f 1")
+    bench.undo()
+    (path,) = bench.folder.glob("appendonlydir/*.incr.aof")
+    with path.open("rb") as file:
+        names = " ".join(words[0].decode().lower() for words in later_writes.read_commands(file))
+    queued = set(" ".join(re.findall("multi (.*?) exec", names)).split())
+    assert "renamenx" in queued
+    assert not queued & {*bench("ACL", "CAT", "dangerous")}
 
 
 def test_keys_return_to_their_databases(bench):
