@@ -154,7 +154,7 @@ def servers(session: nox.Session) -> None:
 
 @nox.session(tags=[REST])
 def undo(session: nox.Session) -> None:
-    """Undo a FLUSHDB after a rewrite and a failover, while a client writes."""
+    """Undo a FLUSHDB after a rewrite and a failover, and start a set from a backup."""
     _pytest(session, "tests/suites/test_undo.py", "--provider=local", "-k", "not every_server")
 
 
@@ -162,6 +162,18 @@ def undo(session: nox.Session) -> None:
 def undo_servers(session: nox.Session) -> None:
     """The same on every supported server, and back to a time. Nightly."""
     _pytest(session, "tests/suites/test_undo.py", "--provider=local", "-k", "every_server")
+
+
+@nox.session(tags=[NIGHTLY])
+def undo_sequences(session: nox.Session) -> None:
+    """Undo 2,000 random sequences on every supported server. Nightly."""
+    _pytest(session, "tests/suites/test_undo_sequences.py", "--provider=local")
+
+
+@nox.session(tags=[NIGHTLY])
+def large_undo(session: nox.Session) -> None:
+    """Undo the flush of a million sessions under a writer, and interrupt an undo. Nightly."""
+    _pytest(session, "tests/suites/test_large_undo.py", "--provider=local", "-s")
 
 
 @nox.session(tags=[REST])
@@ -524,6 +536,11 @@ SUITES = {
     ),
     "production_page": Suite(
         "Run the commands of the page on production servers as written. Nightly.",
+        NIGHTLY_DOCKER,
+        _own("hosts"),
+    ),
+    "disaster": Suite(
+        "Follow the page on backups, up to the loss of all existing machines. Nightly.",
         NIGHTLY_DOCKER,
         _own("hosts"),
     ),

@@ -92,15 +92,46 @@ def backup_and_restore(trial: Trial, _: list[str]) -> None:
 
 
 def undo(trial: Trial, _: list[str]) -> None:
-    """Flush a database that has no writes, and undo that. It excuses no loss."""
-    if not trial.nodes.setup.history:
-        change("history")(trial, [])
-    if master := trial.nodes.master():
-        trial.nodes.ask(master, "EVAL", "redis.call('SELECT', 9) redis.call('FLUSHDB')", "0")
+    """Flush a database with a counter, count on, and undo the flush twice. It excuses no loss."""
+    nodes = trial.nodes
+
+    def in_database_9(script: str) -> object:
+        master = nodes.master()
+        return master and nodes.ask(master, "EVAL", f"redis.call('SELECT', 9) {script}", "0")
+
+    def reign() -> object:
+        return (master := nodes.master()) and nodes.info(master).get("master_replid")
+
+    def ids() -> list[str]:
+        listing = trial.run("history", "--json")
+        return [] if listing.status else [one["id"] for one in listing.record["deletions"]]
+
+    earlier, first_reign = ids(), reign()
+    flush = "redis.call('SET', 'n', 10) redis.call('FLUSHDB') return redis.call('INCR', 'n')"
+    is_flushed = in_database_9(flush)
     trial.writer.write(timeout_s=REACTS_S)
-    listing = trial.run("history", "--json")
-    if listing.status == 0 and (deletions := listing.record["deletions"]):
-        trial.run("restore", "--without", deletions[-1]["id"], "--yes")
+    for deletion in [one for one in ids() if one not in earlier][-1:] * 2:
+        status = trial.run("restore", "--without", deletion, "--yes").status
+        count = in_database_9("return redis.call('GET', 'n') or 'none'")
+        if is_flushed and not status and reign() == first_reign and count not in ("11", None):
+            raise Violation("the undo brings back wrong data", f"10 and 1 add up to {count}")
+
+
+def up_from_backup(trial: Trial, _: list[str]) -> None:
+    """Lose all nodes. The writes since the backup go with them, but no write to the new set."""
+    nodes, since_s = trial.nodes, now_s() - 1  # the lag that a replica may have
+    resume(trial, nodes.setup.machines)
+    with TemporaryDirectory() as folder:
+        backup = trial.run("backup", "--to", folder, "--json")
+        if backup.status or trial.run("down").status:
+            return
+        trial.excused |= trial.writer.sent_since(since_s)
+        for name in nodes.setup.machines:
+            shutil.rmtree(nodes.folder / name)
+        if (result := trial.apply_inventory("up", "--from", backup.record["path"])).status:
+            raise Violation("`up --from` does not start the set", result.err)
+    trial.damaged.clear()
+    trial.remember_disks()
 
 
 def write(trial: Trial, _: list[str]) -> None:
@@ -321,6 +352,7 @@ COMMANDS = {
     "failover": Step(command("failover", "--load", "0.02")),
     "backup-restore": Step(backup_and_restore),
     "undo": Step(undo),
+    "up-from": Step(up_from_backup),
     "rotate": Step(command("secrets.rotate")),
     "renew": Step(command("certificates.renew", "--yes")),
     "change-users": Step(change("users")),
