@@ -21,7 +21,7 @@ PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Clients then look for the master again, and the server's guard wakes up."""
-APPLICATION = re.compile(rf" name=(?!redis-ha |{NAME}|sentinel-)\S* .* flags=[^MS]")
+APPLICATION = re.compile(rf"(?m)^id=(\d+) .* name=(?!redis-ha |{NAME}|sentinel-).* flags=[^MS]")
 """A line of `CLIENT LIST` that is not of redis-ha, a Sentinel, a master or a replica."""
 
 
@@ -118,10 +118,10 @@ class OwnServer:
             self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
 
     def drop_applications(self) -> None:
-        """Close the connections of all clients, if an application is among them."""
+        """Close the connections of applications. A command of redis-ha may be at work here."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
-        if APPLICATION.search(clients):
-            self.connection.batch(*DROP_CLIENTS)
+        if numbers := APPLICATION.findall(clients):
+            self.connection.batch(*(("CLIENT", "KILL", "ID", number) for number in numbers))
 
     def forget_downtime(self) -> None:
         """Reset the time without a master: Sentinel does not promote a replica with a long one."""

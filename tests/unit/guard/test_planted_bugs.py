@@ -89,6 +89,7 @@ def foreign_mark_is_adopted(patch):
 
 def clients_stay_connected(patch):
     patch("redis_ha.guard.server.DROP_CLIENTS", [("CLIENT", "LIST")])
+    patch(OwnServer, "drop_applications", lambda own: None)
 
 
 def every_link_counts(patch):

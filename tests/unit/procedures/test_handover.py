@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.cluster import switchover
+from redis_ha.cluster.client import OWN_NAME
 from tests.unit.procedures.sets import KEYS
 
 
@@ -28,3 +29,14 @@ def test_guard_hands_over_when_its_redis_ends(fake):
     assert "hands over to 192.0.2.12: Redis has ended" in fake.machine("redis1").guard_log
     assert fake.restarts() == ["redis1", "promotes redis2"]
     assert fake.keys() == [KEYS] * 2
+
+
+def test_restarted_master_closes_only_the_connections_of_applications(fake):
+    machine = fake.machine("redis1")
+    machine.stop("redis")
+    machine.running["redis"] = redis = machine.new_program("redis")  # no Sentinel has seen it yet
+    application, command = redis.open("192.0.2.99"), redis.open("192.0.2.1")
+    command.name = OWN_NAME
+    while machine.running["guard"].tick():
+        pass
+    assert (application.is_open, command.is_open) == (False, True)

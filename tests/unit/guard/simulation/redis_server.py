@@ -300,6 +300,8 @@ class Redis(Server):
                 return "".join(f"id=1 name={name} age=1 flags=N\n" for name in names)
             case ("CLIENT", "KILL", "TYPE", kind):
                 self._kill_clients(kind, stream)
+            case ("CLIENT", "KILL", "ID", _):  # only the application's is asked for
+                self.client_kills += 1
             case ("CLIENT", "PAUSE", duration_ms, "WRITE"):
                 self.paused_until_s = self.clock.now + duration_ms / 1000
             case ("CLIENT", "UNPAUSE"):

@@ -61,14 +61,14 @@ class Machine:
         if process in self.running:
             return True
         try:
-            self.running[process] = self._program(process)
+            self.running[process] = self.new_program(process)
         except Refused as error:
             self.log[process] = str(error)
             return False
         self.record("start", process)
         return True
 
-    def _program(self, process):
+    def new_program(self, process):
         if process == "guard":
             return guard.GuardProcess(self)
         if process != "redis" and not process.startswith("sentinel"):
