@@ -46,6 +46,7 @@ from redis_ha.version import Version
 from redis_ha.wait import wait_until
 
 STEP = "ACL users"
+DEFAULT_OFF = (users.DEFAULT, "reset", "off")
 SAVE = {REDIS: ("CONFIG", "REWRITE"), SENTINEL: ("SENTINEL", "FLUSHCONFIG")}
 """The command that writes the users of a server to its file."""
 LINK_S = 10.0
@@ -308,6 +309,8 @@ def _set_users(run: ScriptRun, server: RunningServer, commands: Commands) -> Non
                 reason = run.environment.secrets.masked(str(error))
                 name = " ".join(command[:3])
                 raise RedisHaError(f"refuses {name}: {reason}", server=server.name) from None
+        if server.role == REDIS and any(command[2:5] == DEFAULT_OFF for command in commands):
+            send(client, "CLIENT", "KILL", "USER", users.DEFAULT)  # `off` refuses only new logins
 
 
 def _read_again(

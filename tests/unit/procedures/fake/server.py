@@ -1,4 +1,5 @@
 """What a fake Redis and a fake Sentinel share: the file, logins, users, clients and TLS."""
+# ruff: noqa: PLR0911 - one branch for each command
 # ruff: noqa: C901 - one branch for each command
 
 from tests.unit.procedures.fake import config, tls
@@ -235,6 +236,9 @@ class Server:
                     client.close()
                 self.record("CLIENT KILL", subject=kind)
                 return len(killed)
+            case ["KILL", "USER", name]:
+                self.clients[:] = [one for one in self.clients if one.user != name or one is own]
+                return 1
             case ["KILL", "ID", number]:
                 killed = [client for client in self.clients if client.id == int(number)]
                 for client in killed:
