@@ -45,7 +45,7 @@ class Redis(Server):
         self.has_backlog = self.is_rewriting = False
         self.link = self.handshake = self.link_down_s = None
         self.links, self.last_io_s = [], 0
-        self.changes = self.paused_until_s = self.promoted_s = 0
+        self.changes = self.paused_until_s = self.promoted_s = self.lost_before = 0
         self.unconfirmed = 0
         """The writes for which clients wait with WAIT."""
         self.client_kills = 0
@@ -193,7 +193,7 @@ class Redis(Server):
             self.drop_replicas()
             self.is_master, self.follows, self.link_down_s = True, None, None
             self.parent, self.history = (self.history, self.offset + 1), self.world.new_id()
-            self.promoted_s = self.clock.now
+            self.promoted_s, self.lost_before = self.clock.now, self.world.lost
             self.world.log(f"  {self.node} is promoted")
 
     def follow(self, node):

@@ -49,6 +49,7 @@ class World:
     Attributes:
         is_rough: packets and guards are sometimes late.
         excused: by reason, the confirmed writes that may be lost.
+        lost: the confirmed writes without which a master has confirmed later ones.
         overlooked: the writes of servers that answered while another one took over without them.
         errors: the error replies that the client of the Sentinels has got.
         served_s: when that client last got a confirmation.
@@ -62,7 +63,9 @@ class World:
         self.by_name = {node.name: node for node in everything}
         self.is_rough = self.is_full = self.is_idle = False
         self.in_maintenance, self.lines, self.violations = [], [], []
-        self.confirmed = self.overlooked = self.served_s = self.longest_pause_s = self.handovers = 0
+        self.confirmed = self.lost = self.overlooked = self.served_s = self.longest_pause_s = (
+            self.handovers
+        ) = 0
         self.excused, self.errors = Counter(), Counter()
         self.countdown = self.interrupted = self.kept_connection = None
         self._ids, self._next_write, self._followed_write = 0, 1, 0
@@ -146,6 +149,7 @@ class World:
 
     def confirm(self, master, writes):
         self.confirmed |= writes
+        self.lost |= self.confirmed & ~master.data.writes
         if writes & self._followed_write:
             pause_s = self.clock.now - (self.served_s or self.clock.now)
             self.served_s, self.longest_pause_s = self.clock.now, max(pause_s, self.longest_pause_s)
@@ -175,7 +179,7 @@ class World:
         replica.node.noted = 0
         replica.node.watched.clear()
         if replica.node.answers_since_s < master.promoted_s - 1:
-            self.overlooked |= replica.data.writes & ~master.data.writes
+            self.overlooked |= replica.data.writes & ~master.data.writes & ~master.lost_before
         if self.is_without_guard(replica.node):
             self.excused["released"] |= replica.data.writes & ~master.data.writes
 
