@@ -297,7 +297,7 @@ class Redis(Server):
                 self.settings.update(zip(words[::2], map(str, words[1::2]), strict=True))
             case ("CLIENT", "LIST", *_):
                 names = [one.name for one in self.streams] + [""] * self.world.has_client(self)
-                return "".join(f"id=1 name={name} age=1 flags=N\n" for name in names)
+                return "".join(f"id=1 addr= name={name} age=1 flags=N\n" for name in names)
             case ("CLIENT", "KILL", "TYPE", kind):
                 self._kill_clients(kind, stream)
             case ("CLIENT", "KILL", "ID", _):  # only the application's is asked for
