@@ -90,10 +90,17 @@ def _restore_disk(environment: Environment, node: Node) -> bool:
 
 def _rewrite(environment: Environment, node: Node) -> None:
     """Make Redis rewrite its append-only file, in the folder that it sees now."""
-    # After several failures a scheduled rewrite may wait for minutes; this one starts at once.
-    _wait(environment, node, IDLE)
-    with redis_client(environment, node) as client:
-        send(client, "BGREWRITEAOF")
+
+    def start() -> bool:
+        # After several failures a scheduled rewrite may wait for minutes; this one starts at once.
+        _wait(environment, node, IDLE)
+        # A former master closes all connections when it becomes a replica.
+        with suppress(Unreachable), redis_client(environment, node) as client:
+            send(client, "BGREWRITEAOF")
+            return True
+        return False
+
+    wait_until(start, what=f"{node.name} takes BGREWRITEAOF", timeout_s=REWRITE_S)
     _wait(environment, node, STARTED)
 
 
