@@ -7,6 +7,7 @@ import sys
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import suppress
 from itertools import product
 
 from redis_ha.cli.output import say
@@ -73,16 +74,21 @@ def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
     ]
 
 
+def taken_from(jobs: Jobs) -> Iterator[tuple[Row, int]]:
+    """Yield rounds until none is left. Other threads take from the same queue."""
+    with suppress(IndexError):
+        while True:
+            yield jobs.popleft()
+
+
 def run_on_new_set(jobs: Jobs, provider: str, *, is_plain: bool) -> Iterator[tuple[str, Result]]:
     """Yield the results of rounds until none is left, or the set does not recover."""
     kind = "plain" if is_plain else "guards"
     with running(provider, is_plain=is_plain) as one:
-        while jobs:
-            row, number = jobs.popleft()
+        for row, number in taken_from(jobs):
             result = measure(one, row, number)
             say(f"{row.name}, {kind}, round {number + 1}: {verdict.cells(result)}")
             one.nodes.log(f"{row.name}: {result}")
-            one.nodes.save_logs(f"comparison-{one.nodes.inventory.stem}-{kind}")
             yield row.name, result
             if result.pause_s == NEVER:
                 return

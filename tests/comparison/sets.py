@@ -31,7 +31,7 @@ class RunningSet:
 
 @contextmanager
 def running(provider: str, *, is_plain: bool) -> Iterator[RunningSet]:
-    """Start a set with the shipped timeouts, and remove it after the block."""
+    """Start a set with the shipped timeouts, and remove it after the block. Its logs stay."""
     setup = Setup(down_after_s=2, failover_timeout_s=10, handover=not is_plain)
     with (
         started(setup, provider=provider) as nodes,
@@ -41,7 +41,11 @@ def running(provider: str, *, is_plain: bool) -> Iterator[RunningSet]:
         if is_plain:
             running_set.settle()
             _remove_guards(nodes, environment)
-        yield running_set
+        try:
+            yield running_set
+        finally:
+            nodes.run("logs.guard", "--lines", "5000")  # machines have no files to copy
+            nodes.save_logs(f"comparison-{nodes.inventory.stem}")
 
 
 def _remove_guards(nodes: Nodes, environment: Environment) -> None:
