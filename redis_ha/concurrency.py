@@ -45,6 +45,9 @@ def run_each(
         try:
             for item in arguments:  # Ctrl-C may come while the threads start
                 futures[item.name] = pool.submit(result_or_error, item)
+            # Python misses a signal that comes just before it blocks, until that wait ends.
+            while wait(futures.values(), timeout=END_S).not_done:
+                pass
             return {name: future.result() for name, future in futures.items()}
         except KeyboardInterrupt:
             with interrupt.interrupted() as end_work:
