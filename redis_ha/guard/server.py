@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import socket
 
 from . import disk, mark
@@ -21,8 +20,8 @@ PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Clients then look for the master again, and the server's guard wakes up."""
-APPLICATION = re.compile(rf"(?m)^id=(\d+) .* name=(?!redis-ha |{NAME}|sentinel-).* flags=[^MS]")
-"""A line of `CLIENT LIST` that is not of redis-ha, a Sentinel, a master or a replica."""
+LOGIN = ("NULL", "auth", "hello")
+"""The last command of a connection that has not sent its name yet."""
 
 
 class OwnServer:
@@ -120,8 +119,11 @@ class OwnServer:
     def drop_applications(self) -> None:
         """Close the connections of applications. A command of redis-ha may be at work here."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
-        if numbers := APPLICATION.findall(clients):
-            self.connection.batch(*(("CLIENT", "KILL", "ID", number) for number in numbers))
+        entries = map(_client_fields, clients.splitlines())
+        if kills := [
+            ("CLIENT", "KILL", "ID", one["id"]) for one in entries if _is_application(one)
+        ]:
+            self.connection.batch(*kills)
 
     def forget_downtime(self) -> None:
         """Reset the time without a master: Sentinel does not promote a replica with a long one."""
@@ -155,6 +157,17 @@ class OwnServer:
         checked([reply, info])
         self._changes_at_mark, self._replicas_at_mark = parse_info(info)[CHANGES], self._replicas
         return is_full
+
+
+def _client_fields(line: str) -> dict[str, str]:
+    return dict(word.partition("=")[::2] for word in line.split())
+
+
+def _is_application(client: dict[str, str]) -> bool:
+    is_own = client["name"] == "redis-ha" or client["name"].startswith((NAME, "sentinel-"))
+    is_replication = "M" in client["flags"] or "S" in client["flags"]
+    is_logging_in = client["age"] == "0" and client.get("cmd") in LOGIN
+    return not (is_own or is_replication or is_logging_in)
 
 
 def is_out_of_memory(reply: object) -> bool:
