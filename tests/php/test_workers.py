@@ -19,10 +19,11 @@ def test_the_worker_continues_after_a_restart_of_redis(pair: Pair, tmp_path: Pat
     match = EXAMPLE.search((PROJECT / "docs/web.md").read_text())
     assert match
     worker, output = tmp_path / "worker.php", tmp_path / "done"
-    code = match[1].replace("6379", str(pair.master.port))
-    worker.write_text(f"<?php\n{WORK}\n{code}")
+    worker.write_text(f"<?php\n{WORK}\n{match[1]}")
     output.touch()
-    env = os.environ | {"REDIS_PASSWORD": pair.master.password, "DONE": str(output)}
+    place = {"REDIS_HOST": ADDRESS, "REDIS_PORT": str(pair.master.port)}
+    login = {"REDIS_USERNAME": "default", "REDIS_PASSWORD": pair.master.password}
+    env = os.environ | place | login | {"DONE": str(output)}
     with subprocess.Popen(("php", str(worker)), env=env) as process:
         try:
             run_job(pair, output, "first")
