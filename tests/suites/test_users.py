@@ -133,7 +133,7 @@ def test_application_may_not_administer(changed: Result, user: str | None, comma
 
 
 ALLOWED = {
-    "redis": {"flushdb", "info", "keys", "role", "sort", "sort_ro"},
+    "redis": {"flushdb", "info", "keys", "restore", "role", "sort", "sort_ro"},
     "sentinel": {
         *("info", "role", "sentinel|get-master-addr-by-name", "sentinel|master"),
         *("sentinel|masters", "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves"),
