@@ -44,7 +44,13 @@ class Figures:
 
 def drill(nodes: Nodes, fault: str, rounds: int, request: pytest.FixtureRequest) -> Figures:
     """Run rounds of a drill, and add their figures to the summary of the run."""
-    words = ("failover", fault, "--rounds", str(rounds), "--load", str(LIGHT_LOAD), "--json", "-")
+    words = (
+        "failover",
+        f"--fault={fault}",
+        f"--rounds={rounds}",
+        f"--load={LIGHT_LOAD}",
+        "--json=-",
+    )
     records = succeeded(nodes.run(*words, timeout_s=TIMEOUT_S)).record["rounds"]
     figures = Figures(
         pauses_s=[record["longest_gap_s"] for record in records],
