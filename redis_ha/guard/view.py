@@ -53,7 +53,7 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
 }
 """The word and the parser for each field of `Report`. Guards of all releases read these words."""
 REQUIRED_WORDS = 11
-"""The first guards sent no more."""
+"""The oldest guards send only this many."""
 
 
 class Report(NamedTuple):

@@ -84,7 +84,7 @@ class Undo:
         return self._finish(keys, COPIES * sum(key.size for key in keys))
 
     def _copy_large(self, key: OldKey, outcome: Outcome) -> Iterator[tuple[OldKey, Outcome]]:
-        """A key that nobody has written appears at once, by a new name."""
+        """A key that no client has written appears at once, by a new name."""
         room = COPIES * LARGE + key.size // 4  # its table may double
         if (self._database, key.name) not in self._writes.positions:
             self._master.require_room(key.size + room)
