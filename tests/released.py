@@ -1,7 +1,8 @@
 """The interface that users rely on: tests compare it with `released.json`.
 
-`python -m tests.released` has written that file from commit 98fba64d, which has all of 558b76e and
-b455d34. Everything in it must remain; additions are fine. Write it again only for a release.
+`python -m tests.released` has written that file from commit 07adac83, which has all of 98fba64d,
+558b76e and b455d34. Everything in it must remain; additions are fine. Write it again only for a
+release.
 
 "names for roles" has what the console's modules used at these commits, the imports that the manual
 lists, and the attributes of the objects that roles receive and return. Add to it by hand.
@@ -37,7 +38,7 @@ CHECKOUT = Path(__file__).resolve().parents[1]
 VARIABLE = re.compile(r"\b(?:REDIS_HA|INVOKE)_[A-Z_]+\b")
 INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SESSIONS"}
 """Variables between programs of this project, which users do not set."""
-CAPABILITY = re.compile(r'capability\("([\w/]+)", [^,]+, "(\w+)"\)')
+CAPABILITY = re.compile(r'Hook\b[^"\n]*\(\s*"(\w+)", "(\w+)"')
 
 
 def interface() -> dict[str, Any]:
