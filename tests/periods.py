@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from threading import Event, Thread
 
-from redis_ha.cluster.client import connection, send
+from redis_ha.cluster.reading.client import connection, send
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Let a new Sentinel process send INFO to every server every 2 s instead of every 10 s: it detects the
-# restart of a master by the reply. This setting does not exist in the configuration file.
+# Set the periods of INFO and PING in a new Sentinel process. Its configuration file cannot hold them.
+# With shorter ones it notices sooner that a master has restarted, or does not answer.
 # usage: info-period.sh FOLDER [PORT]
 #   FOLDER  the folder of the configuration
 #   PORT    the port, for a unit redis-sentinel@PORT
 set -euo pipefail
 
-PERIOD_MS=2000
+INFO_MS=2000
+# redis-ha installs this script with the period for `sentinel.handover` of the inventory
+PING_MS=1000
 TIMEOUT_S=5
 
 # setting NAME - print its value, which may be quoted in the file
@@ -31,17 +33,19 @@ open() {
 
 main() {
 	CONFIG=${1:?usage: info-period.sh FOLDER [PORT]}/sentinel${2:+-$2}.conf
+	# The periods hold for all masters of a Sentinel
+	[ "$(grep -c '^sentinel monitor ' "$CONFIG")" -le 1 ] || return 0
 	local user login reply
 	login=$(setting requirepass)
 	# With ACL users, this Sentinel logs in like the others
 	user=$(setting "sentinel sentinel-user")
 	[ -z "$user" ] || login="$user $(setting "sentinel sentinel-pass")"
 	open
-	printf 'AUTH %s\r\nSENTINEL DEBUG INFO-PERIOD %s\r\n' "$login" "$PERIOD_MS" >&4
+	printf 'AUTH %s\r\nSENTINEL DEBUG INFO-PERIOD %s PING-PERIOD %s\r\n' "$login" "$INFO_MS" "$PING_MS" >&4
 	for _ in AUTH SENTINEL; do
 		read -r -t "$TIMEOUT_S" reply <&3 || reply="no reply within $TIMEOUT_S s"
 		[ "${reply%$'\r'}" = +OK ] || {
-			echo "Sentinel refuses INFO-PERIOD: ${reply%$'\r'}" >&2
+			echo "Sentinel refuses its periods: ${reply%$'\r'}" >&2
 			exit 1
 		}
 	done

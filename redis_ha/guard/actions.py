@@ -6,19 +6,28 @@ from collections.abc import Callable
 
 from . import terms
 from .config import Config
-from .connection import LONGEST_TIMEOUT_S
+from .connection import LONGEST_TIMEOUT_S, exchange
 from .election import Announcer
 from .mark import Mark
 from .reporter import Reporter
 from .risk import Risk
 from .rules import Action, Step
-from .server import DROP_REPLICAS, PROMOTE, OwnServer, is_out_of_memory, write_mark_when_full
+from .server import (
+    DROP_CLIENTS,
+    DROP_MASTER,
+    DROP_REPLICAS,
+    PROMOTE,
+    OwnServer,
+    is_out_of_memory,
+    write_mark_when_full,
+)
+from .stream import Refused
 from .survey import Survey
 from .system import System
 from .view import Server, View
 
 FULL_S = 1.0
-"""The time between two marks on a full master. Redis logs a warning for each."""
+"""The time between two attempts to mark a full master. Redis logs a warning for each."""
 HANDSHAKE_S = 1.0
 """For how long a server is released, if its master answers at once."""
 HANDSHAKE_TRIPS = 5
@@ -45,9 +54,8 @@ class Actions:
         self._config, self._system, self._own = config, system, own
         self._survey, self._reporter = survey, reporter
         self.marked_s = self.round_trip_s = 0.0
-        self._is_full = False
         self._handshake_s = HANDSHAKE_S
-        self._ignored_until_s = 0.0
+        self._ignored_until_s = self._refused_until_s = 0.0
         self._kept_data: object = None
         self._steps: dict[Step, Callable[[Action, View, Server], None]] = {
             Step.LEAD: self._lead,
@@ -58,6 +66,8 @@ class Actions:
             Step.SHARE_DATA: self._promote,
             Step.TAKE_OVER: self._take_over,
             Step.ANNOUNCE: self._announce,
+            Step.END_FAILOVER: self._end_failover,
+            Step.CORRECT: self._correct,
             Step.ASK: self._ask,
             Step.STEP_DOWN: self._step_down,
             Step.WAIT: self._wait,
@@ -73,13 +83,23 @@ class Actions:
             step(action, view, own)
 
     def _lead(self, action: Action, _: View, own: Server) -> None:
-        if action.mark is None:
+        now_s = self._system.monotonic()
+        if action.mark is None or now_s < self._refused_until_s:
             return
-        may_repeat = not self._is_full or self._system.monotonic() - self.marked_s >= FULL_S
+        may_repeat = not self._own.is_full or now_s - self.marked_s >= FULL_S
         if terms.is_due(action.mark, own.stored_mark) or (self._own.has_changed and may_repeat):
-            self._is_full = self._own.write_mark(action.mark)
+            self._write_mark(action.mark, own)
+
+    def _write_mark(self, mark: Mark, own: Server) -> None:
+        try:
+            self._own.write_mark(mark)
+        except Refused:
+            if not self._own.is_full:
+                raise
+            self._refused_until_s = self._system.monotonic() + FULL_S  # it refuses clients too
+        else:
             self.marked_s = self._system.monotonic()
-            self._reporter.observe(own._replace(stored_mark=action.mark), self.marked_s)
+            self._reporter.observe(own._replace(stored_mark=mark), self.marked_s)
 
     def _join(self, action: Action, _: View, own: Server) -> None:
         self._system.history.interrupt()
@@ -115,8 +135,9 @@ class Actions:
     def _finish_first_mark(self, master: str, mark: Mark, attach_s: float) -> None:
         """After any other refusal, the master has too few replicas and takes no writes either."""
         connection = self._survey.connection(master)
-        _, reply = connection.receive(2, attach_s)
-        if is_out_of_memory(reply):
+        replicas, reply = connection.receive(2, attach_s)
+        has_replicas = isinstance(replicas, str) and int(replicas) >= self._own.min_replicas
+        if has_replicas and is_out_of_memory(reply):
             write_mark_when_full(connection, mark)
 
     def _keep_data(self, risk: Risk, own: Server) -> None:
@@ -138,7 +159,7 @@ class Actions:
             self._system.log(f"keeps its data as {path}{warning}", "keeps")
 
     def _drop_link(self, *_: object) -> None:
-        self._own.connection.batch(("CLIENT", "KILL", "TYPE", "master"))
+        self._own.connection.batch(DROP_MASTER)
 
     def _promote(self, *_: object) -> None:
         self._own.connection.batch(PROMOTE)
@@ -148,14 +169,34 @@ class Actions:
         self._announce(action, view, own)
 
     def _announce(self, _: Action, view: View, own: Server) -> None:
-        connections = {one: self._survey.connection(one.name) for one in view.sentinels}
+        self._name_master(own.address, view)
+
+    def _correct(self, action: Action, view: View, _: Server) -> None:
+        self._name_master(action.target, view)
+
+    def _end_failover(self, _: Action, view: View, own: Server) -> None:
+        """The leader stops at the announcement. So wake the other guards, whose servers join."""
+        self._name_master(own.address, view)
+        if self.may_announce:
+            replicas = (server.address for server in view.servers if server.follows == view.named)
+            connections = map(self._survey.connection, replicas)
+            exchange(dict.fromkeys(connections, (DROP_MASTER, *DROP_CLIENTS)))
+
+    def _name_master(self, master: str, view: View) -> None:
+        connections = {
+            sentinel: self._survey.connection(sentinel.name) for sentinel in view.sentinels
+        }
         announcer, epoch = Announcer(self._config, connections.values()), view.epoch + 1
         # A leader that replaces this server ignores its address, and would take the new epoch for
         # its own failover. The address of its promoted replica ends that failover first.
-        leaders = [one for one in connections if one.replaces == own.address != one.master]
+        leaders = [
+            connection
+            for connection in connections
+            if connection.replaces == master != connection.master
+        ]
         for leader in leaders:
             announcer.announce(leader.master, epoch, only=connections[leader])
-        if not announcer.announce(own.address, epoch + 1 if leaders else epoch):
+        if not announcer.announce(master, epoch + 1 if leaders else epoch):
             self._ignored_until_s = self._system.monotonic() + IGNORED_S
             self._system.log("the Sentinels ignore its announcement")
 

@@ -2,62 +2,77 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from .mark import Mark, reaches
 from .view import Server, View
+
+
+class Offsets(Enum):
+    """What the replication offsets say about a server and another one."""
+
+    COVERS = auto()
+    BEHIND = auto()
+    UNKNOWN = auto()  # as after a restart
 
 
 def covers(one: Server, other: Server) -> bool:
     """Say whether a server has all writes of another one, or is of a later term."""
     if one.address == other.address or other.is_replica_of(one):
         return True
+    if not (_has_stored_mark(one) and _has_stored_mark(other)):
+        offsets = by_offsets(one, other)
+        if offsets is not Offsets.UNKNOWN:
+            return offsets is Offsets.COVERS
     mark, other_mark = one.mark, other.mark
-    has_both_marks = mark and other_mark
-    if not has_both_marks or (mark, other_mark) != (one.stored_mark, other.stored_mark):
-        by_offsets = covers_by_offsets(one, other)
-        if by_offsets is not None:
-            return by_offsets
     if mark is None or other_mark is None:
-        is_before_marks = mark is other_mark and not (one.lost_mark or other.lost_mark)
-        return other.is_empty or (is_before_marks and one.has_keys)
+        never_marked = not marks_of([one, other])
+        return other.is_empty or (never_marked and one.has_keys)
     if mark.order != other_mark.order or mark.set_id != other_mark.set_id:
         return reaches(mark, other_mark)
     return _covers_tail(one, other)
 
 
-def covers_by_offsets(one: Server, other: Server) -> bool | None:
-    """Compare within a replication history; None if that does not tell, as after a restart."""
+def _has_stored_mark(server: Server) -> bool:
+    """Say whether its data have their mark: no client has removed or replaced it."""
+    return server.mark is not None and server.mark == server.stored_mark
+
+
+def by_offsets(one: Server, other: Server) -> Offsets:
+    """Compare a server with another one within a replication history."""
     offsets = dict(one.offsets)
     for history, offset in other.offsets:
         if history not in offsets:
             continue
         if offsets[history] < offset:
-            return False
+            return Offsets.BEHIND
         # The other server may have taken more writes in a history of its own.
-        return True if offset >= other.offsets[0][1] else None
-    return None
+        return Offsets.COVERS if offset >= other.offsets[0][1] else Offsets.UNKNOWN
+    return Offsets.UNKNOWN
 
 
 def _covers_tail(one: Server, other: Server) -> bool:
     """Compare the writes after the same mark. Offsets also count pings, and tails do not.
 
     A file that was rewritten since the mark may hide writes. The file that shows more wins, and
-    the rewritten one if they show the same. `risk_of_copy` allows for a wrong result.
+    the rewritten one if they show the same, unless it is behind by its offsets. `risk_of_copy`
+    allows for a wrong result.
     """
-    by_offsets = covers_by_offsets(one, other)
+    offsets = by_offsets(one, other)
     own, theirs = one.details, other.details
-    if by_offsets:
+    if offsets is Offsets.COVERS:
         return True
     if own.is_exact and theirs.is_exact:
         return own.tail >= theirs.tail
-    if by_offsets is False:
+    if offsets is Offsets.BEHIND:
         return False
     if theirs.tail < 0:  # if it has followed another master, only its file can tell
         has_other_history = one.offsets and other.offsets
         return not other.has_replicated or (one.has_replicated and not has_other_history)
-    if own.is_exact:
-        return own.tail > theirs.tail
     # The other server may have a history of its own, but confirmed writes in it would have a mark.
-    is_ahead = covers_by_offsets(other, one) is False
+    is_ahead = by_offsets(other, one) is Offsets.BEHIND
+    if own.is_exact:
+        return own.tail >= theirs.tail if is_ahead else own.tail > theirs.tail
     return is_ahead or max(0, own.tail) >= theirs.tail
 
 
@@ -147,9 +162,19 @@ def successor(view: View) -> Server | None:
     return None if best and any(_shows_more(view, other, best) for other in others) else best
 
 
+def may_stand_in(view: View, server: Server) -> bool:
+    """Say whether a server may take over in place of a successor that does not act."""
+    backed = _backed(view)
+    if view.expects_restart or server not in backed or not _may_take_over(view, server):
+        return False
+    return not any(_shows_more(view, other, server) for other in backed)
+
+
 def source(view: View) -> Server | None:
     """Return the server that passes its data on, because only it has them and may not take over."""
-    has_taker = any(_may_take_over(view, one) and not one.is_loading for one in view.servers)
+    has_taker = any(
+        _may_take_over(view, server) and not server.is_loading for server in view.servers
+    )
     return _best(view, _backed(view)) if has_taker and not successor(view) else None
 
 
@@ -171,12 +196,13 @@ def _backed(view: View) -> list[Server]:
 
 
 def _may_take_over(view: View, server: Server) -> bool:
-    if server.is_chosen or server.address == view.named:
+    if server.is_chosen:
         return True
     # A server with a full disk answers guards, but the Sentinels get an error for their PING.
     # One that has just started counts, because they may only not have tried it yet.
-    failures = sum(server.address in sentinel.unreachable for sentinel in view.sentinels)
-    is_unreachable = server.has_replicated and failures > view.sentinel_count // 2
+    is_unreachable = server.has_replicated and view.failures(server.address) >= view.veto
+    if server.address == view.named:
+        return not (server.is_master and (is_unreachable or view.is_stranded(server)))
     return server.is_eligible and not is_unreachable
 
 

@@ -25,13 +25,17 @@ class Announcer:
         self._config = config
         question = ("SENTINEL", "SENTINELS", config.master_name)
         replies = exchange(dict.fromkeys(sentinels, (question,)))
-        self.senders = {one: pairs(others[0]) for one, (others,) in replies.items() if others}
+        self.senders = {
+            sentinel: pairs(others[0]) for sentinel, (others,) in replies.items() if others
+        }
 
     def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
         """Say whether a Sentinel has this epoch afterwards, or a later one."""
         read_back = ("SENTINEL", "MASTER", self._config.master_name)
-        sentinels = [one for one in self.senders if only in (None, one)]
-        replies = exchange({one: (self._hello(one, master, epoch), read_back) for one in sentinels})
+        sentinels = [sentinel for sentinel in self.senders if only in (None, sentinel)]
+        replies = exchange(
+            {sentinel: (self._hello(sentinel, master, epoch), read_back) for sentinel in sentinels}
+        )
         return any(int(pairs(fields)["config-epoch"]) >= epoch for _, fields in replies.values())
 
     def _hello(self, sentinel: Connection, master: str, epoch: int) -> Command:

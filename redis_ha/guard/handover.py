@@ -160,7 +160,7 @@ class Handover:
             connection.close()
 
     def _wake_guards(self, master: str) -> None:
-        others = [one.address for one in self._view.servers if one.address != master]
+        others = [server.address for server in self._view.servers if server.address != master]
         connections = [self._survey.connection(address) for address in others]
         if len(others) < self._own.min_replicas:  # the old master is needed as a replica
             connections.append(self._own.connection)
@@ -183,7 +183,9 @@ class Handover:
 
     def _joined(self, master: str, replicas: int) -> str:
         """The old master may be the only replica so far. Its stop would stop the writes again."""
-        others = sum(one.is_linked and one.follows == master for one in self._look().servers)
+        others = sum(
+            server.is_linked and server.follows == master for server in self._look().servers
+        )
         if others < min(replicas - 1, max(1, self._own.min_replicas)):
             raise NotYet("the replicas have not joined")
         return master

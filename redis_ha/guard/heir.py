@@ -31,7 +31,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
     if master_s < YOUNG_S:
         raise Declined(f"it was master for less than {YOUNG_S:g} s")
     if view.waited_s > view.down_after_s / 2:
-        raise Declined("the Sentinels will notice the crash soon")
+        raise Declined("its machine was too slow, and the Sentinels will notice the crash soon")
     _check_sentinels(view)
     replicas = _replicas(view, history)
     if len(replicas) < view.size - 1:
@@ -40,7 +40,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
         raise Declined("a new master would have too few replicas")
     if any(replica.is_linked for replica in replicas):
         raise NotYet("a replica still has its link")
-    return _complete(replicas, max(map(_offset, replicas)))
+    return _complete(view, replicas, max(map(_offset, replicas)))
 
 
 def before_stop(view: View, own: Server, wanted: str = "") -> str:
@@ -54,20 +54,25 @@ def before_stop(view: View, own: Server, wanted: str = "") -> str:
     backing = compare.enough(view.size, view.min_replicas) if view.min_replicas else 0
     if len(replicas) < max(view.min_replicas, backing - 1, 1):
         raise Declined("too few replicas answer, have a guard, and are in sync")
-    return _complete([one for one in replicas if wanted in ("", one.address)], _offset(own))
+    return _complete(
+        view, [replica for replica in replicas if wanted in ("", replica.address)], _offset(own)
+    )
 
 
 def votes_needed(view: View) -> int:
     """Return the number of votes that a Sentinel would need."""
-    return max(view.sentinel_count // 2 + 1, *(sentinel.quorum for sentinel in view.sentinels))
+    return max(view.majority, *(sentinel.quorum for sentinel in view.sentinels))
 
 
 def _check_sentinels(view: View) -> None:
     if not view.has_majority or len(view.sentinels) < max(2, votes_needed(view)):
         raise Declined("too few Sentinels answer")
-    if any((one.master, one.epoch) != (view.address, view.epoch) for one in view.sentinels):
+    if any(
+        (sentinel.master, sentinel.epoch) != (view.address, view.epoch)
+        for sentinel in view.sentinels
+    ):
         raise Declined("the Sentinels do not agree on this master")
-    if any(one.replaces or one.is_down for one in view.sentinels):
+    if any(sentinel.replaces or sentinel.is_down for sentinel in view.sentinels):
         raise Declined("a failover is under way")
     if view.expects_restart:
         raise Declined("the master restarts in place")
@@ -88,16 +93,19 @@ def _replicas(view: View, history: str) -> list[Server]:
     ]
 
 
-def _complete(replicas: list[Server], offset: int) -> str:
+def _complete(view: View, replicas: list[Server], offset: int) -> str:
     """Return the first one that may become master and has all data up to an offset."""
     eligible = [server for server in replicas if server.is_eligible]
     if not eligible:
         raise Declined("no replica may become master")
-    complete = [server for server in eligible if _offset(server) >= offset]
+    reachable = [server for server in eligible if view.failures(server.address) < view.veto]
+    if not reachable:
+        raise NotYet("a quorum of Sentinels does not reach the next master")
+    complete = [server for server in reachable if _offset(server) >= offset]
     if not complete:
         raise NotYet("no replica that may become master has all writes")
     # An older version cannot load a full copy from a newer one.
-    return min(complete, key=lambda server: server.version).address
+    return min(complete, key=lambda heir: (heir.version, view.failures(heir.address))).address
 
 
 def _offset(server: Server) -> int:

@@ -2,6 +2,9 @@
 
 A chain is a folder. `N.incr` has the commands that follow those of the number before it, and
 `N.base` has the data before them. A full copy begins a new chain.
+
+An unfinished undo holds chains in a folder of its own. The guard continues them, with or without
+a history.
 """
 
 from __future__ import annotations
@@ -11,18 +14,18 @@ import shutil
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from . import disk
-from .view import Server
-
-if TYPE_CHECKING:
-    from .server import OwnServer
+from .view import Server, is_rewriting
 
 FOLDER = "redis-ha-history"
 """Its name in the data folder."""
 FREE_PERCENT = 10
 """A disk with less free space keeps no history."""
+HELD = "redis-ha-undo"
+"""The folder of an undo in the data folder."""
+HELD_FREE_PERCENT = 5
+"""A disk with less free space releases it."""
 
 
 class History:
@@ -32,24 +35,25 @@ class History:
         self._kept_s = hours * 3600
         self._source: object = None
         self._may_have_copied = True
+        self._held: list[Path] = []
 
     def interrupt(self) -> None:
         """Note that the next files may be those of a full copy."""
         self._may_have_copied = True
 
-    def follow(self, own: OwnServer, server: Server) -> None:
+    def follow(self, server: Server, info: dict[str, str], settings: disk.Settings) -> None:
         """Give new files their second name."""
-        if not self._kept_s:
-            return
-        source = server.run_id, own.info.get("master_replid")
-        appends = own.info["aof_enabled"] == "1"
+        source = server.run_id, info.get("master_replid")
+        appends = info["aof_enabled"] == "1"
         is_steady = appends and (server.is_master or server.is_linked) and not server.is_loading
         if not is_steady or source != self._source:
             self.interrupt()
         self._source = source
         if appends:
-            self._link(own.settings)
-        if is_steady and not own.is_rewriting:  # a copy ends with a rewrite
+            self._continue_held(settings)
+        if appends and self._kept_s:
+            self._link(settings)
+        if is_steady and not is_rewriting(info):  # a copy ends with a rewrite
             self._may_have_copied = False
 
     def _link(self, settings: disk.Settings) -> None:
@@ -62,16 +66,30 @@ class History:
             last = folder / f"{time.time_ns():020}" / "new"
             folder.mkdir(mode=0o700, exist_ok=True)
             last.parent.mkdir(mode=0o700)
-        for name, file in files.items():
-            with suppress(FileExistsError):
-                os.link(file, last.with_name(name))
+        link(files, last.parent)
+
+    def _continue_held(self, settings: disk.Settings) -> None:
+        """A chain that has missed a look may have missed a full copy, so it ends."""
+        followed, self._held = self._held, []
+        for chain in Path(settings["dir"], HELD).glob("[0-9]*"):
+            files, last = _loaded_files(settings), max(chain.glob("*.incr"), default=None)
+            if not (files and last and (last.name in files or chain in followed)):
+                continue
+            if self._continues(last, files):
+                self._held.append(chain)
+                link(files, chain)
 
     def _continues(self, last: Path, files: dict[str, Path]) -> bool:
         if last.name in files:
             return last.samefile(files[last.name])
         return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
 
-    def prune(self, settings: disk.Settings) -> None:
+    def prune(self, settings: disk.Settings) -> bool:
+        """Remove old files; say whether the disk was too full for those of an undo."""
+        self._remove_oldest(settings)
+        return _release_held(settings)
+
+    def _remove_oldest(self, settings: disk.Settings) -> None:
         """Remove the oldest base with its commands, if they are too old or take too much space."""
         folder = Path(settings["dir"], FOLDER)
         if not folder.exists():
@@ -90,6 +108,25 @@ class History:
                 file.unlink()
             with suppress(OSError):  # its chain has more files
                 oldest[0].parent.rmdir()
+
+
+def link(files: dict[str, Path], chain: Path) -> None:
+    """Give files their names in a chain, unless they have them."""
+    for name, file in files.items():
+        with suppress(FileExistsError):
+            os.link(file, chain / name)
+
+
+def _release_held(settings: disk.Settings) -> bool:
+    """Remove the folder of an undo from a nearly full disk, if that makes room."""
+    folder = Path(settings["dir"], HELD)
+    if not (folder.exists() and 0 <= disk.free_percent(str(folder)) < HELD_FREE_PERCENT):
+        return False
+    present = {file.stat().st_ino for file in _loaded_files(settings).values()}
+    if all(file.stat().st_ino in present for file in folder.glob("*/*")):
+        return False
+    shutil.rmtree(folder)
+    return True
 
 
 def _loaded_files(settings: disk.Settings) -> dict[str, Path]:

@@ -19,7 +19,7 @@ from .server import OwnServer
 from .stream import Refused
 from .survey import Survey
 from .system import System
-from .view import PASSING, Server, View
+from .view import HELLO_S, PASSING, Server, View
 
 TICK_S = 0.1
 """The time between two looks at the own server, and between two marks."""
@@ -30,15 +30,13 @@ SLOW_S = 1.0
 LASTING_S = 60
 """A state lasts if it is this old."""
 CALM_S = 3
-"""The time between two surveys of a master on which the Sentinels agree."""
-HELLO_S = 2
-"""A master sends the hello message of each Sentinel to its replicas once in this time."""
+"""The time between two questions to Sentinels that agree on the master."""
 STALE_S = 1.0
 """A guard that needed this long for a decision checks it again before it acts."""
 WITNESS_S = STALE_S + LONGEST_TIMEOUT_S
 """A witness counts in the next survey for this time. No machine loses power and boots so fast."""
 QUICK_S, ANSWER_S = 0.03, 0.4
-"""How long a survey waits before a decision to join or to follow, and before any other step."""
+"""How long a survey waits before a decision to join, and before any other step."""
 STATES = {
     Step.LEAD: "master",
     Step.FOLLOW: "replica",
@@ -53,6 +51,8 @@ EVENTS = {
     Step.RESUME: "resumes",
     Step.TAKE_OVER: "takes",
     Step.ANNOUNCE: "announces",
+    Step.END_FAILOVER: "announces",
+    Step.CORRECT: "announces",
     Step.ASK: "asks",
     Step.SHARE_DATA: "passes",
     Step.STEP_DOWN: "steps",
@@ -78,8 +78,8 @@ class Guard:
         self._opinions: set[tuple[str, int, bool]] = set()
         self._witnesses: frozenset[str] = frozenset()
         # The times of the last look, survey and note, and of the last changes that it has seen
-        self._looked_s = self._surveyed_s = self._saved_s = 0.0
-        self._new_role_s = self._new_links_s = self._new_opinion_s = 0.0
+        self._looked_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
+        self._new_role_s = self._new_links_s = self._new_opinion_s = self._due_s = 0.0
 
     def tick(self) -> None:
         """Look, decide and act once; log an error if it is new."""
@@ -127,6 +127,8 @@ class Guard:
         start_s, server = self._system.monotonic(), self._own.read()
         self._observe(server)
         self._own.hold()
+        if self._config.hands_over:
+            self._own.recount_replicas()
         self._keep_house(server)
         own = self._with_report(server)
         view, action = self._decide(own)
@@ -157,7 +159,7 @@ class Guard:
         """Look after the files. A full disk must not stop the guard."""
         system = self._system
         with suppress(OSError):
-            system.history.follow(self._own, server)
+            system.history.follow(server, self._own.info, self._own.settings)
         if self._looked_s - self._saved_s < SLOW_S:
             return
         self._saved_s = self._looked_s
@@ -165,7 +167,8 @@ class Guard:
             for path in system.replaced.prune():
                 system.log(f"removes {path}", "removes")
         with suppress(OSError):
-            system.history.prune(self._own.settings)
+            if system.history.prune(self._own.settings):
+                system.log("releases the files of an undo: the disk is nearly full", "removes")
         with suppress(OSError):
             self._reporter.save()
 
@@ -184,6 +187,7 @@ class Guard:
             servers=(own,),
             waited_s=now_s - self._new_links_s,
             may_announce=self._actions.may_announce,
+            overdue_s=now_s - max(self._due_s, self._new_links_s),
         )
         action = rules.decide(view)
         if now_s - self._surveyed_s >= self._survey_interval_s(action, view, own):
@@ -191,35 +195,58 @@ class Guard:
                 view = view._replace(last_witnesses=self._witnesses)
             self._surveyed_s = now_s
             return self._decide_by_survey(view, own)
+        if action.step is Step.FOLLOW:
+            self._ask_sentinels(view, own)
         is_same_wait = self.action.step is action.step is Step.WAIT and not own.is_loading
         return view, self.action if is_same_wait else action
 
     def _survey_interval_s(self, action: Action, view: View, own: Server) -> float:
         if action.step is Step.FOLLOW:
-            is_master_silent = own.silence_s > max(HELLO_S, view.down_after_s)
-            return 0 if is_master_silent or self._has_stray_clients else math.inf
+            return self._replica_interval_s(view, own)
         if action.step is Step.LEAD and self._is_agreed:
             return CALM_S
         is_lasting = view.waited_s > LASTING_S and action.step is self.action.step
         return SLOW_S if is_lasting or own.is_loading else 0
 
+    def _replica_interval_s(self, view: View, own: Server) -> float:
+        """An early survey finds out which servers hang, so that later ones do not wait for them."""
+        if own.silence_s > max(HELLO_S, view.down_after_s) or self._has_stray_clients:
+            return 0
+        sentinels = self._survey.last_sentinels()
+        if any(sentinel.master != own.follows for sentinel in sentinels):
+            return 0 if view.waited_s < LASTING_S else SLOW_S
+        return (
+            SLOW_S
+            if any(own.follows in sentinel.unreachable for sentinel in sentinels)
+            else math.inf
+        )
+
+    def _ask_sentinels(self, view: View, own: Server) -> None:
+        """Spare a healthy master the surveys: `CLIENT LIST` is slow with many clients."""
+        interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
+        if self._looked_s - self._asked_s >= interval_s:
+            self._asked_s = self._looked_s
+            self._survey.ask_sentinels()
+
     def _decide_by_survey(self, view: View, own: Server) -> tuple[View, Action]:
         """Wait for more answers in three stages, until there is something to do."""
         self._survey.begin()
         view, action = self._collect(view, own, QUICK_S)
-        if not (action.step in (Step.JOIN, Step.FOLLOW) and view.has_majority):
+        if not (action.step is Step.JOIN and view.has_majority):
             view, action = self._collect(view, own, ANSWER_S)
         if action.step is Step.WAIT:
             view, action = self._collect(view, own, LONGEST_TIMEOUT_S)
         self._is_agreed = own.is_master and rules.is_agreed(view, own)
         self._witnesses = compare.witnesses(view, own)
+        if not rules.is_takeover_due(view, own):
+            self._due_s = self._system.monotonic()
         self._actions.round_trip_s = self._system.monotonic() - self._surveyed_s
         return view, action
 
     def _collect(self, view: View, own: Server, timeout_s: float) -> tuple[View, Action]:
         servers, sentinels = self._survey.collect(timeout_s)
         now_s, order = self._system.monotonic(), self._config.servers.index
-        opinions = {(one.master, one.epoch, one.is_leader) for one in sentinels}
+        opinions = {(sentinel.master, sentinel.epoch, sentinel.is_leader) for sentinel in sentinels}
         if opinions - self._opinions:
             self._new_opinion_s = now_s
         self._opinions = opinions

@@ -122,7 +122,7 @@ class Tail(NamedTuple):
     mark: Mark | None = None
 
 
-def tail_after(mark: Mark | None, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
+def tail_after(wanted: Mark | None, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
     """Return the tail of a mark; for None, that of the last mark in the file.
 
     A first mark may arrive after later marks of its term. Then the last of these counts.
@@ -131,15 +131,16 @@ def tail_after(mark: Mark | None, marks: Iterable[tuple[Mark | None, int]]) -> T
         marks: those in the file with the bytes of writes after each, the last one first. The
             beginning of the file follows as None.
     """
-    tail, size = None, 0
-    for found, size in marks:
-        if found is None:
+    marks = iter(marks)
+    found, size = next(pair for pair in marks if pair[0] is None or wanted in (None, pair[0]))
+    if found is None:  # a rewrite has moved the mark to the base file
+        return Tail(size)
+    tail = Tail(size, not found.is_first, found)
+    while not tail.is_exact:  # a first mark may follow later marks of its term
+        earlier, size = next(marks)
+        if earlier is None:
             break
-        mark = mark or found
-        if tail and (found.master_id != mark.master_id or found.term < mark.term):
+        if earlier.master_id != found.master_id or earlier.term < found.term:
             return tail._replace(is_exact=True)
-        if tail or found == mark:
-            tail = Tail(size, not found.is_first, found)
-            if tail.is_exact:
-                break
-    return tail or Tail(size)
+        tail = Tail(size, not earlier.is_first, earlier)
+    return tail

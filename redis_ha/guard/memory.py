@@ -39,19 +39,38 @@ class Memory:
             is_rewriting: it writes a new append-only file. After a full copy, its disk has only
                 the old data until then.
         """
-        if server.run_id != self._run_id or not (server.has_replicated or server.is_master):
-            # This guard has outlived the data in memory, so the power was not cut.
-            self.note = self.latest or self.note
-            self._run_id, self.latest = server.run_id, None
-            self._recent.clear()
+        if self._has_lost_its_memory(server):
+            self._keep_latest_as_note(server)
         if server.is_linked and self._has_joined:
-            self._has_joined, self._is_copy_unsaved, self.latest = False, True, None
-            self._recent.clear()
-        self._is_copy_unsaved &= is_rewriting
+            self._begin_after_copy()
+        if not is_rewriting:
+            self._is_copy_unsaved = False
+        self._record_mark(server, now_s)
+        self._advance_note(now_s)
+
+    def _has_lost_its_memory(self, server: Server) -> bool:
+        """Say whether it is a new process, or has dropped its data for a full copy."""
+        return server.run_id != self._run_id or not (server.has_replicated or server.is_master)
+
+    def _keep_latest_as_note(self, server: Server) -> None:
+        """This guard has outlived the data in memory, so the power was not cut."""
+        self.note = self.latest or self.note
+        self._run_id, self.latest = server.run_id, None
+        self._recent.clear()
+
+    def _begin_after_copy(self) -> None:
+        """The marks from before the copy say nothing about the present data."""
+        self._has_joined, self._is_copy_unsaved, self.latest = False, True, None
+        self._recent.clear()
+
+    def _record_mark(self, server: Server, now_s: float) -> None:
         if server.stored_mark and self._is_new(server, server.stored_mark):
             self.latest = server.stored_mark
             self._recent.append((now_s, server.stored_mark))
         self._stored = server.stored_mark
+
+    def _advance_note(self, now_s: float) -> None:
+        """A restart loses a copy that is not on the disk yet, so its marks count at once."""
         lag_s = 0 if self._is_copy_unsaved else NOTE_LAG_S
         while self._recent and self._recent[0][0] <= now_s - lag_s:
             self.note = self._recent.popleft()[1]

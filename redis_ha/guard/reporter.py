@@ -26,6 +26,12 @@ class AppendOnlyFile:
         self.tail = UNKNOWN
         self._data: object = None
         self._size: object = None
+        self._position: object = None
+
+    @property
+    def is_behind(self) -> bool:
+        """Say whether it may still have the data from before a full copy."""
+        return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
     def follow(self, server: Server, mark: Mark | None) -> None:
         """Forget a result that is about other data."""
@@ -40,12 +46,16 @@ class AppendOnlyFile:
             return UNKNOWN
         size = info[CHANGES], info.get("aof_current_size"), is_rewriting
         if size != self._size:
-            self.tail, self._size = self._read_for(server, mark), size
+            tail, position = self._read_for(server, mark), (info[CHANGES], server.offsets)
+            # Redis may rewrite the file right after loading it. That changes no data.
+            if tail.is_exact or not self.tail.is_exact or position != self._position:
+                self.tail = tail
+            self._size, self._position = size, position
         # The file that follows a full copy is not in the manifest before its rewrite has ended.
         return UNKNOWN if is_rewriting and not self.tail.is_exact else self.tail
 
     def _read_for(self, server: Server, mark: Mark | None) -> Tail:
-        if not server.has_replicated:
+        if not (server.has_replicated and self.is_behind):
             # Its data are those of the file, which still has a mark that a client has removed.
             last = self.read(None)
             if last.mark and not reaches(mark, last.mark):
@@ -77,18 +87,14 @@ class Reporter:
     def observe(self, server: Server, now_s: float) -> None:
         """Follow the marks of the server."""
         if not server.is_loading:
-            self.memory.observe(server, now_s, is_rewriting=self._is_file_behind)
+            self.memory.observe(server, now_s, is_rewriting=self._file.is_behind)
             if self.memory.latest:  # this process takes part now
                 self._final_tail = UNKNOWN
 
     def observe_end(self) -> None:
         """Remember what a process that has just ended leaves in its file."""
-        if self.memory.latest and self._final_tail == UNKNOWN and not self._is_file_behind:
+        if self.memory.latest and self._final_tail == UNKNOWN and not self._file.is_behind:
             self._final_tail = self._file.read(None)
-
-    @property
-    def _is_file_behind(self) -> bool:
-        return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
     def save(self) -> None:
         """Measure the disk, count the replaced data, and write the note if it is new."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from .compare import covers_by_offsets
+from .compare import Offsets, by_offsets
 from .mark import NOWHERE, Mark
 from .terms import next_mark
 from .view import Server, View
@@ -20,7 +20,7 @@ class Risk(Enum):
 
 def risk_of_copy(view: View, master: Server, server: Server) -> Risk:
     """Return the worst that a server can lose if it copies the master."""
-    if server.is_empty or covers_by_offsets(master, server):
+    if server.is_empty or by_offsets(master, server) is Offsets.COVERS:
         return Risk.NOTHING
     if master.mark is None:
         return Risk.UNCONFIRMED

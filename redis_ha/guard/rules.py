@@ -23,6 +23,8 @@ LOAD_S = 10.0
 """The same for servers that already load their data."""
 SENTINEL_S = 2.0
 """The Sentinels get this time to elect a leader, and the leader for each step of its failover."""
+TURN_S = 0.5
+"""If the successor does not act, the others follow in the order of the inventory, so far apart."""
 
 
 class Step(Enum):
@@ -36,6 +38,8 @@ class Step(Enum):
     RESUME = "resumes as master"
     TAKE_OVER = "takes over"
     ANNOUNCE = "announces its server to the Sentinels"
+    END_FAILOVER = "announces the server that a Sentinel has promoted"
+    CORRECT = "announces the master of the replicas"
     ASK = "asks for a failover"
     SHARE_DATA = "passes its data on"
     STEP_DOWN = "steps down"
@@ -47,7 +51,7 @@ class Action(NamedTuple):
 
     Args:
         priority: the `replica-priority` of the server, if it may become master.
-        target: the master to join, the Sentinel to ask, or the reason.
+        target: the master to join or to announce, the Sentinel to ask, or the reason.
         mark: the mark to write to the master, as soon as it has its replicas.
         risk: what joining may replace.
     """
@@ -65,14 +69,11 @@ def decide(view: View) -> Action:
     if own is None or own.is_loading:
         return Action(Step.WAIT, NEVER, "its Redis loads its data")
     if own.is_master:
-        return _as_master(view, own)
-    if own.is_linked:
-        return _as_replica(view, own)
-    if not any(server.is_master for server in view.servers):
-        return _without_master(view, own)
-    if master := _master_to_join(view):
-        return _join(view, own, master)
-    return _wait(view, own, "too few intact servers back the master")
+        return Action(Step.END_FAILOVER) if _may_end_failover(view, own) else _as_master(view, own)
+    action = _as_replica(view, own) if own.is_linked else _without_link(view, own)
+    if action.step in (Step.FOLLOW, Step.WAIT) and (master := _master_to_announce(view)):
+        return action._replace(step=Step.CORRECT, target=master)
+    return action
 
 
 def may_lead(view: View, master: Server) -> bool:
@@ -94,8 +95,17 @@ def is_agreed(view: View, master: Server) -> bool:
     """Say whether a master needs no further look at the Sentinels."""
     names = {sentinel.master for sentinel in view.sentinels}
     has_rival = any(server.is_master and server is not master for server in view.servers)
-    is_contested = has_rival or any(one.replaces == master.address for one in view.sentinels)
+    is_contested = has_rival or any(
+        sentinel.replaces == master.address for sentinel in view.sentinels
+    )
     return names == {master.address} and terms.has_term(view, master) and not is_contested
+
+
+def is_takeover_due(view: View, own: Server) -> bool:
+    """Say whether the set has no master, and nothing keeps its successor from acting."""
+    if _has_master(view) or not view.has_majority:
+        return False
+    return _may_intervene(view) and _is_gone(view, own) and successor(view) is not None
 
 
 # A master
@@ -117,6 +127,18 @@ def _as_master(view: View, own: Server) -> Action:
     return Action(Step.WAIT, CANDIDATE, "this master has too few replicas")
 
 
+def _may_end_failover(view: View, own: Server) -> bool:
+    """The leader learns of its promotion only from its next INFO, up to a second later."""
+    is_promoted = any(
+        sentinel.is_promoting and sentinel.promoted == own.address and sentinel.master == view.named
+        for sentinel in view.sentinels
+    )
+    if not (is_promoted and view.hands_over and view.may_announce) or view.server(view.named):
+        return False
+    has_guards = all(server.report for server in view.servers)
+    return has_guards and may_lead(view, own) and _is_reachable(view, own.address)
+
+
 def _as_source(view: View, own: Server) -> Action:
     """A replica sends no data without a master. So this server is one, but no Sentinel names it."""
     if compare.source(view) is own:
@@ -129,13 +151,9 @@ def _with_replicas(view: View, own: Server) -> Action:
 
     A Sentinel may still name another one: a failover has stopped halfway, or two have overlapped.
     """
-    is_passed_over = any(
-        sentinel.epoch == view.epoch and sentinel.master != own.address
-        for sentinel in view.sentinels
-    )
-    if not is_passed_over or view.steady_s < SENTINEL_S or not _has_no_rival(view, own):
+    if not _is_passed_over(view, own.address) or not _has_no_rival(view, own):
         return _lead(view, own)
-    if view.may_announce and _is_reachable(view, own):
+    if view.may_announce and _is_reachable(view, own.address):
         return Action(Step.ANNOUNCE)
     if view.has_majority and view.named != own.address:
         # Clients do not find it, and it would keep its replicas from the next master.
@@ -163,7 +181,8 @@ def _without_name(view: View, own: Server) -> Action:
     """The Sentinels name another master. This one stays only if that one cannot have the role."""
     named = view.server(view.named)
     is_vacant = not may_lead(view, named) if named and named.is_master else _is_gone(view, own)
-    if is_vacant and successor(view) is own and view.may_announce and _is_reachable(view, own):
+    may_announce = view.may_announce and _is_reachable(view, own.address)
+    if is_vacant and successor(view) is own and may_announce:
         return Action(Step.ANNOUNCE)
     return Action(Step.STEP_DOWN, NEVER, "the Sentinels name another master")
 
@@ -183,12 +202,49 @@ def _lead(view: View, own: Server) -> Action:
 
 def _as_replica(view: View, own: Server) -> Action:
     """A link to a master that hangs stays up for a minute, unless a Sentinel's failover ends it."""
-    if not view.has_majority or view.server(own.follows):
+    if not view.has_majority:
+        return Action(Step.FOLLOW)
+    if master := view.server(own.follows):
+        if _is_given_up(view, master):
+            return Action(Step.DROP_LINK, CANDIDATE, "the Sentinels do not reach its master")
         return Action(Step.FOLLOW)
     has_candidate = any(server.is_eligible for server in view.servers)
     if view.named != own.follows or (has_candidate and _is_down(view, SENTINEL_S)):
         return Action(Step.DROP_LINK, CANDIDATE, "its master does not answer")
     return Action(Step.FOLLOW)
+
+
+def _without_link(view: View, own: Server) -> Action:
+    if not _has_master(view):
+        return _without_master(view, own)
+    if master := _master_to_join(view):
+        return _join(view, own, master)
+    return _wait(view, own, "too few intact servers back the master")
+
+
+def _has_master(view: View) -> bool:
+    return any(server.is_master and not _is_given_up(view, server) for server in view.servers)
+
+
+def _master_to_announce(view: View) -> str:
+    """Return the master that all linked replicas follow, if a Sentinel names another one.
+
+    The master's own guard may not reach that Sentinel.
+    """
+    links = [server.follows for server in view.servers if server.is_linked]
+    if len(set(links)) != 1 or len(links) < view.min_replicas or not view.may_announce:
+        return ""
+    address, master = links[0], view.server(links[0])
+    if not _is_passed_over(view, address):
+        return ""
+    if master is None:
+        has_no_rival = view.has_guarantee
+    else:
+        is_leading = master.is_master and master.details.state != PASSING
+        has_no_rival = is_leading and _has_no_rival(view, master)
+    # Sentinels never settle a tie within an epoch by themselves.
+    is_tie = address in _newest_names(view)
+    return address if has_no_rival and (is_tie or _is_reachable(view, address)) else ""
 
 
 def _master_to_join(view: View) -> Server | None:
@@ -198,12 +254,12 @@ def _master_to_join(view: View) -> Server | None:
     """
     masters = [server for server in view.servers if server.is_master]
     named = [server for server in masters if server.address == (view.named or masters[0].address)]
-    unnamed = [one for one in masters if one.is_elected or one.details.state == PASSING]
+    unnamed = [master for master in masters if master.is_elected or master.details.state == PASSING]
     return next((master for master in named or unnamed if may_lead(view, master)), None)
 
 
 def _join(view: View, own: Server, master: Server) -> Action:
-    is_copying = own.is_copying or any(own.address in one.syncing for one in view.servers)
+    is_copying = own.is_copying or any(own.address in server.syncing for server in view.servers)
     if is_copying and own.follows not in ("", master.address):
         # That copy may end at any moment, and confirm writes that this view does not show.
         return Action(Step.STEP_DOWN, NEVER, "it copies a former master")
@@ -226,11 +282,24 @@ def _needs_first_mark(view: View, master: Server) -> bool:
 
 def _without_master(view: View, own: Server) -> Action:
     if best := successor(view):
-        is_own = best.address == own.address
-        return _take_over(view, own) if is_own else _wait(view, own, f"{best.address} takes over")
+        if best is own:
+            return _take_over(view, own)
+        return _stand_in(view, own) or _wait(view, own, f"{best.address} takes over")
     if compare.source(view) is own and _may_intervene(view) and not _obstacle(view, own):
         return Action(Step.SHARE_DATA, NEVER)
     return _wait(view, own, "too few intact servers answer")
+
+
+def _stand_in(view: View, own: Server) -> Action | None:
+    """Take over if the successor does not: its guard may hang, or reach too few others.
+
+    All waits begin again when it is this server's turn.
+    """
+    turn_s = TURN_S * (2 + view.servers.index(own))
+    if view.overdue_s < turn_s or not compare.may_stand_in(view, own):
+        return None
+    action = _take_over(view._replace(waited_s=view.overdue_s - turn_s), own)
+    return action if action.step in (Step.RESUME, Step.TAKE_OVER) else None
 
 
 def _take_over(view: View, own: Server) -> Action:
@@ -240,7 +309,7 @@ def _take_over(view: View, own: Server) -> Action:
         return Action(Step.WAIT, CANDIDATE if own.has_replicated else NEVER, obstacle)
     if view.named == own.address and not _is_promoting(view):
         return Action(Step.RESUME)
-    if _may_intervene(view) and _is_gone(view, own) and _is_reachable(view, own):
+    if _may_intervene(view) and _is_gone(view, own) and _is_reachable(view, own.address):
         if view.may_announce:
             return Action(Step.TAKE_OVER, PREFERRED, "the Sentinels have not replaced the master")
         if sentinel := _sentinel_to_ask(view, own):
@@ -263,7 +332,9 @@ def _obstacle(view: View, own: Server) -> str:
 
 def _sentinel_to_ask(view: View, own: Server) -> str:
     """Return a Sentinel that would promote this server."""
-    if any(one.replaces == own.address and not one.is_down for one in view.sentinels):
+    if any(
+        sentinel.replaces == own.address and not sentinel.is_down for sentinel in view.sentinels
+    ):
         return ""  # that Sentinel would take the new epoch for its own failover
     ready = (
         sentinel.name
@@ -298,20 +369,47 @@ def _may_intervene(view: View, after_s: float = SETTLE_S) -> bool:
 
 def _is_promoting(view: View) -> bool:
     """A leader waits until `failover-timeout` for a replica that has failed. A guard does not."""
-    return view.steady_s < SENTINEL_S and any(one.is_promoting for one in view.sentinels)
+    return view.steady_s < SENTINEL_S and any(sentinel.is_promoting for sentinel in view.sentinels)
 
 
-def _is_reachable(view: View, own: Server) -> bool:
-    """Say whether most Sentinels reach the server. Otherwise they would replace it again."""
-    reaching = sum(own.address not in sentinel.unreachable for sentinel in view.sentinels)
-    return reaching > view.sentinel_count // 2
+def _newest_names(view: View) -> set[str]:
+    epoch = view.epoch
+    return {sentinel.master for sentinel in view.sentinels if sentinel.epoch == epoch}
+
+
+def _is_passed_over(view: View, master: str) -> bool:
+    """Say whether a Sentinel keeps naming another master in the newest epoch."""
+    return view.steady_s >= SENTINEL_S and bool(_newest_names(view) - {master})
+
+
+def _is_reachable(view: View, address: str) -> bool:
+    """Say whether the Sentinels would keep a master. One that is absent may not reach it."""
+    reaching = len(view.sentinels) - view.failures(address)
+    return reaching >= view.majority and view.sentinel_count - reaching < view.veto
+
+
+def _is_given_up(view: View, master: Server) -> bool:
+    """Say whether a master answers this guard in vain, and another server can take over.
+
+    Its disk may be full, or its links to the Sentinels or to the other replicas may be cut.
+    """
+    failures = view.failures(master.address)
+    if view.named != master.address:
+        is_left = failures >= view.veto and view.steady_s >= SENTINEL_S
+    elif view.is_stranded(master):
+        is_left = any(
+            sentinel.is_down and sentinel.down_s >= SENTINEL_S for sentinel in view.sentinels
+        )
+    else:
+        is_left = failures >= view.majority and _is_down(view, SENTINEL_S)
+    return is_left and master.details.state != PASSING and successor(view) not in (None, master)
 
 
 def _is_down(view: View, duration_s: float) -> bool:
     """Say whether a quorum has considered the named master down for some time."""
     votes = sum(
-        one.master == view.named and one.is_down and one.down_s >= duration_s
-        for one in view.sentinels
+        sentinel.master == view.named and sentinel.is_down and sentinel.down_s >= duration_s
+        for sentinel in view.sentinels
     )
     return view.has_majority and votes >= view.sentinels[0].quorum
 

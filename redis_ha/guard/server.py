@@ -10,14 +10,35 @@ from .connection import Connection, checked, pairs
 from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
 from .system import System
-from .view import CHANGES, HELD, NAME, NO_MASTER, Report, Server, released_user
+from .view import (
+    CHANGES,
+    HELD,
+    NAME,
+    NO_MASTER,
+    Report,
+    Server,
+    is_rewriting,
+    released_user,
+    replicas_in,
+)
 
-SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
+MAX_LAG = "min-replicas-max-lag"
+SETTINGS = (
+    "masteruser",
+    "masterauth",
+    "replica-priority",
+    "min-replicas-to-write",
+    MAX_LAG,
+    *disk.PLACES,
+)
+LATE_S = 0.2
+"""Redis measures the lag in whole seconds. So a healthy replica can seem late for a moment."""
 POLL_S = 0.005
 ENDS_WITHIN = 20
 """The attempts to connect after which a process that has ended must refuse connections."""
 PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
+DROP_MASTER = ("CLIENT", "KILL", "TYPE", "master")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Clients then look for the master again, and the server's guard wakes up."""
 LOGIN = ("NULL", "auth", "hello")
@@ -25,14 +46,20 @@ LOGIN = ("NULL", "auth", "hello")
 
 
 class OwnServer:
-    """Commands for the guard's own Redis. All raise `OSError` if it does not answer or refuses."""
+    """Commands for the guard's own Redis. All raise `OSError` if it does not answer or refuses.
+
+    Attributes:
+        is_full: it was full at the last attempt to write a mark.
+    """
 
     def __init__(self, config: Config, system: System) -> None:
         self.connection = Connection(config, system, (config.address, config.port), config.redis)
         self.info: dict[str, str] = {}
         self.settings: dict[str, str] = {}
+        self.is_full = False
         self._config, self._system = config, system
         self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
+        self._late_since_s: float | None = None
 
     def read(self) -> Server:
         """Read its state and settings."""
@@ -116,12 +143,32 @@ class OwnServer:
             never = ("CONFIG", "SET", "replica-priority", 0)
             self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
 
+    def recount_replicas(self) -> None:
+        """Let a master refuse writes as soon as its replicas are late, before another one begins.
+
+        Redis counts its good replicas only once a second, and when the limit for their lag changes.
+        """
+        now_s = self._system.monotonic()
+        if not self._counts_late_replicas():
+            self._late_since_s = None
+        elif self._late_since_s is None:
+            self._late_since_s = now_s
+        elif now_s - self._late_since_s >= LATE_S:
+            set_limit, limit = ("CONFIG", "SET", MAX_LAG), int(self.settings[MAX_LAG])
+            self.connection.batch((*set_limit, limit + 1), (*set_limit, limit))
+
+    def _counts_late_replicas(self) -> bool:
+        if not 0 < self.min_replicas <= int(self.info.get("min_slaves_good_slaves", 0)):
+            return False
+        lags = (int(entry["lag"]) for entry in replicas_in(self.info) if entry["state"] == "online")
+        return sum(lag <= int(self.settings[MAX_LAG]) for lag in lags) < self.min_replicas
+
     def drop_applications(self) -> None:
         """Close the connections of applications. A command of redis-ha may be at work here."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
         entries = map(_client_fields, clients.splitlines())
         if kills := [
-            ("CLIENT", "KILL", "ID", one["id"]) for one in entries if _is_application(one)
+            ("CLIENT", "KILL", "ID", entry["id"]) for entry in entries if _is_application(entry)
         ]:
             self.connection.batch(*kills)
 
@@ -144,19 +191,19 @@ class OwnServer:
 
     @property
     def is_rewriting(self) -> bool:
-        return "1" in (self.info["aof_rewrite_in_progress"], self.info["aof_rewrite_scheduled"])
+        return is_rewriting(self.info)
 
-    def write_mark(self, new: mark.Mark) -> bool:
-        """Write a mark; say whether the server is full."""
+    def write_mark(self, new: mark.Mark) -> None:
+        """Write a mark."""
         read_changes = ("INFO", "persistence")
         self.connection.send(new.command, read_changes)
         reply, info = self.connection.receive(2)
-        if is_full := is_out_of_memory(reply):
+        self.is_full = is_out_of_memory(reply)
+        if self.is_full:
             write_mark_when_full(self.connection, new)
             reply, info = None, self.connection.call(*read_changes)
         checked([reply, info])
         self._changes_at_mark, self._replicas_at_mark = parse_info(info)[CHANGES], self._replicas
-        return is_full
 
 
 def _client_fields(line: str) -> dict[str, str]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import ipaddress
 import re
 import socket
 from collections.abc import Callable, Mapping
-from functools import partial
+from contextlib import suppress
+from functools import lru_cache, partial
 from threading import Thread
 from typing import Any
 
@@ -19,7 +21,7 @@ from .view import ELECTED, NAME, Sentinel, Server, View
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
 REPORTS = re.compile(rf" name=({NAME}:\S+)")
 PING_MS = 1000
-"""Sentinel pings each server once in this time."""
+"""Sentinel pings each server at least once in this time."""
 
 
 def parse_info(text: str) -> dict[str, str]:
@@ -47,12 +49,19 @@ def parse_server(address: str, info: dict[str, str], reply: object, clients: str
 
 def _address(host: str) -> str:
     """Return the address of a host: adopted servers may announce names."""
-    if not re.search("[g-z]", host):
-        return host
+    if host and not _is_address(host):
+        with suppress(OSError):
+            return socket.gethostbyname(host)
+    return host
+
+
+@lru_cache(maxsize=64)
+def _is_address(host: str) -> bool:
     try:
-        return socket.gethostbyname(host)
-    except OSError:
-        return host
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 class Peer:
@@ -61,19 +70,24 @@ class Peer:
     def __init__(self, system: System, connection: Connection, read: Callable[[], Any]) -> None:
         self.connection, self._system, self._read = connection, system, read
         self._answers: list[Any] = []
-        self._is_silent = False
+        self._is_silent = self._is_behind = False
         self._thread: Thread | None = None
 
     def ask(self) -> None:
         """Begin a new question, unless the last one is open: its answer would be too old."""
         self._answers = []
-        if not (self._thread and self._thread.is_alive()):
+        self._is_behind = bool(self._thread and self._thread.is_alive())
+        if not self._is_behind:
             self._thread = self._system.start_thread(partial(self._run, self._answers))
 
     def answers(self, deadline_s: float) -> list[Any]:
         """Return its answer, or none. One that did not answer the last time gets no time."""
-        if self._thread and not self._is_silent:
+        if self._thread and not (self._is_silent or self._is_behind):
             self._thread.join(max(0, deadline_s - self._system.monotonic()))
+        return self.arrived
+
+    @property
+    def arrived(self) -> list[Any]:
         return list(self._answers)
 
     def _run(self, answers: list[Any]) -> None:
@@ -118,12 +132,22 @@ class Survey:
             down_after_s=config.down_after_ms / 1000,
             now_ms=int(self._system.time() * 1000),
             is_durable=config.is_durable,
+            hands_over=config.hands_over,
         )
 
     def begin(self) -> None:
         """Ask all."""
         for peer in self._peers.values():
             peer.ask()
+
+    def ask_sentinels(self) -> None:
+        """Ask only these, and do not wait."""
+        for peer in self._sentinels.values():
+            peer.ask()
+
+    def last_sentinels(self) -> list[Sentinel]:
+        """Return the answers of the Sentinels to the last question that have arrived."""
+        return [answer for peer in self._sentinels.values() for answer in peer.arrived]
 
     def collect(self, timeout_s: float) -> tuple[list[Server], list[Sentinel]]:
         """Return the answers that arrive within a time."""
@@ -149,9 +173,10 @@ class Survey:
         commands = [("SENTINEL", question, self._config.master_name) for question in questions]
         fields, (named, _), replicas = checked(self.connection(name).pipeline(*commands))
         master = pairs(fields)
-        servers = {_address(one["ip"]): one for one in (*map(pairs, replicas), master)}
+        servers = {_address(entry["ip"]): entry for entry in (*map(pairs, replicas), master)}
         # During a failover, Sentinel names the promoted replica, and still lists the old master.
         named_fields = servers.get(_address(named), {})
+        promoted = (address for address, server in servers.items() if "promoted" in server["flags"])
         return Sentinel(
             name=name,
             master=_address(named),
@@ -170,6 +195,8 @@ class Survey:
                 address for address, server in servers.items() if not self._has_answered(server)
             ),
             quorum=int(master["quorum"]),
+            failover_timeout_s=int(master["failover-timeout"]) / 1000,
+            promoted=next(promoted, ""),
         )
 
     def _has_answered(self, server: Mapping[str, str]) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from . import compare
+from .compare import Offsets
 from .mark import NOWHERE, Mark
 from .view import Server, View
 
@@ -89,6 +90,6 @@ def _tail(view: View, master: Server) -> int:
     tails = (
         other.details.tail
         for other in view.servers
-        if other.mark == master.mark and compare.covers_by_offsets(master, other)
+        if other.mark == master.mark and compare.by_offsets(master, other) is Offsets.COVERS
     )
     return max(master.details.tail, master.details.min_tail, *tails)

@@ -23,6 +23,8 @@ CHANGES = "rdb_changes_since_last_save"
 LOADING = -1
 LARGE_BYTES = 32 << 20
 """From this size, a full copy to all replicas takes longer than a failover."""
+HELLO_S = 2
+"""A master sends the hello message of each Sentinel to its replicas once in this time."""
 ALL = "all"
 """In place of an address: all servers are in maintenance."""
 
@@ -171,8 +173,7 @@ class Server(NamedTuple):
         cls, address: str, info: Mapping[str, Any], mark: str | None, names: Iterable[str] = ()
     ) -> Server:
         """Return a server by its replies to INFO and `mark.READ`, and the names of its clients."""
-        entries = (info.get(f"slave{n}") for n in range(int(info["connected_slaves"])))
-        replicas = [_fields(entry) for entry in entries if entry]
+        replicas = replicas_in(info)
         offsets = (
             (str(info["master_replid"]), int(info["master_repl_offset"])),
             (str(info["master_replid2"]), int(info["second_repl_offset"]) - 1),
@@ -244,6 +245,10 @@ class Server(NamedTuple):
             return False
         return self.has_replicated or (self.report is not None and self.mark is not None)
 
+    @property
+    def hears_master(self) -> bool:
+        return self.is_linked and self.silence_s < 2 * HELLO_S
+
     def is_replica_of(self, master: Server) -> bool:
         """Say whether it has a link to this master. After a power cut, an old link still shows."""
         has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
@@ -252,6 +257,17 @@ class Server(NamedTuple):
     def has_role_of(self, earlier: Server) -> bool:
         """Say whether it is the same process as at an earlier look, with the same role."""
         return (self.run_id, self.is_master) == (earlier.run_id, earlier.is_master)
+
+
+def is_rewriting(info: Mapping[str, str]) -> bool:
+    """Say whether INFO shows a rewrite of the append-only file that runs or is due."""
+    return "1" in (info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"])
+
+
+def replicas_in(info: Mapping[str, Any]) -> list[Mapping[str, str]]:
+    """Return the fields of each replica in INFO."""
+    entries = (info.get(f"slave{n}") for n in range(int(info["connected_slaves"])))
+    return [_fields(entry) for entry in entries if entry]
 
 
 def _fields(entry: str | Mapping[str, str]) -> Mapping[str, str]:
@@ -275,6 +291,7 @@ class Sentinel(NamedTuple):
         expects_restart: it waits longer than the inventory says, as the master restarts in place.
         preferred: the addresses of the replicas of which it has read the priority 1.
         unreachable: the addresses of the servers that do not answer it.
+        promoted: the address of the replica that it has selected as leader.
     """
 
     name: str
@@ -288,6 +305,12 @@ class Sentinel(NamedTuple):
     preferred: tuple[str, ...] = ()
     unreachable: tuple[str, ...] = ()
     quorum: int = 2
+    failover_timeout_s: float = 10
+    promoted: str = ""
+
+    @property
+    def host(self) -> str:
+        return self.name.rpartition(":")[0]
 
     @property
     def is_leader(self) -> bool:
@@ -315,6 +338,8 @@ class View(NamedTuple):
         steady_s: the time since the guard saw a Sentinel name a master, or take a step as leader.
         may_announce: false if the Sentinels have ignored an announcement of this guard.
         last_witnesses: the witnesses of the guard's own server in its last survey.
+        overdue_s: for how long the successor has been free to take over.
+        hands_over: `sentinel.handover`.
     """
 
     servers: tuple[Server, ...]
@@ -330,6 +355,8 @@ class View(NamedTuple):
     steady_s: float = 0
     may_announce: bool = True
     last_witnesses: frozenset[str] = frozenset()
+    overdue_s: float = 0
+    hands_over: bool = False
 
     def server(self, address: str) -> Server | None:
         """Return a server if it answers."""
@@ -352,9 +379,45 @@ class View(NamedTuple):
         return max(names, key=names.count, default="")
 
     @property
+    def majority(self) -> int:
+        return self.sentinel_count // 2 + 1
+
+    @property
     def has_majority(self) -> bool:
         """Say whether most Sentinels answer."""
-        return len(self.sentinels) > self.sentinel_count // 2
+        return len(self.sentinels) >= self.majority
+
+    @property
+    def veto(self) -> int:
+        """Return how many Sentinels that do not reach a server keep it from becoming master.
+
+        A quorum would replace it again. But after `failover-timeout` without a master, such a
+        master is better than none.
+        """
+        own = self.server(self.address)
+        waited_s = self.waited_s if own and not (own.is_linked or own.replicas) else 0
+        quorums = [
+            sentinel.quorum for sentinel in self.sentinels if waited_s < sentinel.failover_timeout_s
+        ]
+        return min([self.majority, *quorums])
+
+    def failures(self, address: str) -> int:
+        """Return how many Sentinels say that they do not reach a server."""
+        return sum(address in sentinel.unreachable for sentinel in self.sentinels)
+
+    def is_stranded(self, master: Server) -> bool:
+        """Say whether a master cannot get its replicas, because too few nodes reach it.
+
+        The Sentinel of a node shows that, unless the node's guard or replica hears the master.
+        """
+        cut = {
+            sentinel.host for sentinel in self.sentinels if master.address in sentinel.unreachable
+        }
+        cut -= {self.address, *(server.address for server in self.servers if server.hears_master)}
+        others = {server.address for server in self.servers}.union(master.attached) - {
+            master.address
+        }
+        return len(others - cut) < self.min_replicas <= len(others)
 
     @property
     def has_guarantee(self) -> bool:

@@ -17,7 +17,8 @@ from tests.comparison.rounds import Row, measure
 from tests.comparison.rows import BY_DAY, ROWS
 from tests.comparison.sets import running
 from tests.comparison.verdict import NEVER, Comparison, Result
-from tests.runner.workflows import is_shared_runner
+from tests.runner.workflows import slack
+from tests.soak.nodes import Setup
 
 TABLE = REPORTS / "comparison.md"
 SETS = {"local": 3, "docker": 1}
@@ -35,6 +36,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser("nox -s comparison --", description=__doc__)
     add = parser.add_argument
     add("--night", action="store_true", help="all rows, three rounds, and the limits on pauses")
+    add("--rounds", type=int, help="the number of rounds of each row")
     add("--row", action="append", choices=[row.name for row in ROWS], help="run only these")
     add("--provider", choices=SETS, help="run only the rows of this provider")
     parser.set_defaults(night="--night" in os.environ.get("PYTEST_ADDOPTS", ""))  # the workflow
@@ -45,8 +47,12 @@ def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
     """Measure all rounds of the rows on both kinds of sets.
 
     Each slow row gets the machine for itself, because other sets would slow its servers further.
+    Rows with other nodes than the shipped ones follow those.
     """
-    results = measure_all([row for row in rows if not row.is_slow], rounds, SETS)
+    results: Results = {}
+    quick = [row for row in rows if not row.is_slow]
+    for setup in dict.fromkeys(row.setup for row in quick):
+        results |= measure_all([row for row in quick if row.setup == setup], rounds, SETS)
     for row in rows:
         if row.is_slow:
             results |= measure_all([row], SLOW_FACTOR * rounds, {row.provider: 1})
@@ -62,7 +68,7 @@ def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
 
 
 def measure_all(rows: Sequence[Row], rounds: int, sets: Mapping[str, int]) -> Results:
-    """Run rows on this many sets of each provider and kind, side by side."""
+    """Run rows of one setup on this many sets of each provider and kind, side by side."""
     results: Results = defaultdict(list)
     queues = {
         (provider, is_plain): Jobs(
@@ -74,7 +80,7 @@ def measure_all(rows: Sequence[Row], rounds: int, sets: Mapping[str, int]) -> Re
     def work(provider: str, *, is_plain: bool) -> None:
         jobs = queues[provider, is_plain]
         while jobs:
-            for name, result in run_on_new_set(jobs, provider, is_plain=is_plain):
+            for name, result in run_on_new_set(jobs, provider, rows[0].setup, is_plain=is_plain):
                 results[name, is_plain].append(result)
 
     with ThreadPoolExecutor(2 * sum(sets.values())) as pool:
@@ -99,10 +105,12 @@ def taken_from(jobs: Jobs) -> Iterator[tuple[Row, int]]:
             yield jobs.popleft()
 
 
-def run_on_new_set(jobs: Jobs, provider: str, *, is_plain: bool) -> Iterator[tuple[str, Result]]:
+def run_on_new_set(
+    jobs: Jobs, provider: str, setup: Setup, *, is_plain: bool
+) -> Iterator[tuple[str, Result]]:
     """Yield the results of rounds until none is left, or the set does not recover."""
     kind = "plain" if is_plain else "guards"
-    with running(provider, is_plain=is_plain) as one:
+    with running(provider, setup, is_plain=is_plain) as one:
         for row, number in taken_from(jobs):
             result = measure(one, row, number)
             say(f"{row.name}, {kind}, round {number + 1}: {verdict.cells(result)}")
@@ -118,16 +126,15 @@ def main() -> int:
     rows = [row for row in ROWS if row.name in names and options.provider in (None, row.provider)]
     if not rows:
         sys.exit("the options leave no row")
-    comparisons = compare(rows, rounds=3 if options.night else 1)
+    comparisons = compare(rows, options.rounds or (3 if options.night else 1))
     TABLE.write_text(verdict.table(comparisons))
     say(f"{TABLE.read_text()}\ntable: {TABLE}")
     problems = [f"{row.name}: {one}" for row in comparisons for one in verdict.harms(row)]
-    delays = [f"{row.name}: {one}" for row in comparisons for one in verdict.delays(row)]
-    if options.night and not is_shared_runner():
-        problems += delays
-    else:
-        for delay in delays:
-            say(f"over its limit: {delay}")
+    for row in comparisons:
+        for delay in verdict.delays(row):
+            say(f"over its limit: {row.name}: {delay}")
+        if options.night:
+            problems += [f"{row.name}: {one}" for one in verdict.delays(row, slack())]
     for problem in problems:
         say(f"FAILED {problem}")
     return int(bool(problems))

@@ -8,7 +8,7 @@ from threading import Event, Thread
 
 import redis
 
-from redis_ha.cluster.client import server_reply
+from redis_ha.cluster.reading.client import server_reply
 from redis_ha.drill.clients import (
     CONFIRM_MS,
     ClientSettings,

@@ -1,22 +1,27 @@
 """One round: clients write, a fault begins and ends, and the set recovers."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
-from random import SystemRandom
+from itertools import groupby
 
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.sentinel import PING_S
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.drill.checks import account_for, availability
-from redis_ha.drill.run import AFTERMATH_S, RECONNECT_S
+from redis_ha.drill.history import Operation
+from redis_ha.drill.run import AFTERMATH_S, RANDOM, RECONNECT_S
+from redis_ha.drill.timeline import Timeline
 from redis_ha.wait import now_s, pause_until, poll
-from tests.comparison.clients import FOLLOWER, KEEPER, Clients
-from tests.comparison.sets import RunningSet
+from tests.comparison.clients import FOLLOWER, INTERVAL_S, KEEPER, Clients
+from tests.comparison.sets import SHIPPED, RunningSet
 from tests.comparison.verdict import NEVER, Result, Terms
+from tests.soak.nodes import Setup
 
 LIMIT_S = 90
 """A set that has not recovered after this time never does. TILT and a split vote take 50 s."""
+NO_GOOD_REPLICA = "-failover-abort-no-good-slave"
 WARM_UP_S = 2
 CALM_S = 1.5
 """A set that is whole twice, with this time in between, has no election under way."""
@@ -72,6 +77,7 @@ class Row:
         name: its name on the command line.
         title: its name in the table.
         cause: breaks the set, and ends the fault again.
+        setup: the nodes and settings of the set.
         prepare: a context around the round, which ends before the next one.
         is_slow: the servers answer slowly, so that clients need long timeouts.
     """
@@ -83,29 +89,41 @@ class Row:
     provider: str = "local"
     is_slow: bool = False
     prepare: Callable[[RunningSet], AbstractContextManager[object]] = nullcontext
+    setup: Setup = SHIPPED
 
 
 def measure(running: RunningSet, row: Row, number: int) -> Result:
     """Run one round of a fault."""
     clients = Clients(running.environment, is_patient=row.is_slow)
     round_ = Round(running, clients, running.settle(), number)
+    timeline = Timeline(running.environment, reads_roles=False)
     try:
-        with row.prepare(running), clients.running():
+        with row.prepare(running), clients.running(), timeline:
             round_.wait_for_write()
             # Sentinels count from their last ping, so the fault begins at any moment between two.
-            pause_until(now_s() + WARM_UP_S + SystemRandom().uniform(0, PING_S))
+            pause_until(now_s() + WARM_UP_S + RANDOM.uniform(0, PING_S))
             fault_s = now_s()
             row.cause(round_)
             is_stranded = not _recover(round_)
     except NoRecovery:
         return Result(NEVER, errors=clients.error_kinds(), is_stranded=True)
-    writes = clients.history.writes(FOLLOWER)
+    writes, keys = clients.history.writes(FOLLOWER), _keys_on_master(running)
+    changes = _changes_of_master(writes)
+    unconfirmed_s = account_for(clients.history.writes(KEEPER), keys).lost * INTERVAL_S[KEEPER]
     return Result(
         pause_s=availability(writes, fault_s).longest_gap_s,
-        lost=account_for(writes, _keys_on_master(running)).lost,
+        lost=account_for(writes, keys).lost,
         errors=clients.error_kinds(),
         is_stranded=is_stranded,
+        changes=changes,
+        unconfirmed_s=(unconfirmed_s,) if changes or unconfirmed_s else (),
+        given_up=sum(event.kind == NO_GOOD_REPLICA for event in timeline.events),
     )
+
+
+def _changes_of_master(writes: Iterable[Operation]) -> int:
+    confirmed = sorted((op for op in writes if op.acknowledged), key=lambda op: op.ended_s)
+    return len([*groupby(op.node for op in confirmed)]) - 1
 
 
 def _recover(round_: Round) -> bool:
@@ -123,7 +141,7 @@ def _recover(round_: Round) -> bool:
 def _keys_on_master(running: RunningSet) -> list[str]:
     environment = running.environment
     with redis_client(environment, environment.node(running.settle())) as client:
-        return client.keys(f"{FOLLOWER}-*")
+        return [key for kind in (FOLLOWER, KEEPER) for key in client.keys(f"{kind}-*")]
 
 
 def _require(probe: Callable[[], object], interval_s: float = 0.1) -> None:

@@ -10,20 +10,23 @@ from threading import Event, Thread
 import redis
 
 from redis_ha import faults, report
-from redis_ha.cluster.client import send
+from redis_ha.cluster.reading.client import send
 from redis_ha.drill.expected import Expected, expected_result
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.run import OBSERVATION_S
+from redis_ha.faults import network
 from redis_ha.faults.processes import order_of_return
 from redis_ha.faults.target import make_target
 from redis_ha.wait import now_s, pause_until, wait_until
+from tests.comparison import links
 from tests.comparison.clients import PATIENCE_S
+from tests.comparison.delay import slow_network
 from tests.comparison.rounds import LIMIT_S, Round, Row
-from tests.comparison.sets import RunningSet
+from tests.comparison.sets import SHIPPED, RunningSet
 from tests.comparison.verdict import Terms
-from tests.soak.nodes import MACHINE, REDIS, SENTINEL
+from tests.soak.nodes import MACHINE, REDIS, SENTINEL, Setup
 from tests.soak.writer import Writer
-from tests.suites.local_set import succeeded
+from tests.suites.support.local_set import succeeded
 
 ON_LOCAL_NODES = (
     *("kill", "hang", "flap", "crash", "host", "replicas-gone", "sentinel-kill", "sentinel-hang"),
@@ -35,7 +38,11 @@ ON_MACHINES = (
 )
 NOT_COMPARED = ("setting", "setting-restart", "upgrade", "restore", "partition-web")
 """The first four would install the guards again. The last one is `partition` for these clients."""
-DRILL_TERMS = {"sentinel-failover": Terms(may_lose=True)}
+SILENT_MASTER = Terms(limit_s=SHIPPED.down_after_s + 1.3, gain_s=0.5)
+DRILL_TERMS = {
+    "sentinel-failover": Terms(may_lose=True),
+    **dict.fromkeys(("hang", "power", "partition"), SILENT_MASTER),
+}
 SCRIPT_S, BOOT_S = 0.5, 3
 RUNS_S, STANDS_S = 0.02, 0.48
 
@@ -70,6 +77,18 @@ def freeze(roles: tuple[str, ...], duration_s: float, round_: Round) -> None:
     nodes.signal(SIGSTOP, [round_.master], *roles)
     pause_until(now_s() + duration_s)
     nodes.signal(SIGCONT, [round_.master], *roles)
+
+
+def short_partition(round_: Round) -> None:
+    """End the partition by one command, because the script of the drill takes its time."""
+    with links.cut(round_, round_.master, round_.replicas) as fault_s:
+        pause_until(fault_s + SHIPPED.down_after_s + 0.5)
+        master = round_.set.environment.node(round_.master)
+        master.run("nft", "delete", "table", *network.TABLE, sudo=True)
+
+
+def links_row(name: str, title: str, fault: links.Fault, setup: Setup) -> Row:
+    return Row(name, title, partial(links.until_agreement, fault), provider="docker", setup=setup)
 
 
 def cold_start(round_: Round) -> None:
@@ -237,6 +256,33 @@ ROWS = (
         "`kill` while the replica with the newest data is in maintenance",
         master_stops_while_first_replica_lags,
         prepare=last_replica_in_maintenance,
+    ),
+    Row("short-partition", "`partition` for 2.5 s", short_partition, provider="docker"),
+    Row(
+        "slow-network",
+        "`hang` with round trips of 0.3 s between the nodes",
+        partial(inject, "hang"),
+        provider="docker",
+        is_slow=True,
+        prepare=slow_network,
+    ),
+    links_row(
+        "low-quorum",
+        "two of five Sentinels lose the master, with a quorum of 2",
+        links.quorum_loses_the_master,
+        links.LOW_QUORUM,
+    ),
+    links_row(
+        "two-successors",
+        "five nodes: `hang` after a vote, while two replicas do not reach each other",
+        links.two_successors,
+        links.FIVE_NODES,
+    ),
+    links_row(
+        "lonely-successor",
+        "five nodes: `kill` while the first replica reaches only one other",
+        links.lonely_successor,
+        links.FIVE_NODES,
     ),
 )
 BY_DAY = ("hang", "maintenance")

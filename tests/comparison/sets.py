@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Any
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import periods as own_periods
+from redis_ha.cluster.changing import restart, wait
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
@@ -15,6 +17,7 @@ from tests.soak.nodes import GUARD, REDIS, SENTINEL, Nodes, Setup, started
 
 HELD_OPTIONS = " ".join(STARTS_HELD)
 GUARD_UNIT = "redis-guard.service"
+SHIPPED = Setup(down_after_s=2, failover_timeout_s=10, handover=True)
 
 
 @dataclass(frozen=True)
@@ -25,16 +28,23 @@ class RunningSet:
 
     def settle(self) -> str:
         """Wait until the Sentinels know all servers and are out of TILT; return the master."""
-        with periods.quick(self.environment):
-            return str(wait.wait_settled(self.environment).master)
+        environment = self.environment
+        with periods.quick(environment):
+            restart.clear_votes(environment, wait.wait_settled(environment))
+            master = str(wait.wait_settled(environment).master)
+        if self.nodes.provider == "local":  # no unit sets them after a restart
+            own_periods.shorten(environment)
+        return master
 
 
 @contextmanager
-def running(provider: str, *, is_plain: bool) -> Iterator[RunningSet]:
-    """Start a set with the shipped timeouts, and remove it after the block. Its logs stay."""
-    setup = Setup(down_after_s=2, failover_timeout_s=10, handover=not is_plain)
+def running(
+    provider: str, setup: Setup = SHIPPED, *, is_plain: bool, **options: Any
+) -> Iterator[RunningSet]:
+    """Start a set, and remove it after the block. Its logs stay. Options: see `Nodes`."""
+    setup = replace(setup, handover=not is_plain)
     with (
-        started(setup, provider=provider) as nodes,
+        started(setup, provider=provider, **options) as nodes,
         opened(str(nodes.inventory), provider) as environment,
     ):
         running_set = RunningSet(nodes, environment, is_plain)
@@ -44,7 +54,8 @@ def running(provider: str, *, is_plain: bool) -> Iterator[RunningSet]:
         try:
             yield running_set
         finally:
-            nodes.run("logs.guard", "--lines", "5000")  # machines have no files to copy
+            for role in (GUARD, SENTINEL):  # machines have no files to copy
+                nodes.run(f"logs.{role}", "--lines", "5000")
             nodes.save_logs(f"comparison-{nodes.inventory.stem}")
 
 

@@ -7,6 +7,8 @@ from statistics import median
 
 MARGIN_S = 1.5
 """A pause with guards may be this much longer than with Sentinel alone."""
+UNCONFIRMED_MARGIN_S = 0.5
+"""After a change of master, the unconfirmed writes of this much more time may be lost."""
 NEVER = math.inf
 """The pause of a set that does not recover by itself."""
 
@@ -20,12 +22,19 @@ class Result:
         lost: the number of confirmed writes that the master lacks at the end.
         errors: the kinds of errors of all clients.
         is_stranded: the client that keeps its connection has never written again.
+        changes: how often the confirmed writes have moved to another master.
+        unconfirmed_s: for each round with such a change, the time whose unconfirmed writes are
+            lost.
+        given_up: the number of failovers that a Sentinel has given up for lack of a good replica.
     """
 
     pause_s: float
     lost: int = 0
     errors: frozenset[str] = frozenset()
     is_stranded: bool = False
+    changes: int = 0
+    unconfirmed_s: tuple[float, ...] = ()
+    given_up: int = 0
 
 
 @dataclass(frozen=True)
@@ -34,11 +43,14 @@ class Terms:
 
     Args:
         limit_s: the longest pause, whatever Sentinel alone does.
+        gain_s: the pause is this much shorter than with Sentinel alone, and the Sentinels give up
+            no failover for that.
         may_wait: a node that may have confirmed writes is absent.
         may_lose: an operator forces a failover while the master takes writes.
     """
 
     limit_s: float = NEVER
+    gain_s: float = 0
     may_wait: bool = False
     may_lose: bool = False
 
@@ -61,6 +73,9 @@ def combined(rounds: Sequence[Result]) -> Result:
         lost=sum(result.lost for result in rounds),
         errors=frozenset().union(*(result.errors for result in rounds)),
         is_stranded=any(result.is_stranded for result in rounds),
+        changes=sum(result.changes for result in rounds),
+        unconfirmed_s=tuple(lost_s for result in rounds for lost_s in result.unconfirmed_s),
+        given_up=sum(result.given_up for result in rounds),
     )
 
 
@@ -72,22 +87,34 @@ def harms(row: Comparison) -> Iterator[str]:
         yield "the set does not recover"
     if row.guarded.is_stranded and not row.plain.is_stranded:
         yield "a client that keeps its connection never writes again"
+    if row.guarded.given_up and row.terms.gain_s:
+        yield f"{row.guarded.given_up} failovers are given up for lack of a good replica"
 
 
-def delays(row: Comparison) -> Iterator[str]:
-    """Yield the limits that the pause with guards exceeds."""
-    pause_s, plain_s = row.guarded.pause_s, row.plain.pause_s
-    if pause_s > plain_s + MARGIN_S and not (row.plain.lost or row.terms.may_wait):
+def delays(row: Comparison, slack: float = 1) -> Iterator[str]:
+    """Yield the limits on time that the set with guards exceeds, each multiplied by `slack`."""
+    pause_s, plain_s, terms = row.guarded.pause_s, row.plain.pause_s, row.terms
+    relative_s = plain_s - terms.gain_s if terms.gain_s else plain_s + MARGIN_S
+    if pause_s > relative_s * slack and not (row.plain.lost or terms.may_wait):
         yield f"writes pause for {pause_s:.1f} s, and with Sentinel alone for {plain_s:.1f} s"
-    if pause_s > row.terms.limit_s:
-        yield f"writes pause for {pause_s:.1f} s, and the limit is {row.terms.limit_s:g} s"
+    if pause_s > terms.limit_s * slack:
+        yield f"writes pause for {pause_s:.1f} s, and the limit is {terms.limit_s * slack:g} s"
+    if row.guarded.unconfirmed_s and row.plain.unconfirmed_s and not terms.may_lose:
+        # Redis counts its replicas in whole seconds, so single rounds differ by up to 2 s.
+        lost_s, worst_s = median(row.guarded.unconfirmed_s), max(row.plain.unconfirmed_s)
+        if lost_s > (worst_s + UNCONFIRMED_MARGIN_S) * slack:
+            yield (
+                f"the unconfirmed writes of {lost_s:.1f} s are lost, and with Sentinel alone "
+                f"those of {worst_s:.1f} s at most"
+            )
 
 
 def table(rows: Sequence[Comparison]) -> str:
     """Return a table in Markdown, with two lines for each fault."""
     lines = [
-        "| fault | set | pause | lost | errors | a kept connection writes again |",
-        "|---|---|---:|---:|---|---|",
+        "| fault | set | pause | lost | unconfirmed | changes | errors "
+        "| a kept connection writes again |",
+        "|---|---|---:|---:|---:|---:|---|---|",
     ]
     for row in rows:
         lines.append(f"| {row.name} | guards | {cells(row.guarded)} |")
@@ -98,4 +125,6 @@ def table(rows: Sequence[Comparison]) -> str:
 def cells(result: Result) -> str:
     pause = "no end" if result.pause_s == NEVER else f"{result.pause_s:.1f}"
     errors = ", ".join(f"`{kind}`" if kind.isupper() else kind for kind in sorted(result.errors))
-    return f"{pause} | {result.lost} | {errors or 'none'} | {'no' if result.is_stranded else 'yes'}"
+    unconfirmed = f"{median(result.unconfirmed_s or [0]):.1f}"
+    figures = (pause, str(result.lost), unconfirmed, str(result.changes))
+    return " | ".join((*figures, errors or "none", "no" if result.is_stranded else "yes"))

@@ -33,6 +33,7 @@ def one_sentinel(**changes):
         (view(replica("b", 99), replica("c")), "c"),
         (view(replica("b", report=Report(is_eligible=False)), replica("c")), "c"),
         (view(sentinels=SENTINELS[:2]), "b"),
+        (one_sentinel(unreachable=("b",)), "c"),
     ],
 )
 def test_first_replica_with_all_data_takes_over(state, expected):
@@ -47,6 +48,7 @@ def test_first_replica_with_all_data_takes_over(state, expected):
         (view(sentinels=SENTINELS[:1], sentinel_count=1), "too few Sentinels"),
         (view(sentinels=tuple(one._replace(quorum=3) for one in SENTINELS[:2])), "too few Sent"),
         (one_sentinel(master="b"), "do not agree"),
+        (one_sentinel(quorum=1, unreachable=("b", "c")), "does not reach the next master"),
         (one_sentinel(epoch=5), "do not agree"),
         (one_sentinel(replaces="a"), "under way"),
         (one_sentinel(is_down=True), "under way"),

@@ -2,10 +2,11 @@
 
 import re
 from collections import Counter
+from datetime import date
 
 import pytest
 
-from redis_ha.guard.server import OwnServer
+from tests.unit.guard.simulation import __main__ as program
 from tests.unit.guard.simulation import checks
 from tests.unit.guard.simulation.sequences import SAVED, Sequence, play, play_random, play_saved
 
@@ -72,27 +73,17 @@ def test_guard_fails_at_each_step_of_a_hand_over(start, fault):
     assert "names redis2" in logs[-1]
 
 
+def test_each_day_has_new_seeds_and_says_how_to_repeat_them(capsys):
+    first, second = (program.first_seed(date(2030, 1, day)) for day in (1, 2))
+    assert second - first >= program.SEEDS_A_DAY
+    program.main(count=1)
+    output = capsys.readouterr().out
+    seed = int(re.findall(r"again: nox -s simulation -- (\d+) 1\n", output)[-1])
+    assert seed > program.SEEDS_A_DAY
+    program.main(seed, 1)
+    assert capsys.readouterr().out == output
+
+
 def test_series_fails_above_a_limit():
     outcomes = Counter({"sequences": 1000, "false alarm": 1, "lost: rewritten": 500})
     assert list(checks.exceeded_limits(outcomes)) == ["lost: rewritten"]
-
-
-def test_join_that_is_cut_off_does_not_hold_up_a_hand_over(monkeypatch):
-    """The hand-over closes the connections of a replica, whose guard may have begun to join."""
-    join, cut_off = OwnServer.join, []
-
-    def join_after_one_failure(own, address, *arguments):
-        if address == "10.0.0.2" and not cut_off:
-            cut_off.append(own)
-            own.connection.close()
-            raise ConnectionError
-        return join(own, address, *arguments)
-
-    monkeypatch.setattr(OwnServer, "join", join_after_one_failure)
-    log = play("hands_over=True\n3.5 crash redis1", is_short=True).log
-    promoted_s, named_s = (
-        float(re.search(rf"([\d.]+) .*{event}", log)[1])
-        for event in ("redis2 is promoted", "names redis2")
-    )
-    assert cut_off
-    assert named_s - promoted_s < 0.2

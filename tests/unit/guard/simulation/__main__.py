@@ -2,11 +2,13 @@
 
 `python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds, for one
 hour at most. It prints the first violation with its steps and its log, and the others in one line.
+Without FIRST, each day has other seeds, so that the guard is not fitted to a few.
 """
 
 import sys
 import time
 from collections import Counter, defaultdict
+from datetime import UTC, datetime
 
 from tests.unit.guard.simulation.checks import LIMITS, exceeded_limits
 from tests.unit.guard.simulation.sequences import play_random
@@ -14,9 +16,17 @@ from tests.unit.guard.simulation.world import Violation
 
 LONGEST_S = 3600
 PROGRESS = 500
+SEEDS_A_DAY = 100_000
 
 
-def main(first=0, count=100_000):
+def first_seed(day):
+    """Return a number that begins with the date."""
+    return int(f"{day:%Y%m%d}") * SEEDS_A_DAY
+
+
+def main(first=None, count=SEEDS_A_DAY):
+    first = first_seed(datetime.now(UTC)) if first is None else first
+    say(f"the first seed is {first}")
     outcomes, seeds = Counter(sequences=0, violations=0), defaultdict(list)
     deadline_s = time.monotonic() + LONGEST_S
     for seed in range(first, first + count):
@@ -31,6 +41,7 @@ def main(first=0, count=100_000):
     for name, number in outcomes.items():
         examples = f", as in seed {', '.join(seeds[name][:5])}" if seeds[name] else ""
         say(f"{number:7} {name}{examples}")
+    say(f"again: nox -s simulation -- {first} {outcomes['sequences']}")
     exceeded = list(exceeded_limits(outcomes))
     for name in exceeded:
         say(f"too frequent: {name}")
@@ -42,6 +53,7 @@ def play(seed, *, is_verbose):
         return play_random(seed).outcomes
     except Violation as violation:
         say(f"seed {seed}: {violation if is_verbose else str(violation).splitlines()[0]}")
+        say(f"again: nox -s simulation -- {seed} 1")
         return Counter(violations=1)
 
 

@@ -6,10 +6,11 @@ from operator import or_
 
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.redis_server import LIMIT
-from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S
+from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
 from tests.unit.guard.simulation.world import Violation
 
 OUTAGE_S = DOWN_AFTER_S + 5
+CUTS_S = 2 * OUTAGE_S
 LOOK_S = 0.25
 UP_S = 60
 WATCHDOG_S = 13
@@ -61,8 +62,7 @@ def could_take_writes(world):
     sentinels = [
         node
         for node in world.sentinel_nodes
-        if node.sentinel.is_alive and not (node.sentinel.is_frozen or node.sentinel.is_in_tilt)
-        if not node.is_slow and not node.cut & {*present}
+        if _answers(node) and not node.sentinel.is_in_tilt and not node.cut & {*present}
     ]
     needed = setup.size - setup.min_replicas
     if not setup.has_guarantee:
@@ -78,6 +78,37 @@ def could_take_writes(world):
     )
 
 
+def _answers(node):
+    return node.sentinel.is_alive and not (node.sentinel.is_frozen or node.is_slow)
+
+
+def longest_outage_s(world):
+    """By Guarantees, the guards wait for `failover-timeout` while a quorum is absent."""
+    absent = sum(not _answers(node) for node in world.sentinel_nodes)
+    return OUTAGE_S + (FAILOVER_TIMEOUT_S if 0 < world.setup.quorum <= absent else 0)
+
+
+def misleads_clients(node):
+    """Say whether a Sentinel names a replica while a master takes writes, and a guard can tell."""
+    world = node.world
+    if not _answers(node) or not (named := node.sentinel.named.redis).is_alive or named.is_master:
+        return False
+    guards = [one for one in world.nodes if _has_working_guard(one) and one.reaches(node)]
+    masters = [one for one in world.masters if is_working(one) and not one.redis.refusal()]
+    return any(_sees_replicas(guard, master) for guard in guards for master in masters)
+
+
+def _has_working_guard(node):
+    return is_working(node) and not (node.redis.is_loading or node.world.is_without_guard(node))
+
+
+def _sees_replicas(node, master):
+    """A guard knows a master by the replicas that follow it."""
+    replicas = [link.replica.node for link in master.redis.links if link.is_flowing]
+    reached = sum(node.reaches(replica) and is_working(replica) for replica in replicas)
+    return reached >= max(1, node.world.setup.min_replicas)
+
+
 def _is_ready(node, present):
     redis = node.redis
     is_copying = redis.link and not redis.is_linked
@@ -91,6 +122,8 @@ class Watch:
 
     def __init__(self, world):
         self.world, self.able_since_s = world, world.clock.now
+        self._right_s = dict.fromkeys(world.sentinel_nodes, world.clock.now)
+        """When each Sentinel last misled no client."""
 
     def restart_count(self):
         """A new fault begins a new outage."""
@@ -117,12 +150,20 @@ class Watch:
             raise Violation(world.violations[0])
         if not could_take_writes(world):
             self.able_since_s = now
-        if now - max(self.able_since_s, world.served_s) > OUTAGE_S and not world.setup.sentinels:
-            raise Violation(
-                f"enough intact servers run, and none confirms a write for {OUTAGE_S} s"
-            )
+        if not world.setup.sentinels:
+            self._check_service(now)
         for node in world.nodes:
             self._check_node(node)
+
+    def _check_service(self, now):
+        world, limit_s = self.world, longest_outage_s(self.world)
+        if now - max(self.able_since_s, world.served_s) > limit_s:
+            raise Violation(f"enough intact servers run, and none confirms a write for {limit_s} s")
+        for node in world.sentinel_nodes:
+            if not misleads_clients(node):
+                self._right_s[node] = now
+            elif now - self._right_s[node] > OUTAGE_S:
+                raise Violation(f"the Sentinel of {node} names a replica for {OUTAGE_S} s")
 
     def _check_node(self, node):
         redis, world, guard = node.redis, self.world, node.guard
@@ -131,8 +172,7 @@ class Watch:
         elif world.clock.now - guard.beat_s > WATCHDOG_S:
             raise Violation(f"the watchdog kills the guard of {node}")
         is_disturbed = any(other.cut or other.is_slow for other in world.nodes)
-        has_answer = is_working(node) and not (redis.is_loading or world.is_without_guard(node))
-        if is_disturbed or not has_answer:
+        if is_disturbed or not _has_working_guard(node):
             node.answers_since_s = world.clock.now
         if not redis.is_alive:
             return
@@ -160,6 +200,13 @@ def is_healthy(world):
         and all(one.is_linked and one.follows is master for one in replicas)
         and all(one.data is master.redis.data and not one.node.is_damaged for one in replicas)
     )
+
+
+def check_lasting_cuts(watch):
+    """The Sentinels have to agree although links stay cut."""
+    if any(node.cut for node in watch.world.sentinel_nodes):
+        watch.world.log("the cuts stay")
+        watch.run(CUTS_S)
 
 
 def check_a_failover_comes(watch):

@@ -216,8 +216,13 @@ def cut_off(node):
     _cut(node, node.world.sentinel_nodes)
 
 
-def cut_one_link(node):
-    _cut(node, [node.world.random.choice(node.world.nodes)])
+def cut_one_link(node, *others):
+    _cut(node, others or [node.world.random.choice(node.world.sentinel_nodes)])
+
+
+def cut_two_links(node):
+    others = [other for other in node.world.sentinel_nodes if other is not node]
+    _cut(node, node.world.random.sample(others, min(2, len(others))))
 
 
 def mend_network(node):
@@ -308,7 +313,8 @@ WEIGHTS = {
         ),
         2,
     ),
-    **dict.fromkeys((cut_one_link, rewrite_file, fill_disk, slow_down), 2),
+    **dict.fromkeys((cut_one_link, cut_two_links), 4),
+    **dict.fromkeys((rewrite_file, fill_disk, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),
     **dict.fromkeys((pause_clients, end_maintenance, force_failover), 1),

@@ -66,6 +66,7 @@ class Stream:
         client.streams.append(self)
 
     def send(self, commands):
+        self.client.world.tap(self.client, commands, self.server)
         is_change = not CHANGES.isdisjoint(commands[-1][:2] + commands[0][:2])
         self.client.between_commands(is_change)
         deliver(self.client.node, self.server, self._arrive, commands)

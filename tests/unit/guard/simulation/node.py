@@ -33,7 +33,7 @@ class Node:
         self.is_disk_full, self.answers_since_s = False, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
         self.file, self.files, self.saved = File(), {}, None
-        self.kept_files = KeptFiles(self)
+        self.kept_files, self.files_age_s = KeptFiles(self), 0
         self.noted, self.watched = 0, deque()
         self.lock_owner, self.lock_signal = None, Signal()
         self.redis = self.sentinel = self.guard = self.handover = SimpleNamespace(is_alive=False)
@@ -144,6 +144,7 @@ class Program(Process):
     def log(self, message, event=""):
         if self.is_alive:
             self.world.log(f"  {self.node} {message}")
+            self.world.tap(self, [[message]], None)
 
     @contextmanager
     def lock(self):
@@ -187,6 +188,9 @@ class Disk:
     def names(self, folder):
         return [node.address for node in self._node.world.in_maintenance]
 
+    def age_s(self, name):
+        return self._node.files_age_s
+
     def free_percent(self, settings):
         return 50
 
@@ -199,8 +203,11 @@ class KeptFiles:
 
     def __init__(self, node):
         self._node, self.writes, self.alarms = node, 0, []
+        self.has_room = True
 
     def keep(self, settings, *, alarms):
+        if not self.has_room:
+            raise OSError("No space left on device")
         # The names are hard links. A file that still gets rewritten has only part of the data.
         writes = self._node.file.data.writes | self._node.redis.data.writes
         self.writes |= writes

@@ -23,6 +23,12 @@ class Link:
     ack_s: float = 0
     acked: int = 0
 
+    @property
+    def is_flowing(self):
+        replica = self.replica
+        is_receiving = replica.is_running and not replica.node.lags and replica.link is self
+        return self.is_online and is_receiving and replica.node.reaches(self.master.node)
+
 
 class Redis(Server):
     """It starts held, as its unit starts it."""
@@ -37,6 +43,7 @@ class Redis(Server):
             "masterauth": "secret",
             "replica-priority": "0",
             "min-replicas-to-write": str(self.world.setup.min_replicas),
+            "min-replicas-max-lag": str(MAX_LAG_S),
             "maxmemory": LIMIT,
             "appendonly": "yes",
         }
@@ -46,7 +53,7 @@ class Redis(Server):
         self.link = self.handshake = self.link_down_s = None
         self.links, self.last_io_s = [], 0
         self.changes = self.paused_until_s = self.promoted_s = self.lost_before = 0
-        self.unconfirmed = 0
+        self._counted_s = self.unconfirmed = 0
         """The writes for which clients wait with WAIT."""
         self.client_kills = 0
         self.after(self.world.random.random(), self._cron)
@@ -77,8 +84,9 @@ class Redis(Server):
 
     @property
     def good_replicas(self):
-        now = self.clock.now
-        return sum(link.is_online and now - link.ack_s <= MAX_LAG_S + 1 for link in self.links)
+        """Return the last count. It is up to a second old."""
+        counted_s = max(self._counted_s, self.clock.now - 1)
+        return sum(link.is_online and counted_s - link.ack_s <= MAX_LAG_S for link in self.links)
 
     @property
     def is_paused(self):
@@ -279,6 +287,10 @@ class Redis(Server):
         self._feed(link)
         self._unblock()
 
+    def unpause(self):
+        self.paused_until_s = 0
+        self.after(0, self._unblock)
+
     def _unblock(self):
         for stream in [*self.streams]:
             if stream.blocked_since_s is not None:
@@ -295,6 +307,8 @@ class Redis(Server):
                 return [word for pair in found for word in pair]
             case ("CONFIG", "SET", *words):
                 self.settings.update(zip(words[::2], map(str, words[1::2]), strict=True))
+                if "min-replicas-max-lag" in words:
+                    self._counted_s = self.clock.now
             case ("CLIENT", "LIST", *_):
                 names = [one.name for one in self.streams] + [""] * self.world.has_client(self)
                 return "".join(f"id=1 addr= name={name} age=1 flags=N\n" for name in names)
@@ -305,8 +319,7 @@ class Redis(Server):
             case ("CLIENT", "PAUSE", duration_ms, "WRITE"):
                 self.paused_until_s = self.clock.now + duration_ms / 1000
             case ("CLIENT", "UNPAUSE"):
-                self.paused_until_s = 0
-                self.after(0, self._unblock)
+                self.unpause()
             case _ if self.is_loading:
                 raise Refused("LOADING Redis is loading the dataset in memory")
             case ("FCALL_RO", *_):
@@ -379,7 +392,8 @@ class Redis(Server):
         ]
         for number, link in enumerate(self.links):
             state = "online" if link.is_online else "wait_bgsave"
-            lines.append(f"slave{number}:ip={link.replica.node.address},state={state}")
+            lag = int(self.clock.now - link.ack_s) + 1
+            lines.append(f"slave{number}:ip={link.replica.node.address},state={state},lag={lag}")
         if self.data.writes and not self.is_loading:
             lines.append("db0:keys=1")
         return "\r\n".join(lines)

@@ -11,7 +11,10 @@ from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation.network import Server, deliver
 
 DOWN_AFTER_S, FAILOVER_TIMEOUT_S, TILT_S = 2, 10, 30
-PING_S, INFO_S, HELLO_S = 1, 2, 2
+PING_S, ASK_S, INFO_S, HELLO_S = 1, 1, 2, 2
+SHORT_PING_S = 0.4
+"""The period with `sentinel.handover`. A Sentinel may refuse it."""
+VALID_PERIODS = 5
 
 
 @dataclass
@@ -42,6 +45,9 @@ class Sentinel(Server):
         self.saved, self.name = node.saved, f"{node.address}:26379"
         self.tilt_until_s = self.hello_s = 0
         self._timer_s = self.clock.now
+        is_quick = self.world.setup.hands_over and self.world.random.random() < 0.9
+        self._ping_s = SHORT_PING_S if is_quick else PING_S
+        self._quorum = self.world.setup.quorum or self.world.setup.majority
         self._watch(self.saved.master)
         self.after(self.world.random.uniform(0, 0.1), self._timer)
 
@@ -67,6 +73,17 @@ class Sentinel(Server):
             if other is not self and other.is_alive and self.node.reaches(node):
                 yield other
 
+    def _listeners(self):
+        """Yield those that get its hello: directly, or from a server or a replica of that."""
+        reached = [one for one in self.world.nodes if self.node.reaches(one) and one.redis.is_alive]
+        servers = [one.redis for one in reached if not one.redis.is_frozen]
+        relays = [one.node for one in servers]
+        relays += [link.replica.node for one in servers for link in one.links if link.is_flowing]
+        for node in self.world.sentinel_nodes:
+            is_reached = self.node.reaches(node) or any(map(node.reaches, relays))
+            if node is not self.node and node.sentinel.is_alive and is_reached:
+                yield node.sentinel
+
     def _timer(self):
         now = self.clock.now
         self.after(self.world.random.uniform(0.06, 0.14), self._timer)
@@ -90,13 +107,14 @@ class Sentinel(Server):
         redis = server.node.redis
         is_reached = self.node.reaches(server.node)
         server.is_disconnected = is_reached and not redis.is_alive
+        is_due = now - server.pong_s > self._ping_s
         if not is_reached or not redis.is_alive or redis.is_frozen:
-            if server.ping_s is None and (server.is_disconnected or now - server.pong_s > PING_S):
+            if server.ping_s is None and (server.is_disconnected or is_due):
                 server.ping_s = server.pong_s if server.is_disconnected else now
             return
         if server.node.is_disk_full:
             server.ping_s = server.ping_s or now
-        elif server.ping_s or now - server.pong_s > PING_S:
+        elif server.ping_s or is_due:
             server.pong_s, server.ping_s = now, None
         is_urgent = server is not self.master and (self.state or server.link_down_s)
         if server.info_s is None or now - server.info_s > (1 if is_urgent else INFO_S):
@@ -156,7 +174,7 @@ class Sentinel(Server):
 
     def _send_hello(self):
         saved, self.hello_s = self.saved, self.clock.now
-        for other in self._peers():
+        for other in self._listeners():
             other.soon(other.hear, saved.master, saved.epoch, saved.current_epoch)
         for node in self.world.nodes:
             redis = node.redis
@@ -180,18 +198,15 @@ class Sentinel(Server):
     # Failover
 
     def _fail_over(self, now):
-        is_agreed = sum(now - at_s < 5 for at_s in self.down_replies.values()) + 1 >= self._quorum
+        others = sum(now - at_s < VALID_PERIODS * ASK_S for at_s in self.down_replies.values())
+        is_agreed = others + 1 >= self._quorum
         may_start = is_agreed and now - self.start_s > 2 * FAILOVER_TIMEOUT_S
         if not self.state and may_start:
             self._start()
         elif self.state:
             getattr(self, f"_{self.state}")(now)
-        if self.master.down_since_s and now - self.asked_s > 1:
+        if self.master.down_since_s and now - self.asked_s > ASK_S:
             self._ask_peers()
-
-    @property
-    def _quorum(self):
-        return len(self.world.sentinel_nodes) // 2 + 1
 
     def _enter(self, state):
         self.state, self.state_s = state, self.clock.now
@@ -243,7 +258,7 @@ class Sentinel(Server):
         votes = Counter(leader for leader, epoch in self.votes.values() if epoch == current)
         own_vote = self._vote(self.failover_epoch, max(votes, key=votes.get, default=self.name))
         votes[own_vote] += self.saved.voted_epoch == self.failover_epoch
-        if self.is_forced or votes[self.name] >= self._quorum:
+        if self.is_forced or votes[self.name] >= max(self._quorum, self.world.setup.majority):
             self._enter("select_slave")
         elif now - self.start_s > FAILOVER_TIMEOUT_S:
             self._abort()
@@ -251,12 +266,13 @@ class Sentinel(Server):
     def _best_replica(self):
         now = self.clock.now
         longest_s = 10 * DOWN_AFTER_S + now - (self.master.down_since_s or now)
+        valid_s = VALID_PERIODS * self._ping_s if self.master.down_since_s else 3 * INFO_S
         candidates = [
             server
             for server in self.servers.values()
             if server is not self.master and server.priority and server.info_s
             if not (server.down_since_s or server.is_disconnected)
-            if now - server.info_s < 5 and server.link_down_s <= longest_s
+            if now - server.info_s < valid_s and server.link_down_s <= longest_s
         ]
         return min(candidates, key=lambda one: (one.priority, -one.offset), default=None)
 
@@ -332,6 +348,7 @@ class Sentinel(Server):
     def _entry(self, server):
         now = self.clock.now
         fields = ["ip", server.node.address, "runid", "id" if server.info_s else ""]
+        fields += ["flags", "promoted" if server is self.promoted else ""]
         fields += ["last-ok-ping-reply", int((now - server.pong_s) * 1000)]
         fields += ["last-ping-sent", int((now - (server.ping_s or now)) * 1000)]
         if server.down_since_s:
@@ -342,4 +359,5 @@ class Sentinel(Server):
         fields = self._entry(self.master)
         fields += ["config-epoch", self.saved.epoch, "quorum", self._quorum]
         fields += ["down-after-milliseconds", DOWN_AFTER_S * 1000]
+        fields += ["failover-timeout", FAILOVER_TIMEOUT_S * 1000]
         return [*fields, "failover-state", self.state] if self.state else fields

@@ -3,12 +3,13 @@
 In the text, `#` begins a comment, and the first line has the set. Each other line has the seconds
 to wait, a fault and its node. With `after=N`, the fault falls at the Nth moment between two
 commands of guards that change something; `after-any=N` also counts those that read. The node
-`acting` is that of the last command, and `master` is the present master.
+`acting` is that of the last command, and `master` is the present master. A link is written
+as `redis1-redis2`.
 """
 
 from ast import literal_eval
 from collections import Counter
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -61,7 +62,7 @@ class Sequence:
 def draw_setup(random):
     size, min_replicas = random.choice(SETS)
     names = [f"redis{number}" for number in range(2, size + 1)] or [""]
-    return Setup(
+    setup = Setup(
         size,
         min_replicas,
         hands_over=random.random() < 0.6,
@@ -70,7 +71,10 @@ def draw_setup(random):
         upgraded=random.choice(names) if random.random() < 0.1 else "",
         syncs_always=random.random() < 0.15,
         timing=random.randrange(1000),
+        witnesses=2 if size in (2, 3) and random.random() < 0.2 else 0,
     )
+    is_low = random.random() < (0.5 if setup.majority > 2 else 0.05)
+    return replace(setup, quorum=setup.majority - 1 if is_low else 0)
 
 
 def draw_steps(world, random, weights):
@@ -117,7 +121,7 @@ class Run:
             Violation: with the sequence and its log.
         """
         try:
-            self._start()
+            self.start()
             self.world.is_rough = True
             for step in steps:
                 self._inject(step)
@@ -142,7 +146,8 @@ class Run:
             if not ("confirms" in text and after.startswith(text.rpartition(" ")[0]))
         )
 
-    def _start(self):
+    def start(self):
+        """Let the set become healthy."""
         world = self.world
         for node in world.sentinel_nodes:
             node.start_sentinel()
@@ -163,12 +168,12 @@ class Run:
             world.countdown = Countdown(int(number), kind == "after-any")
             watch.run(COUNTDOWN_S)
             world.countdown = None
-        node = self._find(step.node)
+        nodes = [self._find(name) for name in step.node.split("-")]
         if not world.is_idle:
             world.write()
-        world.log(f"{step.fault} {node}")
+        world.log(f"{step.fault} {'-'.join(map(str, nodes))}")
         before = self._existing_writes()
-        faults.BY_NAME[step.fault](node)
+        faults.BY_NAME[step.fault](*nodes)
         world.excused["destroyed"] |= before & ~self._existing_writes()
         watch.restart_count()
 
@@ -184,6 +189,7 @@ class Run:
         return writes
 
     def _check(self):
+        checks.check_lasting_cuts(self.watch)
         checks.check_a_failover_comes(self.watch)
         self.errors, self.longest_pause_s = self.world.errors.copy(), self.world.longest_pause_s
         checks.check_up_ends_it(self.watch, self.outcomes)

@@ -26,6 +26,8 @@ class Setup:
         syncs_always: `appendfsync always`.
         sentinels: `refuse` the votes of guards, or `ignore` their announcements.
         timing: the seed of all delays.
+        witnesses: how many more Sentinels it has than it needs.
+        quorum: 0 for the majority.
     """
 
     size: int = 3
@@ -37,6 +39,16 @@ class Setup:
     syncs_always: bool = False
     sentinels: str = ""
     timing: int = 0
+    witnesses: int = 0
+    quorum: int = 0
+
+    @property
+    def sentinel_count(self):
+        return (self.size | 1) + self.witnesses
+
+    @property
+    def majority(self):
+        return self.sentinel_count // 2 + 1
 
     @property
     def has_guarantee(self):
@@ -53,11 +65,12 @@ class World:
         overlooked: the writes of servers that answered while another one took over without them.
         errors: the error replies that the client of the Sentinels has got.
         served_s: when that client last got a confirmation.
+        tap: is called in a guard before it sends commands to a server, or logs a line.
     """
 
     def __init__(self, setup):
         self.setup, self.random, self.clock = setup, Random(setup.timing), Clock()
-        everything = [Node(self, number + 1) for number in range(setup.size | 1)]
+        everything = [Node(self, number + 1) for number in range(setup.sentinel_count)]
         self.nodes, self.sentinel_nodes = everything[: setup.size], everything
         self.by_address = {node.address: node for node in everything}
         self.by_name = {node.name: node for node in everything}
@@ -68,6 +81,7 @@ class World:
         ) = 0
         self.excused, self.errors = Counter(), Counter()
         self.countdown = self.interrupted = self.kept_connection = None
+        self.tap = lambda program, commands, server: None
         self._ids, self._next_write, self._followed_write = 0, 1, 0
         if setup.upgraded:
             self.by_name[setup.upgraded].version = 8

@@ -1,0 +1,201 @@
+"""Each check of a hand-over and of its election, with the event against which it protects."""
+
+import pytest
+
+from redis_ha.guard.disk import STAY
+from redis_ha.guard.handover import STAY_S
+from tests.unit.guard.simulation import faults
+
+DEMOTE, PROMOTE, JOIN = "REPLICAOF 127.0.0.1 0; CLIENT", "REPLICAOF NO ONE", "REPLICAOF 10"
+VOTE, HELLO = r"IS-MASTER-DOWN-BY-ADDR \S+ 6379 [1-9]", "PUBLISH"
+both_kinds = pytest.mark.parametrize("begin", [faults.crash, faults.hand_over])
+
+
+@pytest.fixture
+def bench(start):
+    return start(hands_over=True)
+
+
+def outcome(bench, node):
+    """Return the line with which the hand-over ends."""
+    bench.run_until(lambda: bench.sent(node, "^(hands over|leaves)"))
+    return bench.sent(node, "^(hands over|leaves)")[0].text
+
+
+def has_voted(bench):
+    return any(node.saved.voted_epoch for node in bench.nodes)
+
+
+def test_it_needs_the_setting(start):
+    bench = start()
+    faults.hand_over(master := bench.nodes[0])
+    assert "does not have `sentinel.handover`" in outcome(bench, master)
+
+
+def test_replica_does_not_hand_over(bench):
+    faults.hand_over(replica := bench.nodes[1])
+    assert "is no master" in outcome(bench, replica)
+
+
+@both_kinds
+@pytest.mark.parametrize(
+    ("is_this_process", "age_s", "stays"),
+    [(True, 0, True), (False, 0, False), (True, STAY_S, False)],
+)
+def test_recent_command_can_turn_it_off(bench, begin, is_this_process, age_s, stays):
+    master = bench.nodes[0]
+    master.files[STAY] = master.redis.run_id if is_this_process else "earlier"
+    master.files_age_s = age_s
+    begin(master)
+    assert ("has turned the hand-over off" in outcome(bench, master)) is stays
+    assert has_voted(bench) is not stays
+
+
+@both_kinds
+def test_announcement_waits_for_the_replicas(bench, begin):
+    old, new, replica = bench.nodes
+    replicas = bench.before(old, HELLO, lambda: new.redis.good_replicas)
+    for node in (old, replica):
+        bench.before(node, JOIN, stall_s=0.2)
+    begin(old)
+    outcome(bench, old)
+    assert replicas[0] >= 1
+    assert bench.names == {new}
+
+
+def test_announcement_does_not_wait_for_long(bench):
+    old, new, replica = bench.nodes
+    bench.before(replica, JOIN, stall_s=5)
+    faults.crash(old)
+    assert bench.run_until(lambda: bench.names == {new}) < 0.5
+
+
+@pytest.mark.parametrize("min_replicas", [1, 2])
+def test_it_wakes_the_guards_whose_servers_are_needed(start, min_replicas):
+    bench = start(hands_over=True, min_replicas=min_replicas)
+    old, new, replica = bench.nodes
+    faults.hand_over(old)
+    outcome(bench, old)
+    announced_s = bench.sent(old, HELLO)[0].at_s
+    kills = bench.sent(old, "KILL TYPE normal")
+    woken = {kill.server.node for kill in kills if kill.at_s < announced_s}
+    assert woken == ({new, replica} if min_replicas == 1 else {new, replica, old})
+
+
+def test_write_after_the_end_of_the_pause_stops_it(bench):
+    old, new, _ = bench.nodes
+
+    def write_past_the_next_master():
+        faults.lag(new)
+        old.redis.unpause()
+        bench.world.write()
+
+    bench.before(old, DEMOTE, write_past_the_next_master)
+    faults.hand_over(old)
+    assert "has all writes" in outcome(bench, old)
+    assert not bench.sent(old, VOTE)
+    bench.pause_s()
+    assert bench.world.masters == [old]
+
+
+@both_kinds
+@pytest.mark.parametrize(("command", "votes"), [("SENTINEL SENTINELS", False), (VOTE, True)])
+def test_old_survey_promotes_no_replica(bench, begin, command, votes):
+    old = bench.nodes[0]
+    bench.world.is_idle = True
+    bench.before(old, "SENTINEL SENTINELS", lambda: hold_offsets(old))
+    bench.before(old, command, stall_s=1.1)
+    begin(old)
+    assert "has taken too long" in outcome(bench, old)
+    assert has_voted(bench) is votes
+    assert not bench.sent(old, f"elected; {PROMOTE}")
+
+
+def hold_offsets(master):
+    """Otherwise the hello messages after the pause would stop the hand-over first."""
+    master.redis.paused_until_s += 1
+
+
+def test_master_is_paused_and_steps_down_before_the_promotion(bench):
+    old = bench.nodes[0]
+    was_paused = bench.before(old, DEMOTE, lambda: old.redis.is_paused)
+    at_promotion = bench.before(old, PROMOTE, lambda: (old.redis.is_master, old.redis.links[:]))
+    faults.hand_over(old)
+    outcome(bench, old)
+    assert was_paused == [True]
+    assert at_promotion == [(False, [])]
+
+
+def test_master_keeps_its_role_and_ends_the_pause_if_no_replica_catches_up(bench):
+    old, *replicas = bench.nodes
+    for replica in replicas:
+        faults.lag(replica)
+    bench.world.write()
+    faults.hand_over(old)
+    assert "has all writes" in outcome(bench, old)
+    assert not bench.sent(old, DEMOTE)
+    assert not old.redis.is_paused
+
+
+def test_guard_does_not_resume_the_master_meanwhile(bench):
+    old, new, _ = bench.nodes
+    bench.before(old, VOTE, stall_s=0.5)
+    faults.hand_over(old)
+    outcome(bench, old)
+    assert bench.world.masters == [new]
+    assert not bench.sent(old, "resumes")
+
+
+def test_clients_are_closed_before_the_pause_ends(bench):
+    old = bench.nodes[0]
+    faults.hand_over(old)
+    outcome(bench, old)
+    own = [one.text for one in bench.sent(old, "KILL|PAUSE") if one.server is old.redis]
+    assert "KILL TYPE normal" in own[own.index("CLIENT UNPAUSE") - 1]
+
+
+def test_stop_waits_until_another_replica_has_joined(bench):
+    old, new, replica = bench.nodes
+    bench.before(replica, JOIN, lambda: replica.redis.follow(new), stall_s=1)
+    faults.hand_over(old)
+    outcome(bench, old)
+    assert replica.redis.is_linked
+    assert replica.redis.follows is new
+    assert bench.clock.now - bench.sent(old, HELLO)[0].at_s < 1.5
+
+
+@both_kinds
+def test_lost_election_promotes_no_replica(bench, begin):
+    old = bench.nodes[0]
+
+    def vote_for_another():
+        for node in bench.nodes[1:]:
+            node.sentinel.is_master_down(old, 1, "another")
+
+    bench.before(old, VOTE, vote_for_another)
+    begin(old)
+    assert "it has 1 of 2 votes" in outcome(bench, old)
+
+
+def test_election_follows_the_last_vote(bench):
+    old, new, _ = bench.nodes
+    for node in bench.nodes:
+        node.saved.current_epoch = node.saved.voted_epoch = 7
+    faults.crash(old)
+    outcome(bench, old)
+    assert (new.saved.master, new.saved.epoch) == (new, 8)
+
+
+def test_master_keeps_its_role_if_it_may_not_ask_for_votes(start):
+    bench = start(hands_over=True, sentinels="refuse")
+    faults.hand_over(old := bench.nodes[0])
+    assert "allow IS-MASTER-DOWN-BY-ADDR" in outcome(bench, old)
+    assert not bench.sent(old, DEMOTE)
+
+
+def test_ignored_announcement_is_no_success_and_ends_the_claim(start):
+    bench = start(hands_over=True, sentinels="ignore")
+    old, new, _ = bench.nodes
+    faults.crash(old)
+    assert "ignore its announcement" in outcome(bench, old)
+    assert not any("elected" in stream.name for stream in new.redis.streams)

@@ -1,0 +1,225 @@
+"""Each check between a guard's look, its decision and its step."""
+
+import pytest
+
+from redis_ha.guard.disk import NOTE
+from redis_ha.guard.loop import Guard
+from redis_ha.guard.view import Report
+from tests.unit.guard.simulation import faults
+
+JOIN, PROMOTE = "REPLICAOF 10", "REPLICAOF NO ONE"
+
+
+@pytest.fixture
+def bench(start):
+    return start()
+
+
+def restart(node):
+    faults.crash(node)
+    node.start_redis()
+
+
+def report(node):
+    return next(filter(None, (Report.parse(stream.name) for stream in node.redis.streams)))
+
+
+@pytest.mark.parametrize(
+    ("stall_s", "fault", "joins"),
+    [(1.5, faults.wait, True), (1.5, restart, False), (4.5, faults.wait, False)],
+)
+def test_old_decision_to_join_counts_only_for_the_same_master(bench, stall_s, fault, joins):
+    master, replica, _ = bench.nodes
+    stalled = bench.before(replica, "^joins", lambda: fault(master), stall_s=stall_s)
+    restart(replica)
+    bench.run_until(lambda: stalled)
+    assert bool(bench.sent(replica, JOIN)) is joins
+
+
+@pytest.mark.parametrize(("fault", "resumes"), [(faults.wait, True), (restart, False)])
+def test_old_decision_to_resume_counts_only_for_the_same_process(bench, fault, resumes):
+    master = bench.nodes[0]
+    for node in bench.nodes[1:]:
+        bench.before(node, "^waits", stall_s=3)
+    stalled = bench.before(master, "^resumes", lambda: fault(master), stall_s=1.5)
+    bench.world.is_idle = True
+    bench.run(0.5)
+    master.redis.follow(None)
+    master.redis.drop_replicas()
+    bench.run_until(lambda: stalled)
+    assert bool(bench.sent(master, PROMOTE)) is resumes
+
+
+@pytest.mark.parametrize(
+    ("number", "fault", "is_released"),
+    [
+        pytest.param(0, faults.wait, True, id="master"),
+        pytest.param(1, faults.wait, True, id="replica"),
+        pytest.param(0, lambda node: node.redis.drop_replicas(), False, id="lone master"),
+        pytest.param(1, lambda node: node.redis.follow(None), False, id="no link"),
+    ],
+)
+def test_guard_that_ends_releases_only_a_part_of_the_set(bench, number, fault, is_released):
+    node = bench.nodes[number]
+    for each in bench.nodes:
+        faults.kill_guard(each)
+
+    def tick_and_end(parts):
+        guard = Guard(node.config, parts.system)
+        guard.tick()
+        fault(node)
+        if node.redis.is_master:
+            guard.tick()
+        guard.end()
+
+    bench.in_place_of_guard(node, tick_and_end)
+    assert node.redis.is_held is not is_released
+
+
+def lose_replicas(node):
+    for other in node.world.nodes[1:]:
+        faults.hang_guard(other)
+    node.redis.drop_replicas()
+
+
+@pytest.mark.parametrize(
+    ("hands_over", "number", "faults_in_turn", "tries"),
+    [
+        pytest.param(True, 0, [faults.crash], True, id="crash"),
+        pytest.param(False, 0, [faults.crash], False, id="turned off"),
+        pytest.param(True, 1, [faults.crash], False, id="replica"),
+        pytest.param(True, 0, [lose_replicas, faults.crash], False, id="took no writes"),
+        pytest.param(True, 0, [faults.hang], False, id="hang"),
+        pytest.param(True, 0, [faults.fill_disk], False, id="refusal"),
+    ],
+)
+def test_only_the_end_of_a_working_master_begins_a_hand_over(
+    start, hands_over, number, faults_in_turn, tries
+):
+    bench = start(hands_over=hands_over)
+    node = bench.nodes[number]
+    for fault in faults_in_turn:
+        fault(node)
+        bench.run(1.5)
+    assert len(bench.sent(node, "^(hands over|leaves)")) == tries
+
+
+@pytest.mark.parametrize(("unseen_s", "is_complete"), [(0, True), (2, False)])
+def test_restarted_server_is_complete_only_if_its_guard_saw_the_end(bench, unseen_s, is_complete):
+    master, replica, _ = bench.nodes
+    bench.run_until(lambda: not replica.redis.is_rewriting)
+    bench.run(1)
+    faults.hang(master)
+    if unseen_s:
+        faults.hang_guard(replica)
+    faults.crash(replica)
+    bench.run(unseen_s)
+    replica.guard.thaw()
+    bench.run(0.2)
+    replica.start_redis()
+    bench.run(0.3)
+    assert report(replica).is_complete is is_complete
+
+
+def test_rewrite_after_loading_hides_no_writes(bench):
+    """Otherwise the server would be no witness, and might raise a false alarm when it joins."""
+    master, *replicas = bench.nodes
+    for replica in replicas:
+        faults.hang_machine(replica)
+    bench.world.write()
+    faults.crash(master)
+    bench.run(0.2)
+    master.start_redis()
+    bench.run(2)
+    before = report(master)
+    faults.rewrite_file(master)
+    bench.run(4)
+    assert before.is_exact
+    assert before.is_complete
+    assert before.tail > 0
+    assert report(master) == before
+
+
+def test_new_guard_finds_the_mark_that_a_client_has_replaced_in_the_file(bench):
+    master, *replicas = bench.nodes
+    faults.kill_guard(master)
+    mark = master.redis.data.mark
+    faults.restore_foreign_mark(master)
+    for replica in replicas:
+        faults.stop_machine(replica)
+    master.start_guard()
+    bench.run(1)
+    assert (str(report(master).last_mark), report(master).lost_mark) == (mark, None)
+
+
+def test_server_that_an_operator_has_released_is_held_again(bench):
+    replica = bench.nodes[1]
+    replica.redis.settings["masteruser"] = ""
+    assert bench.run_until(lambda: replica.redis.is_held) < 0.5
+
+
+@pytest.mark.parametrize("setup", [{"excluded": "redis2"}, {}])
+def test_server_that_may_not_become_master_has_priority_0(start, setup):
+    bench = start(**setup)
+    if not setup:
+        faults.maintain(bench.nodes[1])
+    bench.run(0.5)
+    assert [node.redis.settings["replica-priority"] for node in bench.nodes[1:]] == ["0", "100"]
+
+
+def test_note_follows_the_marks(bench):
+    replica = bench.nodes[1]
+    note = replica.files[NOTE]
+    assert bench.run_until(lambda: replica.files[NOTE] != note) < 2
+
+
+def test_clients_of_a_former_master_are_closed_when_no_sentinel_names_it(bench):
+    faults.crash(old := bench.nodes[0])
+    bench.pause_s()
+    bench.run(3)
+    old.start_redis()
+    bench.world.kept_connection = old.redis, old.redis.client_kills
+    bench.run_until(lambda: bench.sent(old, "KILL ID"))
+
+
+def test_healthy_master_gets_no_surveys_from_its_replicas(bench):
+    bench.world.is_idle = True
+    bench.run(10)
+    master, replica, _ = bench.nodes
+    assert bench.sent(replica, "SENTINEL MASTER")
+    assert not bench.sent(replica, "CLIENT LIST")
+    assert 2 * 2 <= len(bench.sent(master, "CLIENT LIST")) <= 2 * 4
+
+
+def test_master_that_was_frozen_asks_the_sentinels_at_once(bench):
+    master = bench.nodes[0]
+    bench.run_until(lambda: bench.sent(master, "SENTINEL MASTER"))
+    faults.hang_guard(master)
+    bench.run(1.2)
+    bench.packets.clear()
+    master.guard.thaw()
+    assert bench.run_until(lambda: bench.sent(master, "SENTINEL MASTER")) < 0.3
+
+
+def test_decision_waits_for_a_slow_server(bench):
+    """Otherwise the guard would wait for too few servers, again and again."""
+    master, replica, slow = bench.nodes
+    faults.crash(master)
+
+    def decide(parts):
+        guard = Guard(replica.config, parts.system)
+        faults.hang(slow)
+        bench.clock.after(0.7, slow.redis.thaw)
+        guard.tick()
+        return guard.action.target
+
+    assert bench.in_place_of_guard(replica, decide) != "too few intact servers answer"
+
+
+def test_closed_connection_to_a_working_master_begins_no_hand_over(start):
+    bench = start(hands_over=True)
+    master = bench.nodes[0]
+    bench.before(master, "INFO", master.redis.drop_clients)
+    bench.run(1.5)
+    assert bench.sent(master, "^cannot go on")
+    assert not bench.sent(master, "^(hands over|leaves)")

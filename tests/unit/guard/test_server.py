@@ -1,0 +1,175 @@
+"""Each check between a guard's decision and the command to its own Redis."""
+
+import pytest
+
+from redis_ha.guard.mark import Mark
+from redis_ha.guard.stream import Refused
+from tests.unit.guard.simulation import faults
+from tests.unit.guard.simulation.clock import sleep
+from tests.unit.guard.simulation.redis_server import LIMIT
+
+MARK = Mark("set", 9, 9, 9, "master")
+LIFT = "CONFIG SET maxmemory 0"
+
+
+@pytest.fixture
+def bench(start):
+    return start()
+
+
+def receive_a_write(redis):
+    redis.offset += 1
+
+
+@pytest.mark.parametrize(
+    ("change", "joins"),
+    [(lambda _: None, True), (lambda redis: redis.promote(), False), (receive_a_write, False)],
+    ids=["the same", "promoted", "more data"],
+)
+def test_server_joins_only_as_it_was_compared_and_is_held_again(bench, change, joins):
+    master, replica, _ = bench.nodes
+    bench.world.is_idle = True
+    replica.redis.follow(None)
+
+    def join(guard):
+        compared = guard.own.read()
+        change(replica.redis)
+        guard.own.join(master.address, compared, 1)
+
+    bench.in_place_of_guard(replica, join)
+    assert bool(bench.sent(replica, "REPLICAOF 10")) is joins
+    assert bool(replica.redis.link) is joins
+    assert replica.redis.is_held
+
+
+def test_new_process_does_not_join_by_the_comparison_of_the_last_one(bench):
+    master, replica, _ = bench.nodes
+
+    def join(guard):
+        compared = guard.own.read()._replace(run_id="earlier")
+        guard.own.join(master.address, compared, 1)
+
+    bench.in_place_of_guard(replica, join)
+    assert not bench.sent(replica, "REPLICAOF")
+
+
+def test_handshake_that_does_not_end_is_held_again(bench):
+    master, replica, _ = bench.nodes
+    faults.hang(master)
+    assert not bench.in_place_of_guard(
+        replica, lambda guard: guard.own.join(master.address, guard.own.read(), 1)
+    )
+    assert replica.redis.is_held
+
+
+def test_server_without_a_password_is_held_and_released(bench):
+    replica = bench.nodes[1]
+    settings = replica.redis.settings
+    settings |= {"masteruser": "", "masterauth": ""}
+    bench.run(0.5)
+    assert (settings["masteruser"], settings["masterauth"]) == ("held:", "held")
+    bench.in_place_of_guard(replica, lambda guard: (guard.own.read(), guard.own.release()))
+    assert (settings["masteruser"], settings["masterauth"]) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("earlier", "steps_down"), [({}, True), ({"replicas": 1}, False), ({"run_id": "x"}, False)]
+)
+def test_master_steps_down_only_as_it_was_compared(bench, earlier, steps_down):
+    master = bench.nodes[0]
+    redis, kills = master.redis, master.redis.client_kills
+
+    def step_down(guard):
+        guard.own.step_down(guard.own.read()._replace(**earlier))
+        return redis.is_master, redis.settings["replica-priority"], len(redis.links)
+
+    expected = (False, "0", 0) if steps_down else (True, "100", 2)
+    assert bench.in_place_of_guard(master, step_down) == expected
+    assert (redis.client_kills > kills) is steps_down
+
+
+@pytest.mark.parametrize(
+    ("fault", "has_ended"), [(faults.wait, False), (faults.hang, False), (faults.crash, True)]
+)
+def test_only_a_refused_connection_shows_the_end_of_the_process(bench, fault, has_ended):
+    fault(master := bench.nodes[0])
+    start_s = bench.clock.now
+    assert bench.in_place_of_guard(master, lambda guard: guard.own.has_ended()) is has_ended
+    assert bench.clock.now - start_s < 2
+
+
+def test_connections_of_applications_are_closed_and_those_of_guards_stay(bench):
+    replica = bench.nodes[1]
+    bench.world.is_idle = True
+
+    def drop(guard):
+        bench.world.kept_connection = replica.redis, replica.redis.client_kills
+        guard.own.read()
+        guard.own.drop_applications()
+
+    bench.in_place_of_guard(replica, drop)
+    assert not bench.world.has_client(replica.redis)
+    assert [packet.text for packet in bench.sent(replica, "KILL")] == ["CLIENT KILL ID 1"]
+
+
+def mark(guard):
+    guard.own.read()
+    guard.own.write_mark(MARK)
+
+
+def test_refused_mark_is_an_error(bench):
+    with pytest.raises(Refused, match="READONLY"):
+        bench.in_place_of_guard(bench.nodes[1], mark)
+
+
+def test_pause_holds_the_packet_for_a_full_master_before_it_lifts_the_limit(bench):
+    master = bench.nodes[0]
+    faults.fill_up(master)
+    bench.before(master, LIFT, lambda: setattr(master.redis, "paused_until_s", bench.clock.now + 5))
+    with pytest.raises(TimeoutError):
+        bench.in_place_of_guard(master, mark)
+    assert master.redis.settings["maxmemory"] == LIMIT
+
+
+def test_new_limit_of_an_operator_survives_the_mark(bench):
+    master = bench.nodes[0]
+    faults.fill_up(master)
+    bench.before(master, LIFT, lambda: master.redis.settings.update(maxmemory="7"))
+    bench.in_place_of_guard(master, mark)
+    assert master.redis.settings["maxmemory"] == "7"
+    assert master.redis.data.mark == str(MARK)
+
+
+def test_copy_needs_a_new_mark_although_no_client_writes(bench):
+    master, replica, _ = bench.nodes
+    bench.world.is_idle = True
+    faults.empty_disk(replica)
+    bench.run(1)
+    faults.boot(replica)
+    bench.run(2)
+    assert bench.sent(master, "FUNCTION LOAD")[-1].at_s > bench.sent(replica, "^joins")[0].at_s
+
+
+@pytest.mark.parametrize(("hands_over", "is_early"), [(True, True), (False, False)])
+def test_master_that_is_cut_off_stops_before_redis_would_count(start, hands_over, is_early):
+    bench = start(hands_over=hands_over)
+    master = bench.nodes[0]
+    bench.world.write()
+    faults.cut_off(master)
+    assert (bench.run_until(master.redis.refusal) < 2.9) is is_early
+    assert master.redis.settings["min-replicas-max-lag"] == "2"
+
+
+def test_replicas_that_are_late_for_a_moment_stop_no_write(bench):
+    master = bench.nodes[0]
+
+    def look(guard):
+        for late_s in (2.5, 0, 2.5, 2.5):
+            for link in master.redis.links:
+                link.ack_s = bench.clock.now - late_s
+            guard.own.read()
+            guard.own.recount_replicas()
+            sleep(0.15)
+
+    bench.in_place_of_guard(master, look)
+    assert not bench.sent(master, "SET min-replicas-max-lag")
