@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Remove zeros from the end of Redis's append-only file. Runs before each start, as Redis's user.
+# Remove zeros and an unfinished transaction from the end of Redis's append-only file.
+# Runs before each start, as Redis's user.
 # usage: mend-aof.sh [DIR [APPENDDIRNAME [APPENDFILENAME]]]   the values of these directives of Redis
 # After a power loss, the end of the file may be zeros instead of data that had not reached the disk. Redis
 # loads a truncated file, but not one with zeros at the end. No command ends with a zero byte.
@@ -7,6 +8,7 @@ set -euo pipefail
 
 # An upper limit for the data between two syncs, which are one second apart
 TAIL=$((64 * 1024 * 1024))
+HERE=$(dirname "${BASH_SOURCE[0]}")
 
 # last_file FOLDER NAME - print the file to which Redis appends commands; nothing before its first start
 last_file() {
@@ -25,9 +27,7 @@ unquote() {
 	fi
 }
 
-ends_with_zero() {
-	[ -s "$1" ] && [ "$(tail -c 1 "$1" | tr -d '\0' | wc -c)" -eq 0 ]
-}
+ends_with_zero() { tail -c 1 "$1" | read -r -d ''; }
 
 # zeros FILE - print the number of zeros at the end. They are converted to newlines, which $(…) removes.
 zeros() {
@@ -37,13 +37,20 @@ zeros() {
 	echo $(((size < TAIL ? size : TAIL) - ${#window}))
 }
 
+remove_zeros() {
+	local count
+	count=$(zeros "$1")
+	truncate -s "-$count" "$1"
+	echo "removed $count zeros from the end of ${1##*/}: a power loss had interrupted its last write"
+}
+
 main() {
-	local file count
+	local file
 	file=$(last_file "${1:-/var/lib/redis}/${2:-appendonlydir}" "${3:-appendonly.aof}")
-	if [ -z "$file" ] || ! ends_with_zero "$file"; then return 0; fi
-	count=$(zeros "$file")
-	truncate -s "-$count" "$file"
-	echo "removed $count zeros from the end of ${file##*/}: a power loss had interrupted its last write"
+	[ -s "$file" ] || return 0
+	if ends_with_zero "$file"; then remove_zeros "$file"; fi
+	# The guard's Python
+	PATH=$HERE/bin:/usr/bin:$PATH exec python3 -IS "$HERE/transactions.py" mend "$file"
 }
 
 main "$@"

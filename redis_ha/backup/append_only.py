@@ -1,11 +1,13 @@
 """Append-only files from elsewhere: a folder with a manifest, or the single file of Redis 6."""
 
+import re
 import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha.backup import rdb, trial
+from redis_ha.backup.transactions import mapped
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
 from redis_ha.proc import Result
@@ -16,6 +18,8 @@ FOLDER = "appendonlydir"
 SUFFIXES = (".aof", ".manifest")
 STARTS = (b"*", b"#TS:")
 """The first bytes of a command, and of a timestamp."""
+FIRST_COMMAND = re.compile(rb"\xff.{8}\*\d+\r\n\$\d+\r\n", re.DOTALL)
+"""The end of a snapshot with its checksum, and a command."""
 MANIFEST_LIMIT = 1 << 20
 
 
@@ -54,11 +58,16 @@ def read(path: Path) -> AppendOnlyFiles | None:
         )
     with path.open("rb") as file:
         start = file.read(len(STARTS[1]))
-    # The file of Redis 6 may begin with a snapshot.
-    is_append_only = path.suffix in SUFFIXES or start.startswith(STARTS)
-    if not is_append_only:
+    if not (path.suffix in SUFFIXES or start.startswith(STARTS) or _has_preamble(path)):
         return None
     return AppendOnlyFiles(path, (path,), f"file {shlex.quote(path.name)} seq 1 type b\n")
+
+
+def _has_preamble(path: Path) -> bool:
+    """Say whether commands follow a snapshot, as in the file of Redis 6."""
+    with mapped(path) as content:
+        has_more = content[: len("REDIS")] in rdb.MAGIC and not rdb.is_snapshot(path)
+        return has_more and bool(FIRST_COMMAND.search(content))
 
 
 def _read_folder(folder: Path) -> AppendOnlyFiles:

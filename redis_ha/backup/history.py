@@ -20,9 +20,9 @@ from redis_ha.inventory.model import Backup
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.provision import data
+from redis_ha.provision import stored_data
 from redis_ha.provision.files import DATA
-from redis_ha.text import last_line, printable
+from redis_ha.text import last_line, printable, shorten
 
 OFF = (
     "the history is off, so only the present append-only files are left, until Redis rewrites "
@@ -35,13 +35,16 @@ CLOCK = re.compile(r"(?:(today|yesterday) )?(\d\d?)(:\d\d.*)")
 
 @dataclass(frozen=True)
 class Deletion:
-    """A flush or a large deletion. Its id is the same on all nodes.
+    """A flush, a large deletion, or a run of deletions. Its id is the same on all nodes.
 
     Args:
         database: None for all.
         keys: how many it names, None for a flush.
         is_marked: a mark follows it. Until then its id is not final.
         is_uncertain: a clock has stepped, so its time may be wrong.
+        prefix: what its keys have in common.
+        last_id: that of its last command. A node may have only the end of a run.
+        parts: the large commands of a run. Each can be undone alone.
     """
 
     id: str
@@ -51,14 +54,19 @@ class Deletion:
     keys: int | None
     is_marked: bool = True
     is_uncertain: bool = False
+    prefix: str = ""
+    last_id: str = ""
+    parts: tuple["Deletion", ...] = ()
 
     @property
     def row(self) -> tuple[object, ...]:
         time_text = "uncertain" if self.is_uncertain else shown(self.at_s)
-        return self.id, time_text, self.command, self.database, self.keys
+        shown_prefix = printable(shorten(self.prefix))
+        return self.id, time_text, self.command, self.database, self.keys, shown_prefix
 
     def as_json(self) -> dict[str, Any]:
         fields = {"command": self.command, "database": self.database, "keys": self.keys}
+        fields["prefix"] = self.prefix
         return {"id": self.id, "time": iso(self.at_s), "uncertain": self.is_uncertain, **fields}
 
     def __str__(self) -> str:
@@ -88,23 +96,33 @@ class Chain:
     def end_s(self) -> float:
         return time.time() if self.is_current else self.until_s
 
+    @property
+    def undoable(self) -> dict[str, Deletion]:
+        """Return its deletions and their parts by their ids."""
+        return {part.id: part for whole in self.deletions for part in (whole, *whole.parts)}
+
 
 def is_kept(environment: Environment) -> bool:
     """Say whether the nodes keep more than their present append-only files."""
     return bool(environment.topology.table(Backup).history_hours)
 
 
-def read(environment: Environment) -> list[Chain]:
-    """Return the chains of all nodes, with their deletions.
+def require_files(environment: Environment) -> None:
+    """Check that the nodes have append-only files.
 
     Raises:
-        RedisHaError: the nodes have no append-only files.
+        RedisHaError: they have none.
     """
     if not environment.topology.redis.is_append_only:
         raise RedisHaError(
             f"{environment.topology.name} keeps no history",
             fix=f"it needs `backup.history_hours`, append-only files, and then `{CMD} up`",
         )
+
+
+def read(environment: Environment) -> list[Chain]:
+    """Return the chains of all nodes, with their deletions; it fails as `require_files` does."""
+    require_files(environment)
     found = for_each(environment.redis_nodes, lambda node: read_on(environment, node, lists=True))
     return [chain for chains in found.values() for chain in chains]
 
@@ -130,8 +148,10 @@ def read_on(environment: Environment, node: Node, *, lists: bool = False) -> lis
 
 def paths_on(environment: Environment, node: Node) -> dict[str, str]:
     """Return the folder with the chains of a node, and the manifest of its present files."""
-    settings = {**data.FILE_SETTINGS, **environment.topology.redis.directives}
-    manifest = f"{node.path(DATA)}/{settings[data.FOLDER]}/{settings[data.FILE]}.manifest"
+    settings = {**stored_data.FILE_SETTINGS, **environment.topology.redis.directives}
+    manifest = (
+        f"{node.path(DATA)}/{settings[stored_data.FOLDER]}/{settings[stored_data.FILE]}.manifest"
+    )
     return {"history": f"{node.path(DATA)}/{FOLDER}", "manifest": manifest}
 
 
@@ -145,9 +165,16 @@ def run_on(environment: Environment, node: Node, **request: object) -> str:
 
 
 def deletions(chains: Sequence[Chain]) -> list[Deletion]:
-    """Return each deletion once, the oldest first."""
+    """Return each deletion once, the oldest first, and of a run the most that a node has."""
     periods = uncertain(chains)
-    found = {deletion.id: deletion for chain in chains for deletion in chain.deletions}
+    listed = [deletion for chain in chains for deletion in chain.deletions]
+    ascending = sorted(listed, key=lambda deletion: deletion.keys or 0)
+    longest = {deletion.last_id or deletion.id: deletion for deletion in ascending}
+    found = {
+        deletion.id: deletion
+        for deletion in listed
+        if longest[deletion.last_id or deletion.id] is deletion
+    }
     return [
         replace(deletion, is_uncertain=bool(period_of(deletion.at_s, periods)))
         for deletion in sorted(found.values(), key=lambda deletion: deletion.at_s)
@@ -165,7 +192,7 @@ def uncertain(chains: Iterable[Chain]) -> list[Period]:
 
 def period_of(at_s: float, periods: Iterable[Period]) -> Period | None:
     """Return the period that has a time after its start."""
-    return next((one for one in periods if one[0] < at_s < (one[1] or math.inf)), None)
+    return next((period for period in periods if period[0] < at_s < (period[1] or math.inf)), None)
 
 
 def doubt(period: Period) -> str:
@@ -182,7 +209,7 @@ def continued(chains: Iterable[Chain]) -> set[str]:
 
 def ranges(chains: Iterable[Chain]) -> list[Period]:
     """Return the periods that the chains cover together; the end is None for the present."""
-    return _joined((one.since_s, None if one.is_current else one.until_s) for one in chains)
+    return _joined((chain.since_s, None if chain.is_current else chain.until_s) for chain in chains)
 
 
 def _joined(periods: Iterable[Period]) -> list[Period]:
@@ -212,7 +239,9 @@ def as_json(chains: Sequence[Chain]) -> dict[str, Any]:
     return {
         "history": reach_as_json(chains),
         "uncertain": periods_as_json(uncertain(chains)),
-        "deletions": [{**one.as_json(), "without": one.id in ids} for one in deletions(chains)],
+        "deletions": [
+            {**deletion.as_json(), "without": deletion.id in ids} for deletion in deletions(chains)
+        ],
     }
 
 

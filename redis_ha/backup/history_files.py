@@ -6,17 +6,20 @@ the clock: they follow each write within a fraction of a second, and are the sam
 
 from __future__ import annotations
 
-import hashlib
 import mmap
 import re
 import shutil
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from redis_ha.backup import deletions, transactions
 from redis_ha.backup.clock import Clock
+from redis_ha.backup.deletions import DELETIONS, Command, Deletion, Part
 from redis_ha.guard import disk
+from redis_ha.guard.history import HELD
 from redis_ha.guard.mark import Mark
 
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
@@ -24,9 +27,10 @@ MANIFEST = f"file {BASE} seq 1 type b\nfile {COMMANDS} seq 1 type i\n"
 PRESENT = "present"
 """The name of the chain that has only the files which Redis uses now."""
 CHUNK = 1 << 24
-EXEC = b"*1\r\n$4\r\nEXEC\r\n"
 Files = dict[str, Path]
 """The files of a chain by name: `N.incr` has commands, and `N.base` the data before them."""
+Gaps = dict[str, dict[int, int]]
+"""For each file with commands, the starts and the ends of its unfinished transactions."""
 
 
 def _lengths(digits: str = "") -> str:
@@ -50,33 +54,14 @@ def _all_but(commands: str) -> re.Pattern[bytes]:
     return re.compile(rf"(?:(?:{line})\r\n){{1,1000}}".encode(), re.DOTALL)
 
 
-NOTABLE = r"\d\r\n\$[78]\r\n(?:FLUSHDB|FLUSHALL|FUNCTION)|\d{3,}\r\n\$[36]\r\n(?:DEL|UNLINK)"
-"""Flushes, marks, and deletions of 99 keys or more."""
+NOTABLE = (
+    r"\d\r\n\$[78]\r\n(?:FLUSHDB|FLUSHALL|FUNCTION)|(?:[3-9]|\d\d+)\r\n\$[36]\r\n(?:DEL|UNLINK)"
+)
+"""Flushes, marks, and deletions of several keys."""
 HEADER = re.compile(rb"\*(\d+)\r\n\$\d+\r\n(\w*)")
 LENGTH = re.compile(rb"\$(\d+)\r\n")
 OWN_KEY = re.compile(rb"\$\d+\r\nredis-ha[:-]")
 """A key of a drill or of another test by this tool."""
-DELETIONS = ("DEL", "UNLINK")
-
-
-class Command(NamedTuple):
-    """A command with its place in a chain.
-
-    Args:
-        keys: the number of its arguments.
-        mark: its text, if the command writes a mark.
-        is_own: it deletes only keys of this tool.
-    """
-
-    file: str
-    start: int
-    end: int
-    name: str
-    database: int
-    keys: int
-    is_in_transaction: bool
-    mark: str = ""
-    is_own: bool = False
 
 
 def scan(files: Files, name: str, commands: str = NOTABLE) -> Iterator[Command]:
@@ -109,9 +94,27 @@ def _with_details(command: Command, data: mmap.mmap) -> Command:
     if command.name == "FUNCTION" and (mark := disk.MARK.match(data, command.start, command.end)):
         return command._replace(mark=mark[1].decode())
     if command.name in DELETIONS:
-        own_keys = OWN_KEY.findall(data, command.start, command.end)
-        return command._replace(is_own=len(own_keys) == command.keys)
+        if len(OWN_KEY.findall(data, command.start, command.end)) == command.keys:
+            return command._replace(is_hidden=True)
+        keys = _keys(data[command.start : command.end])
+        return command._replace(prefix=deletions.common_prefix(keys))
     return command
+
+
+def _keys(command: bytes) -> list[bytes]:
+    """Return the arguments of a complete command."""
+    words, position = [], command.index(b"\n") + 1
+    while match := LENGTH.match(command, position):
+        position = match.end() + int(match[1]) + 2
+        words.append(command[match.end() : position - 2])
+    return words[1:]
+
+
+def keys_of(files: Files, command: Command) -> list[bytes]:
+    """Return the keys that a deletion names."""
+    with files[command.file].open("rb") as file:
+        file.seek(command.start)
+        return _keys(file.read(command.end - command.start))
 
 
 def _skip(data: mmap.mmap, position: int, count: int) -> int:
@@ -128,6 +131,11 @@ def incremental(number: int) -> str:
     return f"{number:010}.incr"
 
 
+def following(name: str) -> str:
+    """Return the name of the file with commands after another one."""
+    return incremental(int(name.partition(".")[0]) + 1)
+
+
 def commands_from(files: Files, first: str) -> list[str]:
     """Return the names of the files with commands, from a name on."""
     return sorted(name for name in files if name.endswith(".incr") and name >= first)
@@ -137,18 +145,28 @@ def files_of(history: Path, manifest: Path, chain: str) -> Files:
     """Return the files of a chain from its first base on; none if it has no base with commands.
 
     Args:
-        history: the folder with the chains.
+        history: the folder with the chains. An undo may hold more of their files beside it.
         manifest: that of the present append-only files.
     """
     if chain == PRESENT:
-        files = _present_files(manifest)
+        files = present_files(manifest)
     else:
-        files = {file.name: file for file in (history / chain).glob("*")}
+        folders = history / chain, history.with_name(HELD) / chain
+        files = {file.name: file for folder in folders for file in folder.glob("*")}
     bases = [name for name in files if name.endswith(".base") and commands_from(files, name)]
     return {name: file for name, file in files.items() if bases and name >= min(bases)}
 
 
-def _present_files(manifest: Path) -> Files:
+def is_current(files: Files, manifest: Path) -> bool:
+    """Say whether Redis still appends to a chain."""
+    present = present_files(manifest)
+    with suppress(FileNotFoundError):  # a rewrite has just ended
+        return bool(files and present) and files[max(files)].samefile(present[max(present)])
+    return False
+
+
+def present_files(manifest: Path) -> Files:
+    """Return the files that Redis would load, by their names in a chain."""
     entries = disk.parse_manifest(disk.read(manifest) or "")
     files = {
         incremental(number): manifest.with_name(name)
@@ -157,19 +175,6 @@ def _present_files(manifest: Path) -> Files:
     }
     bases = [manifest.with_name(name) for name, _, kind in entries if kind == "b"]
     return {min(files).replace("incr", "base"): bases[0], **files} if files and bases else {}
-
-
-class Deletion(NamedTuple):
-    """A flush or a large deletion. The next mark gives it its id and its time.
-
-    Args:
-        is_marked: that mark exists. Until then the id is not final.
-    """
-
-    id: str
-    command: Command
-    is_marked: bool
-    at_s: float = 0
 
 
 class Content(NamedTuple):
@@ -182,29 +187,43 @@ class Content(NamedTuple):
     deletions: list[Deletion]
     clock: Clock
     last_mark: Command | None
+    gaps: Gaps
 
 
 def read_chain(files: Files, before_s: float = 0) -> Content:
     """Read all commands of a chain."""
     clock, last_mark, mark = Clock(files[min(files)].stat().st_mtime), None, ""
-    deletions: list[Deletion] = []
-    undated: list[Deletion] = []
+    gaps = _gaps(files)
+    parts: list[Part] = []
+    undated: list[Part] = []
     unnamed: list[Command] = []
-    for name in commands_from(files, min(files)):
-        for command in scan(files, name):
-            if command.name != "FUNCTION":
-                unnamed.append(command)
-            elif command.mark:
-                mark = command.mark
-                undated += _named(unnamed, mark, is_marked=True)
-                unnamed.clear()
-                if at_s := _read_time(mark, clock):
-                    deletions += [deletion._replace(at_s=at_s) for deletion in undated]
-                    undated.clear()
-                    last_mark = command if at_s < before_s else last_mark
-    for deletion in (*undated, *_named(unnamed, f"after {mark}", is_marked=False)):
-        deletions.append(deletion._replace(at_s=files[deletion.command.file].stat().st_mtime))
-    return Content(deletions, clock, last_mark)
+    for command in (command for name in gaps for command in scan(files, name)):
+        if command.name != "FUNCTION":
+            is_lost = any(start <= command.start < end for start, end in gaps[command.file].items())
+            unnamed.append(command._replace(is_hidden=True) if is_lost else command)
+        elif command.mark:
+            mark = command.mark
+            undated += deletions.named(unnamed, mark, is_marked=True)
+            unnamed.clear()
+            if at_s := _read_time(mark, clock):
+                parts += [part._replace(at_s=at_s) for part in undated]
+                undated.clear()
+                last_mark = command if at_s < before_s else last_mark
+    for part in (*undated, *deletions.named(unnamed, f"after {mark}", is_marked=False)):
+        parts.append(part._replace(at_s=files[part.command.file].stat().st_mtime))
+    return Content(deletions.grouped(parts), clock, last_mark, gaps)
+
+
+def _gaps(files: Files) -> Gaps:
+    """Redis may just be writing the transaction at the end of the last file."""
+    return {
+        name: {
+            transaction.start: transaction.end
+            for transaction in transactions.unfinished(files[name])
+            if transaction.state == transactions.GAP or name != max(files)
+        }
+        for name in commands_from(files, min(files))
+    }
 
 
 def _read_time(text: str, clock: Clock) -> float | None:
@@ -218,55 +237,62 @@ def _read_time(text: str, clock: Clock) -> float | None:
     return mark.time_ms / 1000
 
 
-def _named(commands: list[Command], mark: str, *, is_marked: bool) -> list[Deletion]:
-    """Number commands backwards from their mark: a node may have the first ones in its base."""
-    numbers = reversed(range(len(commands)))
-    ids = (hashlib.sha256(f"{mark} {number}".encode()).hexdigest()[:10] for number in numbers)
-    return [Deletion(name, command, is_marked) for name, command in zip(ids, commands)]
-
-
 def describe(name: str, files: Files, manifest: Path, now_s: float | None) -> dict[str, Any]:
     """Return the fields of `history.Chain`.
 
     Args:
         now_s: the latest time that a true mark can have; None reads no commands.
     """
-    last, present = files[max(files)], _present_files(manifest)
     chain = {
         "name": name,
         "since_s": files[min(files)].stat().st_mtime,
         "until_s": max(file.stat().st_mtime for file in files.values()),
-        "is_current": bool(present) and last.samefile(present[max(present)]),
+        "is_current": is_current(files, manifest),
         "deletions": [],
     }
     if now_s is None:
         return chain
     started_s, content = time.monotonic(), read_chain(files)
-    deletions = [_as_json(one) for one in content.deletions if not one.command.is_own]
     uncertain = content.clock.uncertain(now_s + time.monotonic() - started_s)
-    return {**chain, "deletions": deletions, "uncertain": uncertain}
+    return {**chain, "deletions": [*map(_as_json, content.deletions)], "uncertain": uncertain}
 
 
 def _as_json(deletion: Deletion) -> dict[str, Any]:
-    command = deletion.command
+    """Return the fields of `history.Deletion`."""
+    first, last = deletion.parts[0], deletion.parts[-1]
+    command = first.command
+    large = [part for part in deletion.parts if part.command.is_large and part.id != deletion.id]
     return {
         "id": deletion.id,
-        "at_s": deletion.at_s,
+        "at_s": first.at_s,
         "command": command.name,
         "database": None if command.name == "FLUSHALL" else command.database,
-        "keys": command.keys if command.name in DELETIONS else None,
-        "is_marked": deletion.is_marked,
+        "keys": None if command.is_flush else deletion.keys,
+        "is_marked": last.is_marked,
+        "prefix": deletion.prefix.decode(errors="backslashreplace"),
+        "last_id": last.id,
+        "parts": [_as_json(Deletion(part)) for part in large],
     }
 
 
-def write_before(files: Files, command: Command | None, folder: Path) -> None:
+def write_before(
+    files: Files,
+    command: Command | None,
+    folder: Path,
+    gaps: Gaps,
+    replacements: Mapping[Command, bytes] | None = None,
+) -> None:
     """Write a base and the commands before one; without a command only the first base.
+
+    Args:
+        replacements: for some of these commands, others to write in their place.
 
     Raises:
         OSError: the disk has no room.
     """
     last = command.file if command else min(files)
-    base = max(name for name in files if name.endswith(".base") and name <= last)
+    first = min([last, *(replaced.file for replaced in replacements or ())])
+    base = max(name for name in files if name.endswith(".base") and name <= first)
     sizes = {name: files[name].stat().st_size for name in commands_from(files, base) if name < last}
     if command:
         sizes[last] = command.start
@@ -276,24 +302,53 @@ def write_before(files: Files, command: Command | None, folder: Path) -> None:
     shutil.copyfile(files[base], folder / BASE)
     with (folder / COMMANDS).open("wb") as target:
         for name, size in sizes.items():
-            with files[name].open("rb") as source:
-                for position in range(0, size, CHUNK):
-                    target.write(source.read(min(CHUNK, size - position)))
-        if command and command.is_in_transaction:
-            target.write(EXEC)
+            edits = [(start, end, b"") for start, end in gaps[name].items() if start < size]
+            edits += [
+                (old.start, old.end, new)
+                for old, new in (replacements or {}).items()
+                if old.file == name
+            ]
+            target.writelines(_edited(files[name], sorted([*edits, (size, size, b"")])))
+        if command and _is_in_transaction(files, command, gaps):
+            target.write(transactions.EXEC)
+
+
+def _edited(path: Path, edits: Sequence[tuple[int, int, bytes]]) -> Iterator[bytes]:
+    """Yield a file up to its last edit. Each edit has a start, an end, and the new bytes."""
+    with path.open("rb") as file:
+        for start, end, new in edits:
+            for position in range(file.tell(), start, CHUNK):
+                yield file.read(min(CHUNK, start - position))
+            yield new
+            file.seek(end)
+
+
+def _is_in_transaction(files: Files, command: Command, gaps: Gaps) -> bool:
+    """After a gap all commands seem to be in one."""
+    if not command.is_in_transaction:
+        return False
+    with transactions.mapped(files[command.file]) as data:
+        return data.rfind(transactions.MULTI, 0, command.start) not in gaps[command.file]
 
 
 def list_chains(history: Path, manifest: Path, now_s: float | None) -> list[dict[str, Any]]:
-    """Describe the chains in a folder. Without that folder, the present files are the only one."""
-    names = sorted(chain.name for chain in history.iterdir()) if history.exists() else [PRESENT]
+    """Describe the chains in a folder, and those that an undo holds.
+
+    Without that folder, the present files are one too.
+    """
+    folders = history, history.with_name(HELD)
+    names = sorted({chain.name for folder in folders for chain in folder.glob("[0-9]*")})
     chains = {name: files_of(history, manifest, name) for name in names}
+    if not (history.exists() or any(is_current(files, manifest) for files in chains.values())):
+        chains[PRESENT] = present_files(manifest)
     return [describe(name, files, manifest, now_s) for name, files in chains.items() if files]
 
 
 def write_until(files: Files, at_s: float, folder: Path) -> int:
     """Write a base and the commands up to the last mark before a time; return their size."""
-    mark = read_chain(files, at_s).last_mark
-    write_before(files, mark and mark._replace(start=mark.end), folder)
+    content = read_chain(files, at_s)
+    mark = content.last_mark
+    write_before(files, mark and mark._replace(start=mark.end), folder, content.gaps)
     return sum(file.stat().st_size for file in folder.iterdir())
 
 

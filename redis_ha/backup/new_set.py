@@ -1,12 +1,13 @@
 """Give new nodes the data of a backup, before any server starts."""
 
 import hashlib
+import shlex
 
 from redis_ha import state
 from redis_ha.backup import restore, source
 from redis_ha.backup.plan import SESSIONS
 from redis_ha.backup.source import Source
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
@@ -17,6 +18,31 @@ from redis_ha.provision.scripts import ScriptRun
 
 PLACED = "backup-placed"
 """The file in the folder of an environment with the digest of its backup, until the set is up."""
+WANTED = "backup-wanted"
+"""The file there with the path of that backup. It exists from the start of the command."""
+
+
+def begin(environment: Environment, file: Source) -> None:
+    """Note that the set has to start with a backup."""
+    state.write_private(environment.folder / WANTED, str(source.name(file).absolute()))
+
+
+def require_finished(environment: Environment) -> None:
+    """Check that no unfinished run wants the set to start with a backup.
+
+    Raises:
+        RedisHaError: one does. Clients would write to an empty set.
+    """
+    wanted, placed = environment.folder / WANTED, environment.folder / PLACED
+    if not (placed.exists() or (wanted.exists() and not _nodes_with_data(environment))):
+        return
+    backup = shlex.quote(wanted.read_text(encoding="utf-8")) if wanted.exists() else "BACKUP"
+    markers = shlex.join(str(path) for path in (wanted, placed) if path.exists())
+    raise RedisHaError(
+        "an `up --from` has not finished, so the set may lack the data of its backup",
+        fix=f"`{CMD} up --from {backup}` finishes it; to go on without the backup, run "
+        f"`rm {markers}` and `{CMD} up`",
+    )
 
 
 def require_new(environment: Environment, file: Source) -> None:
@@ -28,6 +54,7 @@ def require_new(environment: Environment, file: Source) -> None:
     restore.require_loadable(environment, file)
     names = _nodes_with_data(environment)
     if names and not _is_placed(environment, file):
+        (environment.folder / WANTED).unlink(missing_ok=True)
         raise RedisHaError(
             f"`--from` is for new nodes, and there are data on {', '.join(names)}",
             fix=f"they were not changed: `{CMD} up` starts the set with them, and `{CMD} restore` "
@@ -56,20 +83,21 @@ def place(run: ScriptRun, file: Source) -> str | None:
     with restore.upload_folder(master) as folder:
         with master.upload({"redis.conf": _settings(environment)}) as upload:
             config = f"{upload}/redis.conf"
-            source.upload(environment, master, file, folder, run.log, config=config)
+            source.upload(environment, master, file, folder, run.log, config=config, saves=True)
         for_each(
             environment.redis_nodes, lambda node: restore.require_room(node, source.size(file))
         )
         state.write_private(environment.folder / PLACED, _digest(file))
         first_master.select(run, master)
-        restore.loader(run, master, file)()
+        restore.backup_loader(run, master, file)()
     run.log(f"warning: {SESSIONS}")
     return master.name
 
 
 def finish(environment: Environment) -> None:
     """Note that the set is up. From now on its nodes count as having data."""
-    (environment.folder / PLACED).unlink(missing_ok=True)
+    for name in (WANTED, PLACED):
+        (environment.folder / name).unlink(missing_ok=True)
 
 
 def _nodes_with_data(environment: Environment) -> list[str]:
@@ -77,7 +105,7 @@ def _nodes_with_data(environment: Environment) -> list[str]:
     running = environment.provider.running()
     nodes = [node for node in environment.redis_nodes if node.name in running]
     stored = run_each(nodes, lambda node: first_master.read_stored(environment, node))
-    names = {name for name, one in stored.items() if isinstance(one, StoredData) and one.exists}
+    names = {name for name, data in stored.items() if isinstance(data, StoredData) and data.exists}
     if nodes and not environment.topology.redis.is_append_only:
         names |= {server.name for server in query.read_snapshot(environment).masters}
     return sorted(names)

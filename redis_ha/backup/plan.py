@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from redis_ha.backup.trial import Counts
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node

@@ -12,8 +12,9 @@ from redis_ha import encryption, proc
 from redis_ha.backup import result, retention, trial
 from redis_ha.backup.result import BackupResult
 from redis_ha.backup.trial import Counts, Trial
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import RedisState
 from redis_ha.errors import (
     CheckFailed,

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from redis_ha.backup import history, restore, rewind, source, undo
 from redis_ha.backup.plan import Plan
-from redis_ha.cluster import living
+from redis_ha.cluster.changing import living
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.nodes.environment import Environment

@@ -4,21 +4,23 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
-from redis_ha.backup import source
+from redis_ha.backup import source, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.plan import Done, Plan, count_keys
 from redis_ha.backup.source import Source
-from redis_ha.cluster import persist, query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import persist, wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.guard.history import FOLDER as HISTORY
+from redis_ha.guard import history
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, data, first_master, plan
+from redis_ha.provision import apply, first_master, plan, stored_data
+from redis_ha.provision.access import team
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.guard import CHOSEN
@@ -56,14 +58,14 @@ def planned(
 
     def apply(on_step: OnStep, log: Log) -> Done:
         run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
-        snapshot = replace_data(run, master, loader(run, master, file))
+        snapshot = replace_data(run, master, backup_loader(run, master, file))
         return Done(f"{name} has the data of {source.name(file)}", snapshot)
 
     for note in source.notes(file):
         log(note)
     for_each(environment.redis_nodes, _require_installed)
     with master.upload({}) if is_check else upload_folder(master) as folder:
-        keys = source.upload(environment, master, file, folder, log)
+        keys = source.upload(environment, master, file, folder, log, saves=not is_check)
         for_each(environment.redis_nodes, lambda node: require_room(node, source.size(file)))
         steps = replacing_steps(master.name, "the data of the backup")
         question = f"this replaces all data of {name}"
@@ -102,11 +104,24 @@ def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -
         return checked.apply(on_step, log).snapshot
 
 
-def loader(run: ScriptRun, master: Node, file: Source) -> Load:
-    """Return the function that loads a backup from the `FOLDER` of a node."""
+def loader(run: ScriptRun, master: Node, *, snapshot: str = "", manifest: str = "") -> Load:
+    """Return the function that loads the data in the `FOLDER` of a node.
+
+    Args:
+        snapshot, manifest: name the files, for the case that no trial has replaced them.
+    """
+    if trial.SNAPSHOT in master.run("ls", _folder(master), sudo=True).stdout.splitlines():
+        snapshot = trial.SNAPSHOT
+    if snapshot:
+        return partial(stored_data.load_snapshot, run, master, f"{FOLDER}/{snapshot}")
+    return partial(stored_data.load_append_only, run, master, FOLDER, manifest)
+
+
+def backup_loader(run: ScriptRun, master: Node, file: Source) -> Load:
+    """Return that function for a backup."""
     if isinstance(file, AppendOnlyFiles):
-        return partial(data.load_append_only, run, master, FOLDER, file.manifest)
-    return partial(data.load_snapshot, run, master, f"{FOLDER}/{file.path.name}")
+        return loader(run, master, manifest=file.manifest)
+    return loader(run, master, snapshot=file.path.name)
 
 
 def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
@@ -119,6 +134,7 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
         RedisHaError: the set has not come up with them, and has its old data again.
     """
     environment, log = run.environment, run.log
+    team.require_agreement(environment, log)  # the run ends by applying the inventory
     persist.persist_all(environment, log)
     before = query.read_snapshot(environment)  # a failover may have happened meanwhile
     _stop_all(run)
@@ -152,7 +168,7 @@ def refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
 
 
 def _stop_all(run: ScriptRun) -> None:
-    for_each(run.environment.server_nodes, lambda node: data.stop_servers(run, node))
+    for_each(run.environment.server_nodes, lambda node: stored_data.stop_servers(run, node))
 
 
 def _start_with(
@@ -190,7 +206,7 @@ def _save_data(run: ScriptRun, node: Node) -> set[str]:
         return {path.partition("/")[0] for path in paths if ".replaced-" in path}
 
     earlier = saved_names()
-    data.save_data(run, node, is_required=True)
+    stored_data.save_data(run, node, is_required=True)
     return saved_names() - earlier
 
 
@@ -243,12 +259,12 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
 
 
 def _put_back_on(run: ScriptRun, node: Node, saved: Saved) -> None:
-    data.save_data(run, node)  # those that failed
-    settings = {**data.FILE_SETTINGS, **run.environment.topology.redis.directives}
+    stored_data.save_data(run, node)  # those that failed
+    settings = {**stored_data.FILE_SETTINGS, **run.environment.topology.redis.directives}
     options = (
-        *("--folder", str(settings[data.FOLDER])),
+        *("--folder", str(settings[stored_data.FOLDER])),
         *(word for name in sorted(saved[node.name]) for word in ("--saved", name)),
-        *data.place_flags(node),
+        *stored_data.place_flags(node),
     )
     with uploaded(node, PUT_BACK_SCRIPT) as script:
         script.run(*options)
@@ -285,7 +301,8 @@ def _start(node: Node, names: Iterable[str]) -> bool:
 def require_room(node: Node, size: int) -> None:
     """Check that a node has room for the new data, and that `save_data` keeps the old."""
     folder = node.path(DATA)
-    unused = (f"--exclude={name}" for name in (FOLDER, HISTORY, "*.replaced-*", "vendor-*"))
+    others = FOLDER, history.FOLDER, history.HELD, "*.replaced-*", "vendor-*"
+    unused = (f"--exclude={name}" for name in others)
     # `du` fails if Redis removes a file meanwhile, and still prints the sum.
     used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()
     free = node.run("df", "-m", "--output=avail", folder, sudo=True).stdout.split()[-1]
@@ -302,7 +319,7 @@ def require_room(node: Node, size: int) -> None:
 @contextmanager
 def upload_folder(node: Node) -> Iterator[str]:
     """Yield the empty `FOLDER` of a node, and remove it at the end."""
-    folder = f"{node.path(DATA)}/{FOLDER}"
+    folder = _folder(node)
     delete_upload(node)
     node.run("mkdir", "-m", "700", folder, sudo=True)
     try:
@@ -314,4 +331,8 @@ def upload_folder(node: Node) -> Iterator[str]:
 
 def delete_upload(node: Node) -> None:
     """Remove the `FOLDER` of a node."""
-    node.run("rm", "-rf", f"{node.path(DATA)}/{FOLDER}", sudo=True)
+    node.run("rm", "-rf", _folder(node), sudo=True)
+
+
+def _folder(node: Node) -> str:
+    return f"{node.path(DATA)}/{FOLDER}"

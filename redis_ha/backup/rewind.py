@@ -2,20 +2,18 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
 
 from redis_ha.backup import history, restore, source, trial
 from redis_ha.backup.history import Chain, shown
 from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST
 from redis_ha.backup.plan import Done, Plan, count_keys
 from redis_ha.backup.trial import Counts
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import data
 from redis_ha.provision.plan import required_roles
 from redis_ha.provision.scripts import OnStep, ScriptRun
 
@@ -33,7 +31,7 @@ def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
 
     def apply(on_step: OnStep, log: Log) -> Done:
         run = ScriptRun(environment, required_roles(), on_step, log, data_from=node.name)
-        load = partial(data.load_append_only, run, node, restore.FOLDER, MANIFEST)
+        load = restore.loader(run, node, manifest=MANIFEST)
         return Done(f"{name} has {description}", restore.replace_data(run, node, load))
 
     with restore.upload_folder(node) as folder:
@@ -78,5 +76,5 @@ def _build(
     for server in environment.redis_nodes:
         restore.require_room(server, size)
     files = [f"{until[-1]}/{name}" for name in (BASE, COMMANDS)]
-    loaded = trial.load_on(node, files, environment.topology.redis.databases, MANIFEST)
+    loaded = trial.load_on(node, files, environment.topology.redis.databases, MANIFEST, saves=True)
     return source.judge(environment, node, loaded, log)

@@ -1,6 +1,5 @@
 """The data to restore: their file, and whether the Redis of a node can take them."""
 
-import mmap
 import re
 import shutil
 import tempfile
@@ -14,6 +13,7 @@ from redis_ha.backup import append_only, rdb, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.history import shown
 from redis_ha.backup.rdb import BackupFile
+from redis_ha.backup.transactions import mapped
 from redis_ha.errors import Diagnosis, RedisHaError, Unwritable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -26,8 +26,12 @@ Source = BackupFile | AppendOnlyFiles
 UNCHANGED = "nothing was changed"
 APPLY = f"; if the set runs, apply that with `{CMD} up`; then repeat the command"
 """On new nodes a plain `up` would open an empty set to clients."""
-NEXT_SNAPSHOT = re.compile(rb"\xff.{8}(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
-"""The end of a snapshot with its checksum, and the start of another."""
+UNSAVED = (
+    "no temporary server could make a snapshot of the data, so Redis loads the append-only files "
+    f"itself; `{CMD} doctor` says whether it would skip commands as the user `default`"
+)
+NEXT_SNAPSHOT = re.compile(rb"\xff(?:.{8})?(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
+"""The end of a snapshot, since RDB version 5 with a checksum, and the start of another."""
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
@@ -47,7 +51,7 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
         key: where the private key for an encrypted file is.
 
     Raises:
-        RedisHaError: they are no data of Redis, are not complete, or cannot be decrypted.
+        RedisHaError: they are no data of Redis, lack a file, or cannot be decrypted.
     """
     if path.exists() and not path.is_file() and not path.is_dir():
         raise RedisHaError(f"{path} is no file and no folder")
@@ -88,9 +92,7 @@ def _snapshot(path: Path, given: Path) -> BackupFile:
             f"{given} is no snapshot of Redis (RDB) and no append-only file",
             fix="name such a file, as it is or packed with gzip, bzip2 or xz",
         )
-    if not rdb.is_snapshot(path):
-        raise RedisHaError(f"{given} is not complete")
-    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
+    with mapped(path) as content:
         if NEXT_SNAPSHOT.search(content):
             raise RedisHaError(
                 f"{given} has several snapshots, and a server would load only the first",
@@ -127,12 +129,19 @@ def notes(source: Source) -> Iterator[str]:
 
 
 def upload(
-    environment: Environment, node: Node, source: Source, folder: str, log: Log, *, config: str = ""
+    environment: Environment,
+    node: Node,
+    source: Source,
+    folder: str,
+    log: Log,
+    *,
+    config: str = "",
+    saves: bool = False,
 ) -> trial.Counts | None:
     """Copy data to a folder of a node, and load them into a temporary server there.
 
     Args:
-        config: as for `trial.load_on`.
+        config, saves: as for `trial.load_on`.
 
     Returns:
         The keys, None if no server could load them.
@@ -142,10 +151,14 @@ def upload(
     """
     files = trial.copy(files_of(source), node, folder, sudo=True)
     manifest = source.manifest if isinstance(source, AppendOnlyFiles) else ""
-    loaded = trial.load_on(node, files, environment.topology.redis.databases, manifest, config)
+    databases = environment.topology.redis.databases
+    loaded = trial.load_on(node, files, databases, manifest, config, saves=saves)
     if loaded.obstacle or (loaded.error and manifest and not _setting_for(loaded.error)):
         _run_checker(node, source, folder)  # it names the position of a damage
-    return judge(environment, node, loaded, log)
+    keys = judge(environment, node, loaded, log)
+    if saves and manifest and not loaded.is_saved:
+        log(f"warning: {UNSAVED}")
+    return keys
 
 
 def judge(

@@ -31,10 +31,10 @@ DATA_SETTINGS = re.compile(
     re.IGNORECASE,
 )
 """The lines of a configuration that decide whether data load, and how much memory they take."""
-SOCKET, LOG = "socket", "log"
+PREFIX, SOCKET, LOG, DUMP = "redis-ha-try.", "socket", "log", "trial.snapshot"
 OWN_SETTINGS = (
     *("port 0", f"unixsocket {SOCKET}", "replicaof 127.0.0.1 0"),
-    *('save ""', "aof-load-truncated no"),
+    *('save ""', f"dbfilename {DUMP}", "aof-load-truncated no"),
     *("notify-keyspace-events Ex", "client-output-buffer-limit pubsub 0 0 0"),
 )
 PROMOTION = ("CONFIG SET maxmemory 0", "CONFIG SET appendonly no", "REPLICAOF NO ONE")
@@ -62,6 +62,7 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--databases", required=True, help="unless the configuration has a number")
     parser.add_argument("--config", type=Path, help="the configuration of the real server")
     parser.add_argument("--account", help="USER:GROUP of the server; it gets the files")
+    parser.add_argument("--snapshot", type=Path, help="replace the files by this snapshot of them")
     parser.add_argument("--memory", type=float, default=spare_memory(), help="a limit in bytes")
     return parser.parse_args(words)
 
@@ -86,23 +87,32 @@ def data_settings(config: Path | None) -> Iterator[str]:
                 yield from data_settings(Path(path))
 
 
-def start(options: argparse.Namespace, stack: ExitStack) -> subprocess.Popen[bytes]:
+def count_databases(options: argparse.Namespace) -> int:
+    """Return the number of databases that the real server has."""
+    lines = (line.lower().replace('"', "").split() for line in data_settings(options.config))
+    return int([options.databases, *(words[1] for words in lines if words[0] == "databases")][-1])
+
+
+def start(
+    options: argparse.Namespace, stack: ExitStack, settings: Sequence[str]
+) -> subprocess.Popen[bytes]:
     """Start the server in a new folder, which becomes the current one.
 
-    It gets the files open, because their folder is private.
+    It gets the files open, because their folder is private. For a snapshot it works beside that
+    folder, where the disk has room.
     """
     files = [stack.enter_context(path.open("rb")) for path in options.files]
     lines = [f"databases {options.databases}", *data_settings(options.config), *OWN_SETTINGS]
+    lines += settings
     server = Path(shutil.which(options.server) or options.server).absolute()
-    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="redis-ha-try."))
+    place = options.snapshot and options.snapshot.parents[1]
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix=PREFIX, dir=place))
     stack.callback(os.chdir, Path.cwd())
     os.chdir(folder)
     data = Path("appendonlydir" if options.manifest else ".")
     data.mkdir(exist_ok=True)
     for file, path in zip(files, options.files):  # noqa: B905 - Python 3.9
-        (data / (path.name if options.manifest else "dump.rdb")).symlink_to(
-            f"/dev/fd/{file.fileno()}"
-        )
+        (data / (path.name if options.manifest else DUMP)).symlink_to(f"/dev/fd/{file.fileno()}")
     if options.manifest:
         (data / "appendonly.aof.manifest").write_text(options.manifest)
         lines.append("appendonly yes")
@@ -172,9 +182,9 @@ def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
     return {"obstacle": f"the server does not start: {log.strip()[-200:]}"}
 
 
-def load(options: argparse.Namespace, stack: ExitStack) -> dict[str, Any]:
+def load(options: argparse.Namespace, stack: ExitStack, *settings: str) -> dict[str, Any]:
     """Start the server, and return what it makes of the data. It ends with the stack."""
-    server = stack.enter_context(start(options, stack))
+    server = stack.enter_context(start(options, stack, settings))
     stack.callback(server.kill)
     return watch(server, options.memory)
 
@@ -187,6 +197,17 @@ def without_expired(counts: dict[str, int]) -> dict[str, Any]:
     living = {**dict.fromkeys(counts, 0), **count_keys(info)}
     expired = sum(counts.values()) - sum(living.values())
     return {"counts": living, "expired": expired, "used_memory": info["used_memory"]}
+
+
+def save(options: argparse.Namespace) -> bool:
+    """Replace the files by a snapshot of what the server has; say whether it could write one."""
+    read_info("SAVE")
+    if Path(DUMP).is_symlink() or not Path(DUMP).exists():
+        return False
+    for path in options.files:
+        path.unlink()
+    shutil.move(DUMP, options.snapshot)
+    return True
 
 
 def die_first() -> None:
@@ -204,6 +225,7 @@ def main() -> None:
         result = load(options, stack)
         if "counts" in result:
             result.update(without_expired(result["counts"]))
+            result["is_saved"] = bool(options.snapshot) and save(options)
         json.dump(result, sys.stdout)
 
 

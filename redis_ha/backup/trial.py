@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from pydantic import TypeAdapter
 
@@ -16,6 +16,7 @@ from redis_ha import interrupt, proc
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ProviderError, RedisHaError
 from redis_ha.nodes import TRANSFER_S, Node
+from redis_ha.nodes.python import run_python
 from redis_ha.proc import OnLine, Result
 from redis_ha.providers.local import find_tool, locate_server
 from redis_ha.roles.redis import ACCOUNT
@@ -25,13 +26,14 @@ from redis_ha.text import last_line
 PROGRAM = Path(__file__).with_name("temporary_server.py")
 PACKAGE = PROGRAM.parents[1]
 NODE_MODULES = (
-    *("backup/clock.py", "backup/history_files.py", f"backup/{PROGRAM.name}", "backup/merge/*.py"),
-    *("guard/disk.py", "guard/mark.py"),
+    *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "history_files")),
+    *("backup/transactions.py", f"backup/{PROGRAM.name}", "backup/merge/*.py"),
+    *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )
 """The files of `redis_ha` that `run_module` takes to nodes."""
 CHECK = "redis-check-rdb"
-NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin", "python3")
-"""The guard's Python. The first folder has a link if the system's python3 is too old."""
+SNAPSHOT = "trial.snapshot"
+"""The data as a temporary server has loaded them. The real one may read the files otherwise."""
 Counts = dict[int, int]
 """The number of keys in each database that has any."""
 
@@ -47,6 +49,7 @@ class Trial:
         failures: the first command of append-only files that has failed, with its error.
         used_memory: the bytes that it has taken so far.
         maxmemory: the limit in the configuration of the node, 0 for none.
+        is_saved: the `SNAPSHOT` has replaced the files.
     """
 
     error: str = ""
@@ -56,6 +59,7 @@ class Trial:
     used_memory: int = 0
     maxmemory: int = 0
     failures: tuple[str, ...] = ()
+    is_saved: bool = False
 
 
 def load_here(snapshot: Path, databases: int) -> Trial:
@@ -69,7 +73,13 @@ def load_here(snapshot: Path, databases: int) -> Trial:
 
 
 def load_on(
-    node: Node, files: Sequence[str], databases: int, manifest: str = "", config: str = ""
+    node: Node,
+    files: Sequence[str],
+    databases: int,
+    manifest: str = "",
+    config: str = "",
+    *,
+    saves: bool = False,
 ) -> Trial:
     """Load files of a node with the program and the settings of its Redis.
 
@@ -77,10 +87,13 @@ def load_on(
         databases: their number, if the node has lost its configuration.
         manifest: the lines that name append-only files; empty for a snapshot.
         config: a file of the node with other settings.
+        saves: replace the files by the `SNAPSHOT` in their folder.
     """
-    options = (*server_options(node, databases, config), f"--manifest={manifest}")
+    options = [*server_options(node, databases, config), f"--manifest={manifest}"]
+    if saves:
+        options.append(f"--snapshot={PurePosixPath(files[0]).with_name(SNAPSHOT)}")
     with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
-        return _read(_run_python(node, f"{folder}/{PROGRAM.name}", *options, *files))
+        return _read(run_python(node, f"{folder}/{PROGRAM.name}", *options, *files))
 
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
@@ -115,17 +128,10 @@ def run_module(
 
     def run(_: Node) -> Result:
         with interrupt.resumable():
-            return _run_python(node, "-B", folder, module, on_line=on_line)
+            return run_python(node, "-B", folder, module, on_line=on_line)
 
     with node.upload(files) as folder:
         return for_each([node], run)[node.name]
-
-
-def _run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result:
-    python = NODE_PYTHON if node.is_machine else (sys.executable,)
-    return node.run(
-        *python, "-I", *words, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
-    )
 
 
 def _server_of(node: Node) -> str:

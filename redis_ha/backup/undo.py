@@ -8,14 +8,15 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
-from redis_ha.backup import history, restore, trial
+from redis_ha.backup import history, hold, restore, trial
 from redis_ha.backup.history import Chain, Deletion, shown
 from redis_ha.backup.merge.master import Access
 from redis_ha.backup.merge.rules import Outcome
 from redis_ha.backup.plan import Done, Group, Plan, count_keys
 from redis_ha.backup.source import UNCHANGED
 from redis_ha.backup.trial import Counts
-from redis_ha.cluster import health, query
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -23,21 +24,28 @@ from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision.scripts import OnStep
 from redis_ha.text import MIB, last_line, printable, shorten
+from redis_ha.wait import now_s
 
 CONFLICTS = "/var/lib/redis-ha/conflicts"
-"""The folder on a node with the old values of conflicts."""
+"""The folder on a node with the old values that may not come back whole."""
+SAVED = (Outcome.MERGED, Outcome.REPLACED, Outcome.CONFLICT)
+"""The results with such a value."""
+PROGRESS_S = 5
 MEANINGS = {
     Outcome.BACK: "not written: comes back",
-    Outcome.MERGED: "added to or taken from: is merged",
-    Outcome.REPLACED: "replaced or deleted: stays as it is",
+    Outcome.MERGED: "added to or taken from: is merged; old value is saved",
+    Outcome.REPLACED: "replaced or deleted: stays; old value is saved",
     Outcome.EXPIRED: "the old value has expired: stays as it is",
-    Outcome.CONFLICT: "in conflict: stays as it is",
+    Outcome.CONFLICT: "in conflict: stays; old value is saved",
     Outcome.EARLIER: "done by an earlier run",
 }
 WARNINGS = (
-    "the history lacks a DEL that found nothing, so sessions and cache entries that were ended "
-    f"since the deletion come back; afterwards, `{CMD} connect -- -n DATABASE FLUSHDB` ends all "
-    "in a database that has nothing else",
+    "the history lacks any removal that found nothing (DEL, HDEL, SREM, ZREM, LREM and others), so "
+    "sessions, cache entries and members that were removed since the deletion come back; "
+    f"afterwards, `{CMD} connect -- -n DATABASE FLUSHDB` ends all in a database that has nothing "
+    "else",
+    "jobs that ran during the deletion may run again; stop the workers of a queue first if a job "
+    "must not run twice, or if keys of that queue are replaced or in conflict",
     "an application whose counter began anew may have used an id again",
 )
 CONTINUE = "repeat the command: it continues, and adds nothing twice"
@@ -52,6 +60,7 @@ class Report:
         created: the keys that a database would gain.
         needed_bytes, free_bytes: the memory of the old keys, and what the master has left.
         error, is_full: why it has stopped early.
+        least_done: the keys that it was known to have done, if it has ended without its counts.
     """
 
     counts: Mapping[Outcome, int] = field(default_factory=dict)
@@ -61,9 +70,17 @@ class Report:
     free_bytes: int = 0
     error: str = ""
     is_full: bool = False
+    least_done: int | None = None
 
     def count(self, *outcomes: Outcome) -> int:
         return sum(self.counts.get(outcome, 0) for outcome in outcomes)
+
+    @property
+    def done(self) -> str:
+        """Return the number of keys that it has done, in words."""
+        if self.least_done is None:
+            return f"{self.count(*Outcome):,}"
+        return f"at least {self.least_done:,}"
 
     def names(self, outcome: Outcome) -> list[str]:
         """Return the examples of a result, with their databases if there are several."""
@@ -82,6 +99,21 @@ class Report:
         ]
 
 
+class Progress:
+    """The number of keys that a run on the node has done."""
+
+    def __init__(self, log: Log) -> None:
+        self._log, self._logged_s, self.done = log, now_s(), 0
+
+    def read(self, line: str) -> None:
+        """Note a line of its output."""
+        if line.startswith("done "):
+            self.done = int(line.removeprefix("done "))
+            if now_s() - self._logged_s > PROGRESS_S:
+                self._logged_s = now_s()
+                self._log(f"{self.done:,} keys are done")
+
+
 @dataclass(frozen=True)
 class Undo:
     """Deletions, and the chain that has all writes since then."""
@@ -90,6 +122,7 @@ class Undo:
     deletions: Sequence[Deletion]
     chain: Chain
     master: Node
+    files: hold.Hold
 
     @property
     def node(self) -> Node:
@@ -103,13 +136,9 @@ class Undo:
         """Return the report of the node.
 
         Args:
-            conflicts: the file for the old values of conflicts. Without it nothing is written.
+            conflicts: the file for old values. Without it nothing is written.
         """
-
-        def on_line(line: str) -> None:
-            if line.startswith("note "):
-                log(line.removeprefix("note "))
-
+        progress = Progress(log)
         with restore.upload_folder(self.node) as folder:
             request = {
                 **history.paths_on(self.environment, self.node),
@@ -123,9 +152,16 @@ class Undo:
                 "conflicts": conflicts,
                 "is_on_replica": self.node is not self.master,
             }
-            result = trial.run_module(self.node, "merge.main", request, on_line)
+            try:
+                result = trial.run_module(self.node, "merge.main", request, progress.read)
+            except RedisHaError as error:
+                return Report(error=str(error), least_done=progress.done)
+            except KeyboardInterrupt:
+                log(f"at least {progress.done:,} keys are done")
+                raise
         if not result.ok:
-            return Report(error=last_line(result.stderr) or "it was killed")
+            reason = last_line(result.stderr) or "it was killed"
+            return Report(error=reason, least_done=progress.done)
         return TypeAdapter(Report).validate_json(last_line(result.stdout))
 
     def apply(self, _: OnStep, log: Log) -> Done:
@@ -136,8 +172,9 @@ class Undo:
         """
         file = f"{self.deletions[0].id}-{time.strftime('%Y%m%d-%H%M%S')}.aof"
         path = self.node.path(f"{CONFLICTS}/{file}")
+        self.files.is_needed = True
         report = self.run(log, path)
-        stopped = f"the undo has stopped after {report.count(*Outcome):,} keys"
+        stopped = f"the undo has stopped after {report.done} keys"
         if report.is_full:
             raise CheckFailed(
                 f"{stopped}, because more would not fit into `maxmemory`",
@@ -145,12 +182,13 @@ class Undo:
             )
         if report.error:
             raise CheckFailed(f"{stopped}: {report.error}", fix=CONTINUE)
+        self.files.finish([part.id for whole in self.deletions for part in (whole, *whole.parts)])
         back, merged = report.count(Outcome.BACK), report.count(Outcome.MERGED)
         verdict = (
             f"{self.environment.topology.name} has the data without {self}: {back:,} keys are "
             f"back, and {merged:,} are merged"
         )
-        notes = [*_conflicts(report, f"{path} on {self.node.name}")]
+        notes = [*_saved(report, f"{path} on {self.node.name}")]
         return Done(verdict, query.read_snapshot(self.environment), notes)
 
 
@@ -162,12 +200,20 @@ def planned(environment: Environment, ids: Sequence[str], log: Log) -> Iterator[
         RedisHaError: an id is unknown, or no node has all writes since then.
         CheckFailed: the set has no master.
     """
-    chains = history.read(environment)
-    deletions = _find(chains, {*ids})
-    master = environment.node(health.require_master(query.read_snapshot(environment)))
-    undo = Undo(environment, deletions, _chain(chains, deletions, master), master)
+    history.require_files(environment)
+    with hold.holding(environment, ids, log) as files:
+        chains = history.read(environment)
+        deletions = _find(chains, {*ids})
+        master = environment.node(health.require_master(query.read_snapshot(environment)))
+        chain = _chain(chains, deletions, master)
+        yield _plan(Undo(environment, deletions, chain, master, files), log)
+
+
+def _plan(undo: Undo, log: Log) -> Plan:
+    environment, master = undo.environment, undo.master
     report = undo.run(log)
     if report.error:
+        undo.files.is_needed = True
         raise RedisHaError(report.error, node=undo.node.name, fix=UNCHANGED)
     now = count_keys(environment, master) or {}
     numbers = {*now, *report.created}
@@ -175,14 +221,20 @@ def planned(environment: Environment, ids: Sequence[str], log: Log) -> Iterator[
     steps = (
         f"load the data from before {undo} into a temporary server on {undo.node.name}",
         f"copy the deleted keys to the master {master.name}; no server stops, and clients go on",
+        f"save each old value that may not come back whole, in {CONFLICTS} on {undo.node.name}",
     )
     warnings = [*WARNINGS, *_warnings(environment, report)]
     question = f"this adds the deleted keys to the data of {environment.topology.name}"
-    yield Plan(question, steps, undo.apply, now, afterwards, warnings, report.groups)
+    return Plan(question, steps, undo.apply, now, afterwards, warnings, report.groups)
 
 
 def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
-    found = [deletion for deletion in history.deletions(chains) if deletion.id in ids]
+    known = {name: deletion for chain in chains for name, deletion in chain.undoable.items()}
+    known |= {deletion.id: deletion for deletion in history.deletions(chains)}
+    found = sorted(
+        (deletion for deletion in known.values() if deletion.id in ids),
+        key=lambda deletion: deletion.at_s,
+    )
     if unknown := ids - {deletion.id for deletion in found}:
         raise RedisHaError(
             f"the history has no `{printable(min(unknown))}`", fix=f"`{CMD} history` lists the ids"
@@ -199,7 +251,7 @@ def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node)
     """Return a chain with all writes since the deletions. That of the master has them first."""
     ids, first = {deletion.id for deletion in deletions}, deletions[0]
     current = (chain for chain in chains if chain.is_current)
-    if not (fitting := [one for one in current if ids <= {each.id for each in one.deletions}]):
+    if not (fitting := [chain for chain in current if ids <= chain.undoable.keys()]):
         until = "TIME" if first.is_uncertain else f"'{shown(first.at_s)}'"
         raise RedisHaError(
             f"no node has all writes since the {first}: each has got other data since then",
@@ -231,12 +283,16 @@ def _warnings(environment: Environment, report: Report) -> Iterator[str]:
             "undo stops before Redis evicts a key, so raise `redis.maxmemory` first"
         )
     if not history.is_kept(environment):
-        yield f"{history.OFF}; after a rewrite, an interrupted undo cannot continue"
+        yield f"{history.OFF}; this undo holds its files until it is finished"
 
 
-def _conflicts(report: Report, place: str) -> Iterator[str]:
+def _saved(report: Report, place: str) -> Iterator[str]:
     if count := report.count(Outcome.CONFLICT):
         names = report.names(Outcome.CONFLICT)
         more = f", and {count - len(names):,} more" if count > len(names) else ""
         yield f"{count:,} keys are in conflict, and stay as they are: {', '.join(names)}{more}"
-        yield f"their old values are in {place}; `redis-cli --pipe` loads it into a spare Redis"
+    if count := report.count(*SAVED):
+        yield (
+            f"the old values of {count:,} keys are in {place}; `redis-cli --pipe` loads it into a "
+            "spare Redis"
+        )

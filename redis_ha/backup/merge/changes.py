@@ -26,6 +26,7 @@ class Change:
         counted: the sum of the increments of each member.
         is_trimmed: members of a sorted set were removed without their names.
         pushed: the end of a list that got the first push, LEFT or RIGHT.
+        groups: the name and the id of each group that a stream without entries has got.
     """
 
     def __init__(self, kind: bytes) -> None:
@@ -35,6 +36,7 @@ class Change:
         self.counted: dict[bytes, float] = {}
         self.is_trimmed = False
         self.pushed = b""
+        self.groups: tuple[Words, ...] = ()
 
     def count(self, member: bytes, increment: bytes) -> None:
         self.counted[member] = self.counted.get(member, 0) + float(increment)
@@ -67,6 +69,11 @@ class Changes:
     def add(self, name: bytes, words: Words) -> None:
         """Note a command. `words` are its arguments."""
         EFFECTS.get(name, _unknown)(self, words)
+
+    def forget(self, keys: Iterable[bytes]) -> None:
+        """Note that the deletion removes keys only now. Earlier writes are in their old values."""
+        for key in keys:
+            self._changes.pop((self.database, key), None)
 
     def replace(self, keys: Iterable[bytes], database: int | None = None) -> None:
         number = self.database if database is None else database
@@ -186,6 +193,14 @@ def _lmove(changes: Changes, words: Words) -> None:
     _push(changes, words[1], words[3] if words[2:] else b"LEFT")
 
 
+def _xgroup(changes: Changes, words: Words) -> None:
+    """A consumer that misses its group creates it again, and with it an empty stream."""
+    action = words[0].upper()
+    change = changes.write(words[1], b"stream" if action.startswith(b"CREATE") else UNKNOWN)
+    if action == b"CREATE":
+        change.groups += (words[2:4],)
+
+
 _EFFECTS: dict[bytes, Effect] = {
     b"MULTI EXEC FUNCTION SCRIPT PFCOUNT": lambda *_: None,
     b"PEXPIREAT PERSIST HPEXPIREAT HPERSIST": lambda *_: None,  # an earlier write made the key
@@ -221,6 +236,6 @@ _EFFECTS: dict[bytes, Effect] = {
     b"RPUSH RPUSHX": lambda changes, words: _push(changes, words[0], b"RIGHT"),
     b"LMOVE RPOPLPUSH": _lmove,
     b"LPOP RPOP LREM LTRIM LINSERT": _writing(b"list"),
-    b"XGROUP": lambda changes, words: changes.write(words[1], UNKNOWN),
+    b"XGROUP": _xgroup,
 }
 EFFECTS = {name: effect for names, effect in _EFFECTS.items() for name in names.split()}

@@ -7,16 +7,18 @@ a client writes one of the keys after the decision, and the batch decides again.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from secrets import token_hex
 from typing import NamedTuple
 
 from . import later_writes, rules
-from .changes import Changes
+from .changes import Change, Changes
 from .later_writes import BARRIER, FINISHED, RECORD, LaterWrites
 from .master import Master
 from .old_data import OldData, OldKey
 from .protocol import Command, Refused
 from .rules import Outcome
+from .saved_values import SavedValues
 
 LARGE = 1 << 18
 """A key of more bytes goes in pieces, and a batch has about as many bytes."""
@@ -27,10 +29,13 @@ ATTEMPTS = 50
 attempts, only the history decides. The commands of a merge overwrite nothing in any case."""
 DRAFT, DRAFT_MS = b"redis-ha:undo:draft:", 60_000
 """A key is first written under another name, which expires if the undo is interrupted."""
+ABSENT = -2
+"""The reply to PEXPIRETIME for a missing key."""
 WRITES = (Outcome.BACK, Outcome.MERGED)
+DISCARDS = (Outcome.REPLACED, Outcome.CONFLICT)
 
 
-class Step(NamedTuple):
+class KeyChange(NamedTuple):
     """What one transaction does to a key, and its position afterwards."""
 
     outcome: Outcome
@@ -42,9 +47,16 @@ class Undo:
     """The undo of one deletion."""
 
     def __init__(
-        self, deletion: str, old: OldData, writes: LaterWrites, changes: Changes, master: Master
+        self,
+        deletion: str,
+        old: OldData,
+        writes: LaterWrites,
+        changes: Changes,
+        *,
+        master: Master,
+        saved: SavedValues,
     ) -> None:
-        self._deletion, self._old, self._master = deletion, old, master
+        self._deletion, self._old, self._master, self._saved = deletion, old, master, saved
         self._writes, self._changes = writes, changes
         self._database = 0
         self._draft = DRAFT + token_hex(4).encode()
@@ -61,7 +73,33 @@ class Undo:
         return rules.outcome(key, self._changes.of(*place), position, self._master)
 
     def copy(self, keys: Sequence[OldKey]) -> Iterator[tuple[OldKey, Outcome]]:
-        """Write some keys; yield the result for each one."""
+        """Write some keys, and save the old values that stay out; yield the result for each."""
+        discarded: list[tuple[OldKey, Outcome]] = []
+        size = 0
+        for key, outcome in self._copy(keys):
+            if outcome not in DISCARDS:
+                yield key, outcome
+                continue
+            discarded.append((key, outcome))
+            size += key.size
+            if size > LARGE:
+                yield from self._discard(discarded)
+                discarded, size = [], 0
+        yield from self._discard(discarded)
+
+    def _discard(self, results: list[tuple[OldKey, Outcome]]) -> list[tuple[OldKey, Outcome]]:
+        self._save([key for key, _ in results], syncs=False)
+        return results
+
+    def _save(self, keys: Sequence[OldKey], *, syncs: bool) -> None:
+        if unsaved := [key for key in keys if not key.is_saved]:
+            lacking = [key for key in unsaved if not key.dump]
+            self._old.read_dumps(lacking)
+            self._saved.add(self._deletion, self._database, unsaved, syncs=syncs)
+            for key in lacking:  # a key with a dump would be written whole
+                key.dump = None
+
+    def _copy(self, keys: Sequence[OldKey]) -> Iterator[tuple[OldKey, Outcome]]:
         self._writes.read(self._changes)
         batch: list[OldKey] = []
         size = 0
@@ -124,9 +162,10 @@ class Undo:
                 yield from ((key, step.outcome) for key, step in done)
                 keys = [key for key, step in zip(keys, steps) if step.position != FINISHED]
 
-    def _attempt(self, keys: list[OldKey], *, is_watched: bool) -> list[Step] | None:
+    def _attempt(self, keys: list[OldKey], *, is_watched: bool) -> list[KeyChange] | None:
         """Decide and write in one transaction; return None if a client was in between."""
         self._writes.read(self._changes)  # less to read while the keys are watched
+        self._save([key for key in keys if self._changes.of(self._database, key.name)], syncs=True)
         drafts = self._restore_drafts(keys)
         names, barrier = [key.name for key in keys], token_hex(8).encode()
         self._master.pipeline(
@@ -139,6 +178,8 @@ class Undo:
         )
         self._writes.read_until(self._changes, barrier)
         steps = [self._step(key, is_watched=is_watched) for key in keys]
+        merged = [key for key, step in zip(keys, steps) if step.outcome is Outcome.MERGED]
+        self._save(merged, syncs=True)
         positions = {
             name: step.position for name, step in zip(names, steps) if step.outcome in WRITES
         }
@@ -150,18 +191,32 @@ class Undo:
         results = iter(replies[len(record) :])
         return [_checked(step, [next(results) for _ in step.commands]) for step in steps]
 
-    def _step(self, key: OldKey, *, is_watched: bool) -> Step:
+    def _step(self, key: OldKey, *, is_watched: bool) -> KeyChange:
         outcome, place = self.predict(key), (self._database, key.name)
         if outcome is Outcome.BACK:
-            return Step(outcome, self._creation(key))
+            return KeyChange(outcome, self._creation(key))
         change, position = self._changes.of(*place), self._writes.positions.get(place)
         if outcome is not Outcome.MERGED or change is None:
-            return Step(outcome)
+            return KeyChange(outcome)
+        if key.kind == b"stream":
+            return self._refill(key, change) if is_watched else KeyChange(Outcome.CONFLICT)
         commands, position = rules.merge(key, change, position, self._master)
         # A key that clients have emptied gets its old time to live. Any other keeps its own.
         if key.expires_ms and is_watched and not self._master.call("EXISTS", key.name):
             commands.append(("PEXPIREAT", key.name, key.expires_ms))
-        return Step(outcome, commands, position)
+        return KeyChange(outcome, commands, position)
+
+    def _refill(self, key: OldKey, change: Change) -> KeyChange:
+        """Replace an empty stream by the old one. Groups that both have go on where they were."""
+        draft = self._draft_of(key)
+        for group in change.groups:
+            with suppress(Refused):
+                self._master.call("XGROUP", "CREATE", draft, *group)
+        present_ms = self._master.call("PEXPIRETIME", key.name)
+        expires_ms = key.expires_ms if present_ms == ABSENT else max(0, present_ms)
+        return KeyChange(
+            Outcome.MERGED, [_lifetime(draft, expires_ms), ("RENAME", draft, key.name)]
+        )
 
     def _draft_of(self, key: OldKey) -> bytes:
         """Return the name under which a key waits. A second run replaces a whole one."""
@@ -174,7 +229,10 @@ class Undo:
         they skip the commands of a transaction that the user `default` may not run.
         """
         wanted = [
-            key for key in keys if key.dump and not self._changes.of(self._database, key.name)
+            key
+            for key in keys
+            if key.dump
+            and (key.kind == b"stream" or not self._changes.of(self._database, key.name))
         ]
         self._master.pipeline(
             [("RESTORE", self._draft_of(key), DRAFT_MS, key.dump, "REPLACE") for key in wanted]
@@ -187,14 +245,17 @@ class Undo:
                 return []
             self._watch_draft()
         draft = self._draft_of(key)
-        lifetime = ("PEXPIREAT", draft, key.expires_ms) if key.expires_ms else ("PERSIST", draft)
-        return [lifetime, ("RENAMENX", draft, key.name)]
+        return [_lifetime(draft, key.expires_ms), ("RENAMENX", draft, key.name)]
 
 
-def _checked(step: Step, replies: Sequence[object]) -> Step:
+def _lifetime(name: bytes, expires_ms: int) -> Command:
+    return ("PEXPIREAT", name, expires_ms) if expires_ms else ("PERSIST", name)
+
+
+def _checked(step: KeyChange, replies: Sequence[object]) -> KeyChange:
     """A command fails if a counter overflows, or if an unknown command has created the key."""
     has_failed = any(
         isinstance(reply, Refused) or (command[0] == "RENAMENX" and not reply)
         for command, reply in zip(step.commands, replies)
     )
-    return Step(Outcome.CONFLICT) if has_failed else step
+    return KeyChange(Outcome.CONFLICT) if has_failed else step

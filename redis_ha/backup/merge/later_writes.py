@@ -7,14 +7,16 @@ deletes the record's key. So the progress is in the history of every node, and n
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from typing import IO
 
 from redis_ha.backup import history_files
-from redis_ha.backup.history_files import Files
+from redis_ha.backup.history_files import Files, Gaps
+from redis_ha.backup.transactions import MULTI
 
 from .changes import Changes
+from .portions import Portion
 from .protocol import Command, Words, read_commands
 
 RECORD = b"redis-ha:undo"
@@ -23,8 +25,7 @@ BARRIER = b"redis-ha:undo:barrier"
 FINISHED = b""
 """The position of a key that needs nothing more."""
 ARRIVES_S, INTERVAL_S = 30, 0.001
-Place = tuple[str, int]
-"""The name of a file in its chain, and the position after a command."""
+DELETING = (b"FLUSHDB", b"FLUSHALL", b"DEL", b"UNLINK")
 
 
 def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
@@ -34,7 +35,7 @@ def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
 
 
 def begun(files: Files) -> set[str]:
-    """Return the ids of the deletions whose undo has written something."""
+    """Return the names of the portions whose undo has written something."""
     pattern = rf"\d+\r\n\$5\r\nRPUSH\r\n\${len(RECORD)}\r\n{RECORD.decode()}"
     ids = set()
     for name in history_files.commands_from(files, min(files)):
@@ -52,8 +53,8 @@ class LaterWrites:
 
     Args:
         list_files: returns the present files of the chain.
-        deletion: its id.
-        undone: the later deletions that are undone too. They and their undo count as no writes.
+        portion: its commands.
+        undone: the later ones that are undone too. They and their undo count as no writes.
 
     Attributes:
         positions: how far this undo has brought each key, also in an earlier run.
@@ -62,16 +63,21 @@ class LaterWrites:
     def __init__(
         self,
         list_files: Callable[[], Files],
-        deletion: str,
-        start: history_files.Command,
-        undone: Mapping[str, Place],
+        gaps: Gaps,
+        portion: Portion,
+        undone: Sequence[Portion],
         stack: ExitStack,
     ) -> None:
         self.positions: dict[tuple[int, bytes], bytes] = {}
-        self._list_files, self._stack = list_files, stack
-        self._deletion, self._undone = deletion.encode(), {*map(str.encode, undone)}
-        self._skipped: Collection[Place] = {*undone.values()}
+        self._list_files, self._gaps, self._stack = list_files, gaps, stack
+        self._own_names = {*map(str.encode, portion.names)}
+        self._undone_names = {name.encode() for piece in (portion, *undone) for name in piece.names}
+        self._own = {(command.file, command.end) for command in portion.commands}
+        self._skipped = {
+            (command.file, command.end) for portion in undone for command in portion.commands
+        }
         self._files: dict[str, IO[bytes]] = {}
+        start = portion.commands[0]
         self._name, self._database = start.file, start.database
         self._is_in_undo = False
         self._open_files()
@@ -91,7 +97,9 @@ class LaterWrites:
                 self._read_record(words[1], words[2:])
             elif command == b"SET" and words[0] == BARRIER:
                 barriers.append(words[1])
-            elif not self._is_undone(command):
+            elif command in DELETING:
+                self._read_deletion(changes, command, words)
+            else:
                 changes.add(command, words)
         return barriers
 
@@ -109,21 +117,28 @@ class LaterWrites:
             self._open_files()
 
     def _read_record(self, deletion: bytes, pairs: Words) -> None:
-        self._is_in_undo = deletion == self._deletion or deletion in self._undone
-        if deletion == self._deletion:
+        self._is_in_undo = deletion in self._undone_names
+        if deletion in self._own_names:
             for key, position in zip(pairs[::2], pairs[1::2]):
                 self.positions[self._database, key] = position
 
-    def _is_undone(self, command: bytes) -> bool:
-        if not self._skipped or command not in (b"FLUSHDB", b"FLUSHALL", b"DEL", b"UNLINK"):
-            return False
-        return (self._name, self._files[self._name].tell()) in self._skipped
+    def _read_deletion(self, changes: Changes, command: bytes, words: Words) -> None:
+        place = self._name, self._files[self._name].tell()
+        if place in self._own:
+            changes.forget(words)
+        elif place not in self._skipped:
+            changes.add(command, words)
 
     def _commands(self) -> Iterator[Words]:
         """A file is complete as soon as the next one exists."""
         while True:
-            following = history_files.incremental(int(self._name.partition(".")[0]) + 1)
-            yield from read_commands(self._files[self._name])
+            following, file = history_files.following(self._name), self._files[self._name]
+            gaps = self._gaps.get(self._name)
+            for words in read_commands(file):
+                if gaps and (end := gaps.get(file.tell() - len(MULTI))) and words == [b"MULTI"]:
+                    file.seek(end)
+                else:
+                    yield words
             if following not in self._files:
                 return
             self._files.pop(self._name).close()

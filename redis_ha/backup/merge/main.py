@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import gc
-import os
 import sys
-import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
@@ -13,7 +11,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from redis_ha.backup import history_files, temporary_server
-from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST, Files
+from redis_ha.backup.deletions import Command
+from redis_ha.backup.held_files import Source
+from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST, Files, Gaps
 
 from . import later_writes
 from .changes import Changes
@@ -21,16 +21,21 @@ from .copying import WRITES, Undo
 from .later_writes import LaterWrites
 from .master import Access, Full, Master
 from .old_data import OldData, OldKey
-from .protocol import encode, read_commands
+from .portions import Portion, portions
+from .protocol import encode
 from .rules import Outcome
+from .saved_values import SavedValues
 
 BATCH = 500
 EXAMPLES, LISTED_CONFLICTS = 3, 20
-PROGRESS_S = 5
-"""The time between two lines of progress. Such a line also ends a run whose command is gone."""
+INDEXES = (b"list", b"set", b"zset", b"stream")
+"""These types may name other keys, as a queue names its jobs. So they come back last."""
 GC_THRESHOLDS = 10_000, 10, 1000
 """A full garbage collection visits the names of all keys. With Python's defaults it comes every few
 batches, so its time grows with the square of their number."""
+RELEASED = "the files of the deletion are gone; a nearly full disk releases them"
+Names = dict[int, set[bytes]]
+"""Keys by their database."""
 
 
 class Request(NamedTuple):
@@ -42,7 +47,7 @@ class Request(NamedTuple):
         folder: an empty one for the files of the temporary server.
         server: the options of `temporary_server`.
         master: the fields of `Access`.
-        conflicts: the file for the old values of conflicts; empty for a preview.
+        conflicts: the file for the old values that may not come back whole; empty for a preview.
     """
 
     history: str
@@ -65,8 +70,11 @@ class Run:
         self._examples: dict[str, list[tuple[int, str]]] = {}
         self._created: Counter[int] = Counter()
         self._needed_bytes = 0
-        self._reported_s = time.monotonic()
-        self._copies = self._count_copies()
+        self._saved = SavedValues(Path(request.conflicts))
+        self._copies = master.info("stats")["sync_full"]
+        paths = Path(request.history), Path(request.manifest)
+        self._source = Source(*paths, request.chain, self._is_unbroken)
+        self._gaps: Gaps = {}
 
     def report(self) -> dict[str, Any]:
         return {
@@ -77,60 +85,94 @@ class Run:
         }
 
     def undo_all(self) -> None:
-        """Undo the latest deletion first: the data before it have the writes since the others."""
-        files, wanted = self._files(), self._request.ids
-        deletions = [(one.id, one.command) for one in history_files.read_chain(files).deletions]
-        if {*wanted} - dict(deletions).keys():
-            raise FileNotFoundError("the history no longer has these commands")
-        undone = {*wanted, *later_writes.begun(files)}
-        later: dict[str, later_writes.Place] = {}
-        for name, command in reversed(deletions):
-            if name in wanted:
-                with ExitStack() as stack:
-                    writes = LaterWrites(self._files, name, command, later, stack)
-                    self._undo(name, command, writes, stack)
-            if name in undone:
-                later[name] = command.file, command.end
+        """Undo the latest deletion first: the data before it have the writes since the others.
 
-    def _files(self) -> Files:
-        """Return the files of the chain. A full copy leaves a gap that only a guard notices."""
-        request = self._request
-        may_have_gap = request.is_on_replica and request.chain == history_files.PRESENT
-        if may_have_gap and self._count_copies() != self._copies:
-            raise OSError("a replica has copied the master meanwhile")
-        return history_files.files_of(Path(request.history), Path(request.manifest), request.chain)
+        The `INDEXES` wait for the other keys of all deletions, which may take a second load.
+        """
+        if not (files := self._source.files()):
+            raise FileNotFoundError(RELEASED)
+        content = history_files.read_chain(files)
+        self._gaps = content.gaps
+        found = portions(files, content.deletions, self._request.ids, later_writes.begun(files))
+        wanted = [
+            (deletion, found[:number])
+            for number, deletion in enumerate(found)
+            if deletion.is_wanted
+        ]
+        waiting: list[tuple[Portion, list[Portion], Names]] = []
+        for portion, later in wanted:
+            with ExitStack() as stack:
+                undo, old, removed = self._prepare(portion, later, stack)
+                indexes = self._handle_all(undo, old, removed, delays=True)
+                if portion is wanted[-1][0] and not waiting:
+                    self._handle_all(undo, old, indexes)
+                elif indexes:
+                    waiting.append((portion, later, indexes))
+        for portion, later, indexes in waiting:
+            with ExitStack() as stack:
+                undo, old, _ = self._prepare(portion, later, stack)
+                self._handle_all(undo, old, indexes)
 
-    def _count_copies(self) -> str:
-        return self._master.info("stats")["sync_full"]
+    def _is_unbroken(self) -> bool:
+        """Say that this node has had no full copy. That leaves a gap which only a guard notices."""
+        info = self._master.info("stats", "replication")
+        may_be_copy = self._request.is_on_replica and info["sync_full"] != self._copies
+        return info["role"] == "master" and not may_be_copy
 
-    def _undo(
-        self, name: str, command: history_files.Command, writes: LaterWrites, stack: ExitStack
-    ) -> None:
-        files = self._files()
-        databases = self._load(files, command, stack)
-        old = OldData(stack)
-        removed = _removed_keys(old, databases, files, command)
+    def _prepare(
+        self, portion: Portion, later: Sequence[Portion], stack: ExitStack
+    ) -> tuple[Undo, OldData, Names]:
+        """Load the keys that a portion has removed, and read the writes since then."""
+        files, first = self._source.files(), portion.commands[0]
+        if first.file not in files:
+            raise FileNotFoundError(RELEASED)
+        writes = LaterWrites(self._source.files, self._gaps, portion, later, stack)
+        old, databases = self._load(files, portion.commands, stack)
+        removed = old.names(databases if first.name == "FLUSHALL" else [first.database])
         changes = Changes(removed)
         writes.read(changes)
-        undo = Undo(name, old, writes, changes, self._master)
-        for database, names in sorted(removed.items()):
-            undo.select(database)
-            for batch in _batches(sorted(names)):
-                self._handle(undo, old, database, old.describe(batch))
+        undo = Undo(portion.name, old, writes, changes, master=self._master, saved=self._saved)
+        return undo, old, removed
 
-    def _load(self, files: Files, command: history_files.Command, stack: ExitStack) -> list[int]:
-        """Load the data before a command into a temporary server; return its databases."""
-        folder = Path(self._request.folder)
-        history_files.write_before(files, command, folder)
+    def _load(
+        self, files: Files, commands: Sequence[Command], stack: ExitStack
+    ) -> tuple[OldData, list[int]]:
+        """Load old keys into a temporary server; return it, and its databases.
+
+        It loads the data before a flush. Other deletions move their keys to a spare database there,
+        so each key has the writes up to its own command.
+        """
+        folder, last = Path(self._request.folder), commands[-1]
         paths = [str(folder / BASE), str(folder / COMMANDS)]
         words = [*self._request.server, f"--manifest={MANIFEST}", *paths]
-        loaded = temporary_server.load(temporary_server.parse_options(words), stack)
+        options = temporary_server.parse_options(words)
+        spare = temporary_server.count_databases(options)
+        moves = {
+            command: encode(("MOVE", key, spare) for key in history_files.keys_of(files, command))
+            for command in commands
+            if not command.is_flush
+        }
+        end = last._replace(start=last.end) if moves else last
+        history_files.write_before(files, end, folder, self._gaps, moves)
+        loaded = temporary_server.load(options, stack, f"databases {spare + 1}")
         if "counts" not in loaded:
             reason = loaded.get("error") or loaded["obstacle"]
             raise OSError(f"no temporary server loads the data before the deletion: {reason}")
-        return [*map(int, loaded["counts"])]
+        return OldData(stack, spare if moves else None), [*map(int, loaded["counts"])]
 
-    def _handle(self, undo: Undo, old: OldData, database: int, keys: list[OldKey]) -> None:
+    def _handle_all(self, undo: Undo, old: OldData, keys: Names, *, delays: bool = False) -> Names:
+        """Preview or copy keys; with `delays`, return the `INDEXES` among them in place of that."""
+        delayed = INDEXES if delays and self._request.conflicts else ()
+        indexes: Names = {}
+        for database, names in sorted(keys.items()):
+            undo.select(database)
+            for batch in map(old.describe, _batches(sorted(names))):
+                for key in (key for key in batch if key.kind in delayed):
+                    indexes.setdefault(database, set()).add(key.name)
+                self._handle(undo, database, [key for key in batch if key.kind not in delayed])
+        return indexes
+
+    def _handle(self, undo: Undo, database: int, keys: list[OldKey]) -> None:
         if not self._request.conflicts:
             for key in keys:
                 self._predict(database, key, undo.predict(key))
@@ -138,14 +180,10 @@ class Run:
             return
         for key, outcome in undo.copy(keys):
             self._count(database, key, outcome)
-            if outcome is Outcome.CONFLICT:
-                old.read_dumps([key])
-                self._save(database, key)
             key.release()
-        if time.monotonic() - self._reported_s > PROGRESS_S:
-            self._reported_s = time.monotonic()
-            sys.stdout.write(f"note {sum(self._counts.values()):,} keys are done\n")
-            sys.stdout.flush()
+        # This line also ends a run whose command is gone.
+        sys.stdout.write(f"done {sum(self._counts.values())}\n")
+        sys.stdout.flush()
 
     def _predict(self, database: int, key: OldKey, outcome: Outcome) -> None:
         self._count(database, key, outcome)
@@ -159,27 +197,6 @@ class Run:
         examples = self._examples.setdefault(outcome.value, [])
         if len(examples) < (LISTED_CONFLICTS if outcome is Outcome.CONFLICT else EXAMPLES):
             examples.append((database, key.name.decode(errors="backslashreplace")))
-
-    def _save(self, database: int, key: OldKey) -> None:
-        """Append the commands that create an old key in another server."""
-        path = Path(self._request.conflicts)
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb") as file:
-            if key.dump:
-                restore = "RESTORE", key.name, 0, key.dump, "REPLACE"
-                file.write(encode([("SELECT", database), restore]))
-
-
-def _removed_keys(
-    old: OldData, databases: list[int], files: Files, command: history_files.Command
-) -> dict[int, set[bytes]]:
-    """Return the keys that a command has removed from each database."""
-    names = old.names(databases if command.name == "FLUSHALL" else [command.database])
-    if command.name in history_files.DELETIONS:
-        with files[command.file].open("rb") as file:
-            file.seek(command.start)
-            names[command.database] &= {*next(read_commands(file))[1:]}
-    return names
 
 
 def _batches(names: list[bytes]) -> Iterator[list[bytes]]:
@@ -205,3 +222,5 @@ def main(**fields: Any) -> dict[str, Any]:
             return {**run.report(), "is_full": True}
         except OSError as error:
             return {**run.report(), "error": str(error)}
+        except Exception as error:  # the report says how far it has come
+            return {**run.report(), "error": f"{type(error).__name__}: {error}"}

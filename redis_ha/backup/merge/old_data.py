@@ -47,6 +47,9 @@ class OldKey:
         kind: its type; `none` if it has expired.
         expires_ms: the end of its life in milliseconds since the epoch, 0 for none.
         size: the bytes of memory that it takes.
+
+    Attributes:
+        is_saved: the private file has its value.
     """
 
     def __init__(
@@ -55,6 +58,7 @@ class OldKey:
         self._server = server
         self.name, self.kind, self.expires_ms, self.size = name, kind, expires_ms, size
         self.dump: bytes | None = None
+        self.is_saved = False
 
     @cached_property
     def items(self) -> list[Item]:
@@ -96,10 +100,14 @@ def numbered(values: Sequence[bytes]) -> list[Item]:
 
 
 class OldData:
-    """The temporary server in the current folder, which has loaded the data."""
+    """The temporary server in the current folder, which has loaded the data.
 
-    def __init__(self, stack: ExitStack) -> None:
-        self._server = stack.enter_context(closing(_connect()))
+    Args:
+        spare: the database that has the keys of a deletion, in place of their own.
+    """
+
+    def __init__(self, stack: ExitStack, spare: int | None = None) -> None:
+        self._server, self._spare = stack.enter_context(closing(_connect())), spare
 
     def names(self, databases: Collection[int]) -> dict[int, set[bytes]]:
         """Return the keys of some databases, also those that have expired.
@@ -109,12 +117,15 @@ class OldData:
         with closing(_connect()) as events:
             events.call("PSUBSCRIBE", "__keyevent@*__:expired")
             self._server.pipeline([*map(str.split, temporary_server.PROMOTION)])
-            names = {database: {*self._scan(database)} for database in databases}
+            names = {self._place(database): {*self._scan(database)} for database in databases}
             self._server.call("PUBLISH", "__keyevent@-1__:expired", "")
             while (event := events.receive())[2] != b"__keyevent@-1__:expired":
                 database = int(event[2].partition(b"@")[2].partition(b"_")[0])
                 names.get(database, set()).add(event[3])
-        return names
+        return {database: names[self._place(database)] for database in databases}
+
+    def _place(self, database: int) -> int:
+        return database if self._spare is None else self._spare
 
     def _scan(self, database: int) -> Iterator[bytes]:
         self.select(database)
@@ -124,7 +135,7 @@ class OldData:
             yield from names
 
     def select(self, database: int) -> None:
-        self._server.call("SELECT", database)
+        self._server.call("SELECT", self._place(database))
 
     def describe(self, names: Sequence[bytes]) -> list[OldKey]:
         """Return some keys of the selected database."""

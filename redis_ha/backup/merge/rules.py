@@ -51,9 +51,11 @@ def outcome(key: OldKey, change: Change | None, position: bytes | None, master: 
 
 
 def _agree(key: OldKey, change: Change, master: Client) -> bool:
-    """Say whether all counters were counters before, and no field of a hash has two values."""
+    """Say whether all counters were counters, no field has two values, and a stream is empty."""
     if key.kind == b"string":
         return bool(key.items and INTEGER.fullmatch(key.items[0].value))
+    if key.kind == b"stream":
+        return _is_empty_stream(key, master)
     if key.kind != b"hash":
         return True
     items = [item for item in key.items if item.name not in change.removed]
@@ -66,6 +68,13 @@ def _agree(key: OldKey, change: Change, master: Client) -> bool:
     except Refused:  # it has just got another type
         return False
     return present == [item.value for item in assigned]
+
+
+def _is_empty_stream(key: OldKey, master: Client) -> bool:
+    try:
+        return not master.call("XLEN", key.name)
+    except Refused:  # it has just got another type
+        return False
 
 
 def _read_members(master: Client, command: str, key: OldKey, items: Sequence[Item]) -> list[bytes]:

@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 from pydantic import TypeAdapter
 
-from redis_ha.backup import history, history_files, rewind
+from redis_ha.backup import held_files, history, history_files, rewind
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
-from redis_ha.guard.history import FOLDER, History
+from redis_ha.guard.history import FOLDER, HELD, History
 from redis_ha.guard.mark import Mark
 
 
@@ -52,10 +52,10 @@ class Data:
             file.writelines(commands)
 
     def look(self, *, is_linked=True, is_rewriting=False):
-        info = {"aof_enabled": "1"}
-        own = SimpleNamespace(info=info, settings=self.settings, is_rewriting=is_rewriting)
+        info = {"aof_enabled": "1", "aof_rewrite_scheduled": "0"}
+        info["aof_rewrite_in_progress"] = str(int(is_rewriting))
         server = SimpleNamespace(run_id="a", is_master=False, is_linked=is_linked, is_loading=False)
-        self.kept.follow(own, server)
+        self.kept.follow(server, info, self.settings)
 
     @property
     def paths(self):
@@ -159,6 +159,108 @@ def test_deletions_of_a_drill_are_not_listed(data):
     own = [f"redis-ha:drill:{number}" for number in range(100)]
     data.write(command("UNLINK", *own), command("UNLINK", *own, "cart"), mark(110))
     assert [deletion["keys"] for deletion in data.chains[0]["deletions"]] == [101]
+
+
+def pages(prefix, count, size=50):
+    return [
+        command("UNLINK", *(f"{prefix}{page * size + key}" for key in range(size)))
+        for page in range(count)
+    ]
+
+
+FIRST, SECOND = pages("cart:", 2)
+
+
+@pytest.mark.parametrize(
+    ("commands", "listed"),
+    [
+        (pages("cart:", 21), [(1050, "cart:")]),
+        (pages("cart", 21), [(1050, "cart")]),
+        (pages("cart:", 49, 2), []),
+        (pages("cart:", 200, 1), []),
+        (pages("", 1, 90) * 2, []),
+        ([*pages("product:", 1), *pages("profile:", 1)], []),
+        ([FIRST, mark(110), command("DEL", "cart:x"), *pages("a:", 1), SECOND], [(100, "cart:")]),
+        ([FIRST, mark(100), SECOND], []),
+        ([FIRST, command("SELECT", 1), SECOND], []),
+        ([FIRST, command("FLUSHDB"), SECOND], [(None, "")]),
+    ],
+    ids=[
+        *("pages", "no separator", "few", "expiry", "no prefix", "other prefix"),
+        *("others between", "pause", "other database", "flush between"),
+    ],
+)
+def test_deletion_by_a_pattern_is_one_deletion(data, commands, listed):
+    data.write(*commands, mark(111))
+    assert [(one["keys"], one["prefix"]) for one in data.chains[0]["deletions"]] == listed
+
+
+def test_large_commands_have_the_ids_of_release_0_4(data):
+    data.write(*pages("a:", 2, 100), command("DEL", "a:x", "a:y"), command("FLUSHDB"), mark(110))
+    (chain,) = TypeAdapter(list[history.Chain]).validate_python(data.chains)
+    run, flush = chain.deletions
+    assert [one.id for one in (*run.parts, flush)] == ["d4075f590d", "25cbc85d2b", "ef8737ad80"]
+
+
+def test_node_with_only_the_end_of_a_run_lists_no_second_deletion(data):
+    first, *others = pages("cart:", 3)
+    data.write(first, mark(110))
+    data.rewrite()
+    data.look()
+    data.write(*others, mark(111))
+    whole = data.chains
+    shutil.rmtree(data.folder / FOLDER)
+    chains = TypeAdapter(list[history.Chain]).validate_python([*whole, *data.chains])
+    assert [chain.deletions[0].keys for chain in chains] == [150, 100]
+    assert [deletion.keys for deletion in history.deletions(chains)] == [150]
+
+
+@pytest.fixture(params=[0, 1], ids=["history off", "history on"])
+def held(data, request):
+    """Return data whose files an undo holds, after two rewrites and a clean-up."""
+    data.kept = History(request.param)
+    data.kept.prune(data.settings)
+    data.write(command("FLUSHDB"), mark(110))
+    os.utime(data.manifest.with_name("i1"), (0, 0))
+    held_files.main(*data.paths, begins=["abc"])
+    for _ in range(2):
+        data.look()
+        data.rewrite()
+    data.look()
+    assert not data.kept.prune(data.settings)
+    return data
+
+
+def can_undo(data):
+    return any(chain["is_current"] and chain["deletions"] for chain in data.chains)
+
+
+def test_held_files_stay_until_the_last_undo_is_finished(held):
+    assert held_files.main(*held.paths, begins=["def"]) == ["abc"]
+    held_files.main(*held.paths, ends=["def"])
+    assert can_undo(held)
+    held_files.main(*held.paths, ends=["abc"])
+    assert (can_undo(held), (held.folder / HELD).exists()) == (False, False)
+
+
+def test_nearly_full_disk_releases_held_files(held, monkeypatch):
+    monkeypatch.setattr(disk, "free_percent", lambda _: 4)
+    assert held.kept.prune(held.settings)
+    assert not (held.folder / HELD).exists()
+
+
+def test_full_disk_leaves_held_files_that_take_no_room(data, monkeypatch):
+    held_files.main(*data.paths, begins=["abc"])
+    monkeypatch.setattr(disk, "free_percent", lambda _: 0)
+    assert not data.kept.prune(data.settings)
+
+
+def test_full_copy_ends_a_held_chain_for_good(held):
+    held.look(is_linked=False)
+    held.rewrite()
+    for _ in range(3):
+        held.look()
+    assert not can_undo(held)
 
 
 def test_present_files_serve_without_a_history(data):

@@ -18,6 +18,8 @@ from redis_ha.providers import local
 from tests.unit import builders
 
 EMPTY = b"REDIS0009\xff" + bytes(8)
+OLD = b"REDIS0003\xfe\0\0\1a\1b\xff"
+"""A snapshot with one key. Its format has no checksum."""
 
 
 def commands(*lines):
@@ -51,13 +53,13 @@ def upload(tmp_path):
     [
         (b"", "is no snapshot"),
         (b"# a text", "is no snapshot"),
-        (EMPTY[:-3], "is not complete"),
         (gzip.compress(bytes(1 << 22)), "is no snapshot"),
         (gzip.compress(EMPTY)[:-5], "cannot be unpacked"),
         (b"BZh and a text", "cannot be unpacked"),
         (EMPTY + EMPTY, "has several snapshots"),
+        (b"REDIS0004\xff" + OLD, "has several snapshots"),
     ],
-    ids=["empty", "text", "cut", "packed zeros", "cut gzip", "no bzip2", "joined"],
+    ids=["empty", "text", "packed zeros", "cut gzip", "no bzip2", "joined", "joined old"],
 )
 def test_wrong_file_is_an_error_of_the_user(tmp_path, content, reason):
     (path := tmp_path / "dump.rdb").write_bytes(content)
@@ -84,6 +86,31 @@ def test_packed_file_is_unpacked_for_a_time(tmp_path, packer, content):
 def test_keys_are_counted_in_all_databases(upload, write_snapshot):
     assert "has loaded 3 keys" in upload(write_snapshot("MSET a 1 b 2", "SELECT 15", "SET c 3"))
     assert "has loaded 1 keys" in upload(commands("SET a 1", "SET b 2", "DEL a"))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        OLD,
+        OLD + b"\n",
+        OLD.replace(b"0003", b"0009") + bytes(8) + b"f" * 40,
+        EMPTY + commands("SET a b"),
+    ],
+    ids=["no checksum", "newline", "mark of a transfer", "Redis 6"],
+)
+def test_files_that_redis_loads_are_accepted(upload, content):
+    assert "has loaded 1 keys" in upload(content)
+
+
+def test_snapshot_of_the_trial_replaces_the_files(upload, tmp_path):
+    node = builders.folders(tmp_path).nodes["redis1"]
+    (folder := tmp_path / "upload").mkdir()
+    (path := folder / "a.aof").write_bytes(
+        commands("SET a 1", "MULTI", "FLUSHALL", "SET b 1", "EXEC")
+    )
+    assert trial.load_on(node, [str(path)], 16, "file a.aof seq 1 type b\n", saves=True).is_saved
+    assert [file.name for file in folder.iterdir()] == [trial.SNAPSHOT]
+    assert "has loaded 1 keys" in upload((folder / trial.SNAPSHOT).read_bytes())
 
 
 def test_expired_keys_are_named_and_take_no_room(upload):
@@ -123,6 +150,7 @@ def test_server_touches_nothing_that_the_configuration_names(upload, write_snaps
     [
         (lambda write: write("SELECT 20", "SET a 1"), "more than 16 databases.*`redis.databases`"),
         (lambda write: write("SET a before").replace(b"before", b"BEFORE"), "Wrong RDB checksum"),
+        (lambda write: write("SET a before")[:-3], "cannot load the data.*(Short read|EOF)"),
         (lambda _: b"REDIS0079\xff" + bytes(8), "format version 79.*rdb-version-check"),
         (lambda _: b"REDIS0009\x07\x01a\x81" + bytes(8) + b"\0\xff" + bytes(8), "loadmodule"),
         (lambda _: commands("SET a 1", "SELECT 20", "FLUSHDB"), "more databases than"),
@@ -130,7 +158,7 @@ def test_server_touches_nothing_that_the_configuration_names(upload, write_snaps
         (lambda _: commands("SET a b", "SET a b")[:-4], "not complete after 27 of 50 bytes"),
         (lambda write: write("SET a 1", "SETRANGE large 30000000 x"), "`maxmemory` is 20.0 MiB"),
     ],
-    ids=["database", "checksum", "format", "module", "flush", "command", "cut", "memory"],
+    ids=["database", "checksum", "short", "format", "module", "flush", "command", "cut", "memory"],
 )
 def test_data_that_the_node_cannot_take_are_refused(upload, write_snapshot, content, reason):
     with pytest.raises(RedisHaError, match=reason) as error:
@@ -145,7 +173,7 @@ def test_included_settings_and_the_inventory_both_count(upload, write_snapshot, 
 
 
 def test_checker_judges_where_no_server_can_start(upload, write_snapshot, monkeypatch):
-    monkeypatch.setattr(trial, "load_on", lambda *_: trial.Trial(obstacle="no Python"))
+    monkeypatch.setattr(trial, "load_on", lambda *_, **__: trial.Trial(obstacle="no Python"))
     content = write_snapshot("SET a before")
     assert upload(content).endswith("checked, but not loaded: no Python")
     with pytest.raises(RedisHaError, match="cannot load the data"):

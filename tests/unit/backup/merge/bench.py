@@ -1,5 +1,6 @@
 """One real server with append-only files, on which the undo runs in this process."""
 
+import shutil
 import time
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -9,9 +10,10 @@ from pathlib import Path
 import redis
 
 from redis_ha import proc
-from redis_ha.backup import history_files
+from redis_ha.backup import held_files, history_files
 from redis_ha.backup.merge import main
 from redis_ha.backup.merge.protocol import read_commands
+from redis_ha.guard.history import HELD
 from redis_ha.guard.mark import Mark
 from redis_ha.providers import local
 from redis_ha.wait import wait_until
@@ -72,6 +74,8 @@ class Bench:
 
     def reset(self) -> None:
         """Begin with no keys, and with files that have no commands."""
+        shutil.rmtree(self.folder / HELD, ignore_errors=True)
+        self.saved_file.unlink(missing_ok=True)
         self.run("FLUSHALL", "SELECT 0", "CONFIG SET maxmemory 0")
         self.rewrite()
 
@@ -89,35 +93,45 @@ class Bench:
         manifest = self.folder / "appendonlydir" / "appendonly.aof.manifest"
         return {"history": str(self.folder / "none"), "manifest": str(manifest)}
 
-    def deletions(self) -> list[str]:
-        """Write a mark as a guard does; return the ids of all deletions."""
+    def mark(self) -> None:
+        """Write a mark as a guard does, a second after the last one."""
         self(*Mark("abc", 1, 1, next(MARKS) * 1000, "def").command)
-        (chain,) = history_files.main(**self.paths, now_s=time.time())
-        return [deletion["id"] for deletion in chain["deletions"]]
+
+    def chain(self) -> dict:
+        chains = history_files.main(**self.paths, now_s=time.time())
+        return max(chains, key=lambda chain: chain["is_current"])
+
+    def deletions(self) -> list[str]:
+        """Write a mark, and return the ids of all deletions."""
+        self.mark()
+        return [deletion["id"] for deletion in self.chain()["deletions"]]
 
     def undo(self, ids=None, *, is_preview=False) -> dict:
         """Return the report of an undo, by default of the first deletion."""
-        conflicts = self.folder / "conflicts" / "old.aof"
-        conflicts.unlink(missing_ok=True)
         (work := self.folder / "work").mkdir(exist_ok=True)
+        ids = ids or self.deletions()[:1]
+        held_files.main(**self.paths, begins=ids)
         return main.main(
             **self.paths,
-            chain=history_files.PRESENT,
-            ids=ids or self.deletions()[:1],
+            chain=self.chain()["name"],
+            ids=ids,
             folder=str(work),
             server=[f"--server={local.locate_server()}", "--databases=16"],
             master={"address": "127.0.0.1", "port": self.port, "logins": [["wrong"], [PASSWORD]]},
-            conflicts="" if is_preview else str(conflicts),
+            conflicts="" if is_preview else str(self.saved_file),
         )
 
-    def conflicts(self) -> set[str]:
-        """Return the keys whose old values the last undo has saved."""
-        with (
-            suppress(FileNotFoundError),
-            (self.folder / "conflicts" / "old.aof").open("rb") as file,
-        ):
-            return {words[1].decode() for words in read_commands(file) if words[0] == b"RESTORE"}
-        return set()
+    @property
+    def saved_file(self) -> Path:
+        return self.folder / "conflicts" / "old.aof"
+
+    def saved(self) -> dict[str, Value]:
+        """Return the old values that the undos have saved. This replaces the data."""
+        self("FLUSHALL")
+        with suppress(FileNotFoundError), self.saved_file.open("rb") as file:
+            for words in read_commands(file):
+                self(*words)
+        return {key: self.value(key) for key in self("KEYS", "*")}
 
 
 @contextmanager

@@ -10,6 +10,7 @@ from random import Random
 
 import redis
 
+from redis_ha.backup import deletions
 from redis_ha.backup.merge import copying, master, rules
 from redis_ha.wait import now_s, pause_until
 from tests.unit.backup.merge.bench import Bench, Value
@@ -60,7 +61,7 @@ COMMANDS = {
         "LPOP K | RPOP K 2 | BLPOP K 1 | LMPOP 1 K RIGHT | LTRIM K 0 0 | LREM K 0 V": "add",
         "LSET K 0 V": "other",
     },
-    "stream": {"XADD K * M V | XGROUP CREATE K M $ MKSTREAM": "other"},
+    "stream": {"XADD K * M V": "other", "XGROUP CREATE K M $ MKSTREAM": "add"},
     "any": {
         "SET K V | SET K I NX | SET K V NX KEEPTTL | SET K V NX PXAT T | SETEX K 9999 V": "replace",
         "SETNX K V | GETSET K I | GETDEL K | DEL K | PEXPIREAT K 1 | SET K V KEEPTTL": "replace",
@@ -91,7 +92,7 @@ class Sequence:
 
     def __init__(self, bench: Bench, seed: int) -> None:
         self.bench, self.seed, self.chance = bench, seed, Random(seed)
-        self.keys = [f"{seed}:{name}" for name in KEYS]
+        self.keys = [f"key:{seed}:{name}" for name in KEYS]
         self.kind = self.chance.choice([*CREATIONS])
         self.old: dict[str, Value] = {}
         self.pasts = {key: Past() for key in self.keys}
@@ -181,6 +182,11 @@ class Sequence:
             target = self.pasts[named[-1]]
             target.pushed = target.pushed or meaning.split()[1]
 
+    def saved(self, key: str) -> Value:
+        """Return what the private file must have for a key."""
+        past = self.pasts[key]
+        return self.old[key] if past.is_replaced or past.kinds else Value()
+
     def expected(self, key: str) -> tuple[Value, bool]:
         """Return the value after the undo, and whether it is a conflict."""
         old, past, now = self.old[key], self.pasts[key], self.bench.value(key)
@@ -191,7 +197,7 @@ class Sequence:
         content = merged(old, now, past) if past.kinds == {old.kind} else None
         if content is None:
             return now, True
-        if not content:
+        if not content and old.kind != "stream":
             return Value(), False
         return Value(old.kind, content, (old if now.kind == "none" else now).expires_ms), False
 
@@ -204,7 +210,7 @@ def merged(old: Value, now: Value, past: Past):
     """Return the content of a key that was only added to or taken from, None for a conflict."""
     if old.kind == "string":
         return str(int(old.content) + int(now.content)) if is_integer(old.content) else None
-    if old.kind == "list":
+    if old.kind in ("list", "stream"):  # such a stream has no new entries
         items = now.content or []
         return old.content + items if past.pushed == "right" else items + old.content
     kept = {name: value for name, value in old.members.items() if name not in past.removed}
@@ -221,10 +227,22 @@ def merged(old: Value, now: Value, past: Past):
 
 def delete(bench: Bench, chance: Random, keys: list[str]) -> None:
     """Delete all keys in one of the ways that `history` lists."""
-    padding = [f"missing:{number}" for number in range(99)]
+    pause(bench)
+    padding = [f"key:missing:{number}" for number in range(99)]
     script = "redis.call('SET', 'a', 1) redis.call('FLUSHDB') redis.call('SET', 'b', 1)"
     forms = [("FLUSHDB",), ("FLUSHALL", "ASYNC"), ("UNLINK", *keys, *padding), ("EVAL", script, 0)]
-    bench(*chance.choice(forms))
+    names = [*keys, *padding, *chance.sample(keys, 2)]  # SCAN may return a key twice
+    chance.shuffle(names)  # Redis records no command that finds nothing
+    run = [("DEL", f"key:{at}", *names[at : at + 30]) for at in range(0, len(names), 30)]
+    for command in chance.choice([run, *([form] for form in forms)]):
+        bench(*command)
+    pause(bench)
+
+
+def pause(bench: Bench) -> None:
+    """Let so much time pass by the marks that no run of deletions continues."""
+    for _ in range(deletions.RUN_PAUSE_S + 1):
+        bench.mark()
 
 
 def interrupt(patch, commits: int) -> None:
@@ -268,9 +286,15 @@ def differences(bench: Bench, seeds: range, monkeypatch) -> list[str]:
         interrupt(patch, chance.randrange(20))
         reports = [bench.undo() for _ in range(3)]
     assert {report.get("error") for report in reports} <= {"broken", None}, reports
-    conflicts = bench.conflicts()
-    return [
-        f"{key}: expected {value}, conflict: {is_conflict}; found {bench.value(key)}; {one.sent}"
-        for key, (one, value, is_conflict) in expected.items()
-        if (bench.value(key), key in conflicts) != (value, is_conflict)
+    found, saved = {key: bench.value(key) for key in keys}, bench.saved()
+    wrong = [
+        f"{key}: expected {value}, and {one.saved(key)} in the file; found {found[key]}, and "
+        f"{saved.get(key)}; {one.sent}"
+        for key, (one, value, _) in expected.items()
+        if (found[key], saved.get(key, Value())) != (value, one.saved(key))
     ]
+    conflicts = sum(is_conflict for *_, is_conflict in expected.values())
+    counts = reports[-1]["counts"]
+    return (
+        wrong if counts["conflict"] == conflicts else [*wrong, f"{conflicts} conflicts: {counts}"]
+    )

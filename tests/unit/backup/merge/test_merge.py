@@ -2,10 +2,12 @@
 
 import re
 import time
+from itertools import accumulate
 
 import pytest
 
 from redis_ha.backup.merge import changes, copying, later_writes, master, rules
+from tests.unit.backup.half_transactions import FILLER, replace_filler
 from tests.unit.backup.merge import sequences
 from tests.unit.backup.merge.bench import running
 
@@ -182,9 +184,123 @@ def test_old_value_of_a_conflict_is_in_a_private_file(bench):
     bench.run("SET full 9223372036854775807", "HSET \udcff a old", "FLUSHDB")
     bench.run("INCR full", "HSET \udcff a new")
     assert bench.undo()["examples"] == {"conflict": [(0, "\\xff"), (0, "full")]}
-    file = bench.folder / "conflicts" / "old.aof"
-    assert file.stat().st_mode & 0o777 == 0o600
-    with file.open("rb") as content:
-        for words in later_writes.read_commands(content):
-            bench(*words)
-    assert bench("HGET", "\udcff", "a") == "old"
+    assert bench.saved_file.stat().st_mode & 0o777 == 0o600
+    assert bench.saved()["\udcff"].content == {"a": "old"}
+
+
+def test_every_old_value_that_stays_out_is_saved_with_its_time_to_live(bench):
+    bench.run("ZADD score 9000 a", "MSET replaced old deleted old back old", "SET ended old PX 1")
+    for key in ("score", "replaced"):
+        bench("PEXPIREAT", key, sequences.FAR_MS)
+    old = {key: bench.value(key) for key in ("score", "replaced", "deleted")}
+    bench.run("FLUSHDB", "ZADD score GT 10 a", "MSET replaced 1 deleted 1 ended 1", "DEL deleted")
+    time.sleep(0.01)
+    bench.undo()
+    assert bench.saved() == old
+
+
+def test_each_deletion_has_its_own_saved_value_of_a_key(bench):
+    bench.run("SET a first", "FLUSHDB", "SET a second", "FLUSHDB", "SET a third")
+    ids = bench.deletions()
+    bench.undo(ids)
+    saved = {key: value.content for key, value in bench.saved().items()}
+    assert saved == {"a": "second", f"a:redis-ha:{ids[0]}": "first"}
+
+
+def test_empty_new_stream_gets_its_entries_and_its_groups_go_on(bench):
+    bench.run(*(f"XADD jobs {number} a b" for number in range(1, 1001)), "XADD used 1 a b")
+    bench.run("XGROUP CREATE jobs old 0", "XREADGROUP GROUP old one COUNT 10 STREAMS jobs >")
+    bench.run("FLUSHDB", "XGROUP CREATE jobs old 0 MKSTREAM", "XGROUP CREATE jobs new 0")
+    bench.run("XREADGROUP GROUP old two STREAMS jobs >", "XGROUP CREATE used old $ MKSTREAM")
+    bench.run("XADD used 2 a b")
+    assert bench.undo()["counts"] == {"merged": 1, "conflict": 1}
+    for group, count in (("old", 990), ("new", 1000)):
+        assert (
+            len(bench("XREADGROUP", "GROUP", group, "two", "STREAMS", "jobs", ">")[0][1]) == count
+        )
+
+
+def test_bodies_of_all_deletions_return_before_the_keys_that_name_them(bench):
+    bench.run("HSET z:body a b", "SET z:text a", "RPUSH a:early job", "FLUSHDB")
+    bench.run("SELECT 1", "RPUSH a:list job", "SADD a:set job", "ZADD a:zset 1 job")
+    bench.run("XADD a:stream * job 1", "SELECT 2", "SET z:other a", "FLUSHALL")
+    bench.undo(bench.deletions())
+    (path,) = bench.folder.glob("appendonlydir/*.incr.aof")
+    with path.open("rb") as file:
+        commands = later_writes.read_commands(file)
+        assert [words[2][:1] for words in commands if words[0] == b"RENAMENX"] == [
+            *[b"z"] * 3,
+            *[b"a"] * 5,
+        ]
+
+
+def test_rewrites_by_the_undo_remove_none_of_its_files(bench, monkeypatch):
+    for name in "abcde":
+        bench("MSET", *(word for number in range(99) for word in (f"{name}:{number}", 1)))
+    for name in "abcde":
+        bench("DEL", *(f"{name}:{number}" for number in range(99)))
+    ids, commit = bench.deletions(), master.Master.commit
+
+    def with_rewrite(self, commands):
+        bench.rewrite()
+        return commit(self, commands)
+
+    monkeypatch.setattr(master.Master, "commit", with_rewrite)
+    assert (len(ids), bench.undo(ids)["counts"], bench("DBSIZE")) == (5, {"back": 495}, 495)
+
+
+def delete_pages(bench, *sizes):
+    """Delete lists in some commands; return the deletion."""
+    names = [f"cart:{number}" for number in range(sum(sizes))]
+    bench.run(*(f"RPUSH {name} old" for name in names))
+    for end, size in zip(accumulate(sizes), sizes, strict=True):
+        bench("UNLINK", *names[end - size : end])
+        bench.mark()
+    (deletion,) = bench.chain()["deletions"]
+    return deletion
+
+
+def test_run_gives_each_key_the_value_before_its_own_command(bench):
+    pages = [[f"n:{number}" for number in range(start, start + 50)] for start in (0, 50)]
+    bench.run(*(f"SET n:{number} 100" for number in range(100)), "SET n:single 1")
+    bench("DEL", *pages[0])
+    bench.run("INCR n:0", "INCR n:50", "INCR n:1", "DEL n:single")
+    bench("DEL", *pages[1])
+    bench.run("INCR n:50", "DEL n:1 n:2", "INCR n:1")
+    bench.undo()
+    assert bench("MGET", "n:0", "n:50", "n:1", "n:2", "n:single") == [
+        *("101", "102", "102", "100"),
+        None,
+    ]
+
+
+@pytest.mark.parametrize("is_part_first", [True, False])
+def test_large_command_of_a_run_keeps_its_id_and_nothing_returns_twice(bench, is_part_first):
+    run = delete_pages(bench, 100, 100, 90)
+    assert (run["keys"], run["prefix"], len(run["parts"])) == (290, "cart:", 2)
+    bench.run("RPUSH cart:0 new", "RPUSH cart:289 new")
+    ids = [run["parts"][0]["id"], run["id"]]
+    bench.undo([ids[not is_part_first]])
+    assert bench("DBSIZE") == (101 if is_part_first else 290)
+    bench.undo([ids[is_part_first]])
+    assert bench("DBSIZE") == 290
+    assert bench.value("cart:0").content == bench.value("cart:289").content == ["old", "new"]
+
+
+def test_failure_reports_the_keys_that_are_done(bench, meanwhile):
+    delete_pages(bench, 600)
+    meanwhile("NO SUCH COMMAND", skip=1)
+    report = bench.undo()
+    assert (report["counts"], "unknown command" in report["error"]) == ({"back": 500}, True)
+
+
+@pytest.mark.parametrize("is_before", [True, False], ids=["before", "after"])
+def test_half_a_transaction_is_neither_restored_nor_a_later_write(bench, is_before):
+    bench.run("MSET a 1 b whole", *[] if is_before else ["FLUSHDB"])
+    bench(*FILLER)
+    replace_filler(bench.folder, ("INCRBY", "a", 100), ("SET", "b", "half"), ("FLUSHALL",))
+    bench.run("INCR a", *["FLUSHDB"] if is_before else [])
+    bench("EVAL", "redis.call('SET', 'c', 1) redis.call('SET', 'd', 1)", 0)
+    assert len(bench.deletions()) == 1
+    bench.undo()
+    assert bench("MGET", "a", "b") == ["2", "whole"]

@@ -1,0 +1,1 @@
+../../redis_ha/backup/transactions.py
