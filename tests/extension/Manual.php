@@ -11,7 +11,10 @@ final class Manual
     public static function rights(): array
     {
         $text = (string) file_get_contents(dirname(__DIR__, 2) . '/php/typo3/Documentation/Index.rst');
-        preg_match('/needs the rights ``(.+?)``/', $text, $found);
+        $unwrapped = (string) preg_replace('/\s+/', ' ', $text);
+        if (!preg_match('/needs the rights ``(.+?)``/', $unwrapped, $found)) {
+            throw new \RuntimeException('Index.rst does not say which rights the user needs');
+        }
 
         return explode(' ', $found[1]);
     }

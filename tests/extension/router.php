@@ -9,4 +9,5 @@ if (is_file($_SERVER['DOCUMENT_ROOT'] . parse_url($_SERVER['REQUEST_URI'], PHP_U
 $isBackend = str_starts_with($_SERVER['REQUEST_URI'], '/typo3/') && is_file($_SERVER['DOCUMENT_ROOT'] . '/typo3/index.php');
 $_SERVER['SCRIPT_NAME'] = $_SERVER['PHP_SELF'] = $isBackend ? '/typo3/index.php' : '/index.php';
 $_SERVER['SCRIPT_FILENAME'] = $_SERVER['DOCUMENT_ROOT'] . $_SERVER['SCRIPT_NAME'];
+chdir(dirname($_SERVER['SCRIPT_FILENAME']));
 require $_SERVER['SCRIPT_FILENAME'];

@@ -20,7 +20,7 @@ from redis_ha.wait import wait_until
 from tests.extension.redis_set import RedisSet
 from tests.extension.web_site import STORIES, Pool, pool
 from tests.php.servers import ADDRESS, Server
-from tests.suites.typo3_user import visitor_of
+from tests.suites.support.typo3_user import visitor_of
 
 pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 

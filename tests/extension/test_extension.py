@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from redis_ha import __version__, tool
+from redis_ha.optional.typo3 import extension
 from redis_ha.providers import local
-from redis_ha.typo3 import extension
 
 HERE = Path(__file__).parent
 LOAD = r"""

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 import redis
 
+from redis_ha.optional.typo3 import extension
 from redis_ha.templates import PROJECT
-from redis_ha.typo3 import extension
 from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
 from tests.extension.web_site import Pool, made, pool
@@ -182,6 +182,23 @@ def test_many_old_sessions_are_removed_in_little_memory(site: Path, start: Start
 
         assert client.dbsize() == 1
         assert member.session()[0] == "visitor"
+
+
+def test_the_sessions_of_one_user_end_among_many(site: Path, start: Start) -> None:
+    server = start()
+    with pool(site, on(server)) as web, database(server, 2) as client:
+        member = web.member()
+        (key,) = client.keys()
+        own = json.loads(client.get(key))
+        other = own | {"ses_userid": own["ses_userid"] + 1, "ses_data": "x" * 1000}
+        for first in range(0, 100_000, 10_000):
+            names = (f"other{number}" for number in range(first, first + 10_000))
+            client.mset({key + name: json.dumps(other | {"ses_id": name}) for name in names})
+
+        web.act("endSessions", own["ses_userid"], timeout_s=300)
+
+        assert client.dbsize() == 100_000
+        assert member.session()[0] != "visitor"
 
 
 def test_a_command_frees_a_full_redis_of_sessions_that_have_ended(site: Path, start: Start) -> None:

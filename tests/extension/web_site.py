@@ -17,12 +17,12 @@ from typing import Any
 from urllib.parse import urlencode
 
 from redis_ha import tool
-from redis_ha.provision import typo3
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.templates import PROJECT
-from redis_ha.typo3 import extension
 from redis_ha.wait import wait_until
 from tests.php.servers import ADDRESS, fpm, free_port
-from tests.suites.typo3_user import Typo3User
+from tests.suites.support.typo3_user import Typo3User
 
 WEB = Path(__file__).with_name("web")
 PASSWORD = "a-Passw0rd!"
@@ -40,6 +40,7 @@ pm.max_children = 5
 env[POOL] = {folder.name}
 php_admin_value[error_log] = {folder}/php.log
 php_admin_value[memory_limit] = 128M
+php_admin_value[sys_temp_dir] = {folder}
 """
 NGINX = """
 daemon off;
@@ -153,11 +154,19 @@ def made(page: str) -> str:
 
 
 @contextmanager
-def pool(site: Path, *calls: Call, variables: Mapping[str, Any] | None = None) -> Iterator[Pool]:
+def pool(
+    site: Path,
+    *calls: Call,
+    variables: Mapping[str, Any] | None = None,
+    printed: str = "",
+    php: Sequence[str] = (),
+) -> Iterator[Pool]:
     """Serve a site.
 
     Args:
         variables: changes to TYPO3_CONF_VARS after the calls.
+        printed: the output of `typo3.settings`.
+        php: options of php-fpm.
     """
     served = Pool(site / f"pool-{token_hex(2)}", f"{ADDRESS}:{free_port()}")
     folder = served.folder
@@ -166,8 +175,10 @@ def pool(site: Path, *calls: Call, variables: Mapping[str, Any] | None = None) -
     (folder / "settings.json").write_text(json.dumps(settings))
     (folder / "php-fpm.conf").write_text(POOL.format(folder=folder, user=getpass.getuser()))
     (folder / "nginx.conf").write_text(NGINX.format(folder=folder, address=served.address))
+    (folder / "redis.php").write_text(printed)
+    options = ("--nodaemonize", "--allow-to-run-as-root", *php)
     with (
-        running(fpm(), "--nodaemonize", "--allow-to-run-as-root", "-y", folder / "php-fpm.conf"),
+        running(fpm(), *options, "-y", folder / "php-fpm.conf"),
         running(tool.locate("nginx"), "-p", folder, "-e", "nginx.log", "-c", "nginx.conf"),
     ):
         files = (folder / "php.sock", folder / "nginx.pid")
@@ -199,16 +210,16 @@ def mariadb(folder: Path) -> Iterator[int]:
 
 def install(site: Path, version: str) -> None:
     packages = extension.build(site / "packages").parent
-    names = (typo3.CORE_PACKAGE, *typo3.REQUIRED_PACKAGES)
-    own = dict.fromkeys((extension.PACKAGE, typo3.SITE_PACKAGE), "*")
+    names = (typo3_provision.CORE_PACKAGE, *typo3_provision.REQUIRED_PACKAGES)
+    own = dict.fromkeys((extension.PACKAGE, typo3_provision.SITE_PACKAGE), "*")
     required = dict.fromkeys(names, f"{version}.*") | own
-    project = json.loads(typo3.project_files(required, typo3.repositories()))
+    project = json.loads(typo3_provision.project_files(required, typo3_provision.repositories()))
     project["repositories"][:0] = [
         {"type": "artifact", "url": str(packages)},
         {"type": "path", "url": str(PROJECT / "php" / "site"), "options": {"symlink": False}},
     ]
     (site / "composer.json").write_text(json.dumps(project))
-    typo3.run_composer(site, "install", "--no-progress", "--no-dev")
+    typo3_provision.run_composer(site, "install", "--no-progress", "--no-dev")
 
 
 @contextmanager

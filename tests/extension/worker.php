@@ -26,6 +26,11 @@ function inForks(int $count, Closure $work): void
     while (pcntl_wait($status) > 0);
 }
 
+function ping(Client $client): void
+{
+    echo $client->run([['PING']], waitS: 60.0)[0];
+}
+
 /** Print each value that belongs to another key. */
 function readInForks(Client $client): void
 {

@@ -214,3 +214,17 @@ def served(folder: Path, master: Server) -> Iterator[Site]:
             yield site
         finally:
             process.terminate()
+
+
+LOAD_PROGRAMS = Path(__file__).with_name("load")
+
+
+def run_load_program(program: str, text: str, *arguments: str) -> str:
+    result = subprocess.run(
+        ["php", str(LOAD_PROGRAMS / f"{program}.php"), *arguments],
+        input=text,
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    return result.stdout

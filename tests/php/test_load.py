@@ -1,11 +1,10 @@
 """The clients of drills send forms and cookies as browsers do."""
 
 import json
-import subprocess
-from pathlib import Path
 from typing import Any
 
-PROGRAMS = Path(__file__).with_name("load")
+from tests.php.servers import run_load_program
+
 PAGE = """<!doctype html><html><body>
 <form action="/other"><input name="q"></form>
 <form action="/save?token=1&amp;edit%5Btt%5D=2" method="post">
@@ -19,19 +18,8 @@ PAGE = """<!doctype html><html><body>
 </form></body></html>"""
 
 
-def run(program: str, text: str, *arguments: str) -> str:
-    result = subprocess.run(
-        ["php", str(PROGRAMS / f"{program}.php"), *arguments],
-        input=text,
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    return result.stdout
-
-
 def find_form(field: str) -> Any:
-    return json.loads(run("form", PAGE, field))
+    return json.loads(run_load_program("form", PAGE, field))
 
 
 def test_form_has_the_values_that_a_browser_sends() -> None:
@@ -56,12 +44,12 @@ def test_cookies_are_sent_until_a_response_deletes_them() -> None:
         "HTTP/1.1 200 OK\r\nSet-Cookie: one=1; path=/\r\nSet-Cookie: two=2; HttpOnly",
         "HTTP/1.1 303 See Other\r\nSet-Cookie: two=deleted; Max-Age=0\r\nset-cookie: three=3",
     ]
-    lines = run("request", json.dumps(responses)).splitlines()
+    lines = run_load_program("request", json.dumps(responses)).splitlines()
     assert "Cookie: one=1; three=3" in lines
 
 
 def test_post_request_has_referer_and_encoded_values() -> None:
-    head, _, body = run("request", "[]").partition("\n\n")
+    head, _, body = run_load_program("request", "[]").partition("\n\n")
     assert head.splitlines() == [
         "POST /a?b=c HTTP/1.0",
         "Host: localhost",

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cli import typo3
-from redis_ha.doctor import typo3_site
-from redis_ha.doctor.finding import Finding
-from redis_ha.doctor.typo3_site import missing_files
 from redis_ha.errors import RedisHaError
-from redis_ha.provision import typo3_settings
-from redis_ha.typo3 import php
-from redis_ha.typo3.php import Php
-from redis_ha.typo3.site import Site
+from redis_ha.finding import Finding
+from redis_ha.optional.typo3 import cli as typo3_cli
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.check import php, site_rules
+from redis_ha.optional.typo3.check.php import Php
+from redis_ha.optional.typo3.check.site import Site
+from redis_ha.optional.typo3.check.site_rules import missing_files
 from tests.php.servers import ADDRESS, Pair
+from tests.php.typo3 import printed_settings
 from tests.unit.builders import program
 
 SETTINGS = "<?php return ['SYS' => ['sitename' => 'A site']];\n"
@@ -58,7 +58,7 @@ def write(tmp_path: Path, pair: Pair) -> Write:
 
 
 def findings(folder: Path, **variables: str) -> dict[str, Finding]:
-    return {finding.setting: finding for finding in typo3_site.check_typo3(read(folder, variables))}
+    return {finding.setting: finding for finding in site_rules.check_typo3(read(folder, variables))}
 
 
 def read(folder: Path, variables: Mapping[str, str] | None = None) -> Site:
@@ -237,9 +237,9 @@ $caches['pages'] = ['backend' => $cache,
     secret = Php(variables={"REDIS_PASSWORD": None, "REDIS_HOST": ADDRESS})
     site = php.local_php(folder, secret)
     assert missing_files(site) == ("REDIS_PASSWORD",)
-    assert not [finding for finding in typo3_site.check_typo3(site) if finding.is_wrong]
+    assert not [finding for finding in site_rules.check_typo3(site) if finding.is_wrong]
     unset = php.local_php(folder, Php(variables={"REDIS_HOST": ADDRESS}))
-    assert [finding.setting for finding in typo3_site.check_typo3(unset) if finding.is_wrong] == [
+    assert [finding.setting for finding in site_rules.check_typo3(unset) if finding.is_wrong] == [
         "pages: password"
     ]
 
@@ -268,6 +268,30 @@ if ($env('WITH_REDIS') === 'yes' || ($_SERVER['CACHE_KIND'] ?? '') === 'redis') 
 def test_switch_of_the_printed_settings_is_no_missing_variable(write: Write) -> None:
     folder = write(f"if (getenv('{typo3_settings.SWITCH}')) {{ return; }}" + PAGES % 3)
     assert not [name for name in findings(folder) if name.startswith("environment")]
+
+
+INCLUDE = "require __DIR__ . '/redis.php';"
+
+
+@pytest.mark.parametrize("mode", ["proxy", "sentinel"])
+@pytest.mark.parametrize("variable", ["SMTP_HOST", "SESSION_DOMAIN"])
+@pytest.mark.parametrize("include", [INCLUDE, ""], ids=["no password", "not included"])
+def test_unrelated_variable_does_not_excuse_unused_printed_settings(
+    mode: str, variable: str, include: str, write: Write, pair: Pair
+) -> None:
+    folder = write(f"$other = getenv('{variable}'); {include}")
+    (folder / "config/system/redis.php").write_text(printed_settings(pair.master, mode, folder))
+    report = findings(folder)
+    assert wrong(report) == {"Redis"}
+    assert variable not in str(report)
+
+
+def test_variable_that_includes_the_printed_settings_is_missing(write: Write, pair: Pair) -> None:
+    folder = write(f"if (getenv('STAGE') === 'live') {{ {INCLUDE} }}")
+    (folder / "config/system/redis.php").write_text(printed_settings(pair.master, "proxy", folder))
+    report = findings(folder)
+    assert not wrong(report)
+    assert "environment: STAGE" in report
 
 
 def test_settings_can_read_platform_relationships(write: Write, pair: Pair) -> None:
@@ -451,12 +475,12 @@ def test_containers_and_ddev_projects_use_their_own_php(
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}")
     expected = php.local_php(folder)
     default = Php()
-    assert typo3.read_site(None, "docker://ddev-shop-web", default) == expected  # type: ignore[arg-type]
+    assert typo3_cli.read_site(None, "docker://ddev-shop-web", default) == expected  # type: ignore[arg-type]
     (folder / ".ddev").mkdir()
     (folder / ".ddev" / "config.yaml").write_text("name: shop\nweb_environment: [A=b]\n")
-    assert typo3.read_site(None, str(folder), default) == expected  # type: ignore[arg-type]
-    variables = typo3.find_php("", "docker://anybody").variables
+    assert typo3_cli.read_site(None, str(folder), default) == expected  # type: ignore[arg-type]
+    variables = typo3_cli.find_php("", "docker://anybody").variables
     assert variables == {"REDIS_HOST": ADDRESS, "A": "b=c"}
-    assert typo3.find_php("", str(folder)).variables == {"IS_DDEV_PROJECT": "true", "A": "b"}
+    assert typo3_cli.find_php("", str(folder)).variables == {"IS_DDEV_PROJECT": "true", "A": "b"}
     with pytest.raises(RedisHaError, match="No such container: nobody"):
-        typo3.read_site(None, "docker://nobody", default)  # type: ignore[arg-type]
+        typo3_cli.read_site(None, "docker://nobody", default)  # type: ignore[arg-type]

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from redis_ha.doctor.typo3_site import check_typo3
 from redis_ha.errors import RedisHaError
-from redis_ha.typo3 import php
+from redis_ha.optional.typo3.check import php
+from redis_ha.optional.typo3.check.site_rules import check_typo3
 from tests.php.servers import Pair
 from tests.unit.builders import program
 

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from redis_ha import tool
-from redis_ha.doctor.finding import Finding
-from redis_ha.doctor.typo3_site import check_typo3
 from redis_ha.errors import ProviderError, RedisHaError, Unreachable
+from redis_ha.finding import Finding
+from redis_ha.optional.typo3.check import php
+from redis_ha.optional.typo3.check.site import SshLocation
+from redis_ha.optional.typo3.check.site_rules import check_typo3
 from redis_ha.providers import ssh_keys
-from redis_ha.typo3 import php
-from redis_ha.typo3.site import SshLocation
 from tests.php.servers import Pair
 from tests.unit.builders import program
 from tests.unit.nodes.sshd import served

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from redis_ha.provision import typo3_settings
-from redis_ha.roles.typo3 import PASSWORD_FILE
-from redis_ha.typo3.versions import VERSIONS
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.role import PASSWORD_FILE
+from redis_ha.optional.typo3.versions import VERSIONS
 from redis_ha.wait import wait_until
 from tests.php.servers import ADDRESS, PHP, TIMEOUT_S, Pair, Server, redis_pair
 from tests.unit import builders

@@ -2,7 +2,11 @@
 
 from pathlib import Path
 
+from redis_ha import inventory
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.versions import VERSIONS
 from tests.php.servers import ADDRESS, Server
+from tests.unit import builders
 
 SETTINGS = """<?php
 return ['DB' => ['Connections' => ['Default' => [
@@ -31,3 +35,16 @@ def write(folder: Path, server: Server) -> None:
     values = {"host": ADDRESS, "port": server.port, "password": server.password}
     (system / "additional.php").write_text(ADDITIONAL % values)
     (system / "settings.php").chmod(0o664)
+
+
+def printed_settings(server: Server, mode: str, folder: Path) -> str:
+    """Return the code that `typo3.settings` prints, with its password file in a folder."""
+    request = typo3_settings.SettingsRequest(
+        VERSIONS["12.4"],
+        mode,
+        caches=("pages",),
+        server=typo3_settings.external_address(ADDRESS, server.port),
+        files=typo3_settings.SiteFiles.inside(str(folder)),
+    )
+    environment = builders.folders(folder, inventory.load("default"))
+    return typo3_settings.settings_file(environment, request)

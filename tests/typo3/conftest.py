@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.provision import typo3
-from redis_ha.typo3.versions import VERSIONS
+from redis_ha.optional.typo3 import provision as typo3_provision
+from redis_ha.optional.typo3.versions import VERSIONS
 from tests.php.servers import Server
 
 Site = Callable[[str], Path]
@@ -32,11 +32,11 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Site:
     def install(version: str) -> Path:
         folder = tmp_path_factory.mktemp(f"typo3-{version}")
         extensions = [f"b13/{package}" for package in VERSIONS[version].packages]
-        core = (typo3.CORE_PACKAGE, *typo3.REQUIRED_PACKAGES)
+        core = (typo3_provision.CORE_PACKAGE, *typo3_provision.REQUIRED_PACKAGES)
         required = dict.fromkeys(core, f"{version}.*") | dict.fromkeys(extensions, "*")
-        text = typo3.project_files(required, typo3.repositories())
+        text = typo3_provision.project_files(required, typo3_provision.repositories())
         (folder / "composer.json").write_text(text)
-        typo3.run_composer(folder, "install", "--no-progress", "--no-dev")
+        typo3_provision.run_composer(folder, "install", "--no-progress", "--no-dev")
         return folder
 
     return install

@@ -4,12 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.doctor import typo3_site
-from redis_ha.typo3 import php
-from redis_ha.typo3.versions import VERSIONS, Typo3Version
+from redis_ha.optional.typo3.check import php, site_rules
+from redis_ha.optional.typo3.versions import VERSIONS, Typo3Version
 from tests.php.servers import ADDRESS, Server
 from tests.typo3.conftest import Site, empty_settings
-from tests.typo3.test_settings import write_settings
+from tests.typo3.printed_settings import write_settings
 
 SETTINGS = "<?php return ['SYS' => ['encryptionKey' => '0', 'caching' => []]];\n"
 EXPECTED = {"TYPO3", "scheduler: garbage of caches", "default_socket_timeout"}
@@ -76,7 +75,7 @@ def test_common_settings_have_no_other_findings(
     write_site(folder, BEGIN % (ADDRESS, redis.port, redis.password) + code)
     with redis.client as client:
         client.config_set("maxmemory-policy", "volatile-ttl", "maxmemory", "1gb")
-    findings = typo3_site.check_typo3(php.local_php(folder))
+    findings = site_rules.check_typo3(php.local_php(folder))
     assert {finding.setting for finding in findings} - EXPECTED == settings
 
 
@@ -120,4 +119,4 @@ def test_printed_settings_have_no_other_findings(
     report = php.local_php(folder)
     assert report.version is version
     assert {cache.name for cache in report.caches} == set(version.caches)
-    assert {finding.setting for finding in typo3_site.check_typo3(report)} <= EXPECTED
+    assert {finding.setting for finding in site_rules.check_typo3(report)} <= EXPECTED

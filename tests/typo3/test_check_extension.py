@@ -1,19 +1,19 @@
 """The check of a real TYPO3 with the extension `redis_sentinel`."""
 
+import shutil
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from redis_ha import inventory
-from redis_ha.doctor.finding import Severity
-from redis_ha.doctor.typo3_site import check_typo3
-from redis_ha.provision import typo3_settings
-from redis_ha.typo3 import extension, php
-from redis_ha.typo3.versions import VERSIONS
-from tests.extension.test_site import Site, install
+from redis_ha.finding import Severity
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3.check import php
+from redis_ha.optional.typo3.check.site_rules import check_typo3
+from tests.extension.installation import HERE, Site, install
 from tests.php.servers import ADDRESS, TIMEOUT_S, Server
-from tests.unit import builders
+from tests.php.typo3 import printed_settings
 
 pytestmark = pytest.mark.needs("TYPO3")
 
@@ -111,38 +111,35 @@ def test_missing_variable_is_no_wrong_password(check: Check, caches: Server) -> 
     assert check(code) == {"environment: REDIS_PASSWORD": Severity.RISKY}
 
 
-def printed_settings(server: Server, mode: str, folder: Path) -> str:
-    """Return the code that `typo3.settings` prints, with its password file in a folder."""
-    request = typo3_settings.SettingsRequest(
-        VERSIONS["12.4"],
-        mode,
-        caches=("pages",),
-        server=typo3_settings.external_address(ADDRESS, server.port),
-        files=typo3_settings.SiteFiles.inside(str(folder)),
-    )
-    environment = builders.folders(folder, inventory.load("default"))
-    return typo3_settings.settings_file(environment, request).removeprefix("<?php")
-
-
 @pytest.mark.parametrize("mode", ["proxy", "sentinel"])
-def test_a_flush_without_the_password_fails_and_so_does_the_check(
+def test_an_import_without_the_password_leaves_no_stale_page(
     typo3: Site, check: Check, caches: Server, mode: str, tmp_path: Path
 ) -> None:
-    settings = printed_settings(caches, mode, tmp_path)
-
+    hosts = "$GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';"
+    settings = printed_settings(caches, mode, tmp_path).removeprefix("<?php") + hosts
+    importer = replace(typo3, program=(shutil.copy(HERE / "import.php", typo3.folder),))
+    password, status = tmp_path / "redis-password", 0 if mode == "sentinel" else 1
     assert check(settings)["Redis"] is Severity.WRONG
-    assert "caches in Redis are not flushed" in typo3.run("cache:flush", status=1)
+    assert "works without Redis" in typo3.run("cache:flush", status=status)
 
-    (tmp_path / "redis-password").write_text(caches.password)
+    password.write_text(caches.password)
     assert Severity.WRONG not in check(settings).values()
-    typo3.run("cache:flush")
+    importer.run("First title")
+    with typo3.served() as user:
+        assert "First title" in user.load("")
+        password.unlink()
+        output = importer.run("Second title", status=status)
+        password.write_text(caches.password)
+
+        assert ("caches in Redis are not flushed" in output) is (mode == "proxy")
+        assert "Second title" in user.load("")
 
 
 def test_a_flush_of_typo3s_own_backend_fails_without_redis(
     typo3: Site, check: Check, caches: Server, tmp_path: Path
 ) -> None:
     (tmp_path / "redis-password").write_text(caches.password)
-    check(printed_settings(caches, "proxy", tmp_path))
+    check(printed_settings(caches, "proxy", tmp_path).removeprefix("<?php"))
     caches.stop()
 
     assert "takes no connection" in typo3.run("cache:flush", status=1)

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from redis_ha import tool
-from redis_ha.typo3 import php
-from redis_ha.typo3.site import Garbage
+from redis_ha.optional.typo3.check import php
+from redis_ha.optional.typo3.check.site import Garbage
 from redis_ha.wait import wait_until
 from tests.php.servers import PHP, TIMEOUT_S
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from redis_ha.provision import typo3
-from redis_ha.typo3 import extension
-from tests.extension.test_site import install
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3 import provision as typo3_provision
+from tests.extension.installation import install
 from tests.php.servers import ADDRESS, PHP, TIMEOUT_S, Server
 
 WAYS = (
@@ -44,11 +44,11 @@ def repository(way: str, project: Path) -> dict[str, Any]:
 
 def load_library(project: Path, package: str, source: dict[str, Any]) -> str:
     """Install a package without TYPO3, and return the output of a class of the library."""
-    definition = json.loads(typo3.project_files({package: "@dev"}, ()))
+    definition = json.loads(typo3_provision.project_files({package: "@dev"}, ()))
     definition["repositories"] = [source, {"packagist.org": False}]
-    definition["replace"] = {typo3.CORE_PACKAGE: "*"}
+    definition["replace"] = {typo3_provision.CORE_PACKAGE: "*"}
     (project / "composer.json").write_text(json.dumps(definition))
-    typo3.run_composer(project, "install")
+    typo3_provision.run_composer(project, "install")
     return subprocess.check_output(("php", "-r", LOAD), cwd=project, text=True)
 
 
@@ -75,12 +75,12 @@ def test_typo3_runs_with_the_extension_from_every_repository(tmp_path: Path) -> 
     redis.start()
     try:
         for way in WAYS:
-            typo3.run_composer(site.folder, "remove", extension.PACKAGE)
+            typo3_provision.run_composer(site.folder, "remove", extension.PACKAGE)
             shutil.rmtree(site.folder / "packages", ignore_errors=True)
             definition["repositories"][0] = repository(way, site.folder)
             definition["require"][extension.PACKAGE] = "@dev"
             path.write_text(json.dumps(definition))
-            typo3.run_composer(site.folder, "update", extension.PACKAGE)
+            typo3_provision.run_composer(site.folder, "update", extension.PACKAGE)
             assert f"{ADDRESS}:{redis.port}" in site.run("redis:status"), way
     finally:
         redis.stop()

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.provision import typo3_settings
-from redis_ha.typo3.versions import VERSIONS, Typo3Version
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.versions import VERSIONS, Typo3Version
 from tests.php.servers import Server
 from tests.typo3.conftest import Site, empty_settings
-from tests.typo3.test_settings import write_settings
+from tests.typo3.printed_settings import write_settings
 
 ADDITIONAL = """<?php
 if (is_file(__DIR__ . '/redis.php')) {

@@ -10,11 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.doctor.typo3_site import check_typo3
-from redis_ha.typo3 import extension, php
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3.check import php
+from redis_ha.optional.typo3.check.site_rules import check_typo3
 from tests.contract.conftest import SUBNET
 from tests.contract.inv import Inv
-from tests.extension.test_site import install
+from tests.extension.installation import install
 from tests.php.servers import PHP, TIMEOUT_S
 
 NETWORK = f"127.31.{SUBNET}"

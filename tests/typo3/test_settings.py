@@ -9,12 +9,17 @@ import pytest
 import redis as library
 
 from redis_ha import inventory
-from redis_ha.provision import typo3_settings
-from redis_ha.roles.typo3 import PASSWORD_FILE
-from redis_ha.typo3.versions import LIFETIMES, LOCK_OPTIONS, OPTIONS, VERSIONS, Typo3Version
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.versions import (
+    LIFETIMES,
+    LOCK_OPTIONS,
+    OPTIONS,
+    VERSIONS,
+    Typo3Version,
+)
 from tests.php.servers import ADDRESS, Server
 from tests.typo3.conftest import PASSWORD, Site
-from tests.unit import builders
+from tests.typo3.printed_settings import write_settings
 
 PROGRAMS = Path(__file__).parent
 NOT_OPTIONS = {"cache", "logger", "authenticationFromWorkaroundPasswordArray"}
@@ -30,24 +35,6 @@ def run_php(program: str, *arguments: object) -> dict[str, Any]:
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr + result.stdout
     return dict(json.loads(result.stdout))
-
-
-def write_settings(version: Typo3Version, redis: Server, folder: Path, **options: Any) -> Path:
-    """Write the printed settings, with the port and the password file of the test's Redis."""
-    environment = builders.folders(folder, inventory.load("default"))
-    request = typo3_settings.SettingsRequest(version, "proxy", packages=version.packages, **options)
-    text = typo3_settings.settings_file(environment, request)
-    password_file = folder / "redis-password"
-    password_file.write_text(f"{PASSWORD}\n")
-    for old, new in (
-        (f"'{PASSWORD_FILE}'", f"'{password_file}'"),
-        ("'hostname' => '127.0.0.21'", f"'hostname' => '{ADDRESS}'"),
-        ("'port' => 6379", f"'port' => {redis.port}"),
-    ):
-        assert old in text
-        text = text.replace(old, new)
-    (path := folder / "redis.php").write_text(text)
-    return path
 
 
 def keys(redis: Server, database: int) -> dict[str, int]:

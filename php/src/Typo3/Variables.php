@@ -80,26 +80,30 @@ final class Variables
     /**
      * Search the settings files.
      *
-     * @return array{missing: list<string>, redis: bool, printed: bool} the variables that are not set, whether Redis is
-     *     named, and whether the site has the settings that redis-ha prints
+     * @return array{missing: list<string>, unrelated: list<string>, redis: bool, printed: bool} the variables that are
+     *     not set, those of them that do not decide whether Redis is used, whether Redis is named, and whether the site
+     *     has the settings that redis-ha prints
      */
     public function missing(Folder $folder): array
     {
-        $names = [];
-        $isRedisNamed = false;
+        $words = $names = [];
         foreach (self::files($folder) as $path) {
             $text = (string)file_get_contents($path, length: self::MOST_BYTES);
             $isPhp = str_ends_with($path, '.php');
-            [$words, $variables] = $isPhp ? self::parsePhp($text) : [[$text], self::placeholders($text)];
-            $isRedisNamed = $isRedisNamed || preg_grep(self::REDIS, $words) !== [];
-            array_push($names, ...$variables);
+            [$words[$path], $names[$path]] = $isPhp ? self::parsePhp($text) : [[$text], self::placeholders($text)];
         }
-        $missing = array_filter(
-            array_diff(array_unique($names), [self::REMOVAL_SWITCH]),
-            static fn(string $name): bool => getenv($name) === false && !isset($_ENV[$name]) && !isset($_SERVER[$name]),
-        );
-        $isPrinted = in_array(self::REMOVAL_SWITCH, $names, true) && !getenv(self::REMOVAL_SWITCH);
-        return ['missing' => array_values($missing), 'redis' => $isRedisNamed, 'printed' => $isPrinted];
+        $allWords = array_merge(...array_values($words));
+        $printed = array_filter($names, static fn(array $own): bool => in_array(self::REMOVAL_SWITCH, $own, true));
+        // No condition of another file matters if the printed file has run, or if no file names it.
+        $isSettled = static fn(string $path): bool => in_array($path, get_included_files(), true)
+            || preg_grep('#(^|/)' . preg_quote(basename($path, '.php'), '#') . '(\.php)?$#', $allWords) === [];
+        $deciding = array_filter($printed, $isSettled, ARRAY_FILTER_USE_KEY) ?: $names;
+        return [
+            'missing' => self::notSet($names),
+            'unrelated' => array_values(array_diff(self::notSet($names), self::notSet($deciding))),
+            'redis' => preg_grep(self::REDIS, $allWords) !== [],
+            'printed' => $printed !== [] && !getenv(self::REMOVAL_SWITCH),
+        ];
     }
 
     /** @return list<string> the files of extensions that may set Redis after the settings. Only TYPO3 can run them. */
@@ -113,6 +117,18 @@ final class Variables
             }
         }
         return $paths;
+    }
+
+    /**
+     * @param array<string, list<string>> $names the variables of each file
+     * @return list<string>
+     */
+    private static function notSet(array $names): array
+    {
+        return array_values(array_filter(
+            array_diff(array_unique(array_merge(...array_values($names))), [self::REMOVAL_SWITCH]),
+            static fn(string $name): bool => getenv($name) === false && !isset($_ENV[$name]) && !isset($_SERVER[$name]),
+        ));
     }
 
     /** @return list<string> the files that PHP has read, and others in the same folders */

@@ -8,9 +8,11 @@ use InvalidArgumentException;
 use RedisHa\Sentinel\Settings;
 use RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend;
 use RedisHa\Typo3Sentinel\Locking\LockSettings;
+use RedisHa\Typo3Sentinel\Session\FrugalSessionManager;
 use RedisHa\Typo3Sentinel\Session\RedisSentinelSessions;
 use SensitiveParameter;
 use TYPO3\CMS\Core\Information\Typo3Version;
+use TYPO3\CMS\Core\Session\SessionManager;
 
 /**
  * Moves caches, sessions and locks to Redis. Call it at the end of config/system/additional.php, once for each set
@@ -162,12 +164,13 @@ final class Setup
     /** @param array<string, int|string> $options */
     private static function moveSessions(array $options): void
     {
-        /** @var array{SYS: array{session: array<string, array<string, mixed>>}} $variables */
+        /** @var array{SYS: array{session: array<string, array<string, mixed>>, Objects: array<string, mixed>}} $variables */
         $variables = &$GLOBALS['TYPO3_CONF_VARS'];
         foreach (['BE', 'FE'] as $kind) {
             $variables['SYS']['session'][$kind]['backend'] = RedisSentinelSessions::class;
             $variables['SYS']['session'][$kind]['options'] = $options;
         }
+        $variables['SYS']['Objects'][SessionManager::class] ??= ['className' => FrugalSessionManager::class];
     }
 
     /**

@@ -16,6 +16,7 @@ use RedisHa\Sentinel\Unavailable;
 use RedisHa\Tests\RedisSet;
 use RedisHa\Tests\Server;
 
+use function RedisHa\Tests\run_worker;
 use function RedisHa\Tests\wait_until;
 
 /** The library with a real set of servers that are killed, hung and demoted. */
@@ -228,6 +229,51 @@ final class ClientTest extends TestCase
         self::assertSame([true], (new Client($settings))->run([['PING']], waitS: 60.0), 'the last master is used');
     }
 
+    public function testNewProcessesWithoutApcuBeginAtTheSentinelThatAnswered(): void
+    {
+        $settings = ['master' => RedisSet::MASTER, 'password' => self::$set->password, 'connectTimeoutS' => 1.0, 'readTimeoutS' => 30.0];
+        $silent = stream_socket_server('tcp://127.0.0.1:0');
+        $settings['sentinels'] = [stream_socket_get_name($silent, false), '127.0.0.1:' . self::$set->sentinels[1]->port];
+
+        $replies = array_map(static fn (): string => run_worker('ping', $settings), range(1, 3));
+
+        self::assertSame(['1', '1', '1'], $replies);
+        self::assertNotFalse(@stream_socket_accept($silent, 0));
+        self::assertFalse(@stream_socket_accept($silent, 0), 'only the first process has asked the silent one');
+    }
+
+    /** @return iterable<array{int}> */
+    public static function databases(): iterable
+    {
+        return [[0], [5]];
+    }
+
+    /** @dataProvider databases */
+    public function testASentinelAsServerIsNamedAtOnce(int $database): void
+    {
+        $port = self::$set->sentinels[0]->port;
+        $client = new Client(self::$set->settings(sentinels: [], server: "127.0.0.1:{$port}", password: ''));
+
+        $this->expectExceptionMessage("127.0.0.1:{$port} is a Sentinel: name it in `sentinels`");
+        $client->run([['GET', 'name']], $database, waitS: 3600.0);
+    }
+
+    public function testARedisAsSentinelIsNamed(): void
+    {
+        $address = '127.0.0.1:' . self::$set->master()->port;
+        $client = new Client(self::$set->settings(sentinels: [$address], sentinelPassword: self::$set->password));
+
+        self::assertStringContainsString("{$address} is no Sentinel", $this->failure($client));
+    }
+
+    public function testAReplicaAsServerIsNamed(): void
+    {
+        $replicas = array_filter(self::$set->servers, static fn (Server $server): bool => $server !== self::$set->master());
+        $client = new Client(self::$set->settings(sentinels: [], server: '127.0.0.1:' . current($replicas)->port));
+
+        self::assertStringContainsString('but a replica', $this->failure($client));
+    }
+
     public function testAnUnknownMasterIsNamed(): void
     {
         $client = new Client(self::$set->settings(master: 'other'));
@@ -252,7 +298,7 @@ final class ClientTest extends TestCase
     {
         try {
             $client->run([['PING']]);
-            self::fail('a hung server answers');
+            self::fail('no error');
         } catch (Unavailable $failure) {
             return $failure->getMessage();
         }

@@ -139,6 +139,13 @@ final class Actions
         return memory_get_peak_usage() - $peak;
     }
 
+    /** End the sessions of a visitor, as TYPO3 does after a change of the password. */
+    public static function endSessions(int $userId): void
+    {
+        $manager = GeneralUtility::makeInstance(SessionManager::class);
+        $manager->invalidateAllSessionsByUserId($manager->getSessionBackend('FE'), $userId);
+    }
+
     /**
      * @param array<string, mixed> $server options of TYPO3's own backends
      * @return list<string> the calls with different results

@@ -29,5 +29,6 @@ if (!class_exists(Greedy::class)) {
     foreach ($settings['calls'] as $arguments) {
         Setup::apply(...$arguments);
     }
+    require dirname(__DIR__, 2) . "/{$pool}/redis.php";
     $variables = array_replace_recursive($variables, $settings['variables']);
 })((string) getenv('POOL'));

@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from redis_ha.provision import typo3
+from redis_ha.optional.typo3 import provision as typo3_provision
 
 HERE = Path(__file__).parent
 VERSIONS = {"plain": "13.4", "packages": "14.3", "ddev": "12.4"}
@@ -70,9 +70,9 @@ def run(folder: Path, *words: str, **variables: str) -> str:
 
 
 def write_code(layout: str, folder: Path) -> None:
-    names = (*typo3.REQUIRED_PACKAGES, *(f"typo3/cms-{name}" for name in EXTENSIONS))
-    required = dict.fromkeys((typo3.CORE_PACKAGE, *names), f"{VERSIONS[layout]}.*")
-    definition = json.loads(typo3.project_files(required, typo3.repositories()))
+    names = (*typo3_provision.REQUIRED_PACKAGES, *(f"typo3/cms-{name}" for name in EXTENSIONS))
+    required = dict.fromkeys((typo3_provision.CORE_PACKAGE, *names), f"{VERSIONS[layout]}.*")
+    definition = json.loads(typo3_provision.project_files(required, typo3_provision.repositories()))
     definition["name"] = "acme/website"
     if layout == "packages":
         definition["repositories"].insert(0, {"type": "path", "url": "packages/*"})

@@ -53,13 +53,14 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
             throw new InvalidDataException('The data must be a string, not ' . get_debug_type($data) . '.', 1279469941);
         }
         $lifetime ??= $this->defaultLifetime;
-        if (!is_int($lifetime)) {
-            throw new InvalidArgumentException('The lifetime must be an integer or null.', 1279488008);
+        // TypoScript gives numbers as text, and TYPO3's database backend takes them.
+        if (!is_numeric($lifetime)) {
+            throw new InvalidArgumentException('The lifetime must be a number or null.', 1279488008);
         }
         if ($lifetime < 0) {
             throw new InvalidArgumentException('The lifetime must not be negative.', 1279487573);
         }
-        $seconds = $lifetime === 0 ? self::LONGEST_LIFETIME_S : $lifetime;
+        $seconds = (int) ceil((float) $lifetime) ?: self::LONGEST_LIFETIME_S;
         $stored = $this->compression ? (string) gzcompress($data, $this->compressionLevel) : $data;
         $this->entries()->set($identifier, $stored, $this->texts($tags), $seconds);
     }

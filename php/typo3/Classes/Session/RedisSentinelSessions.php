@@ -72,6 +72,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** @var array<mixed> */
     private array $options = [];
     private ?Client $client = null;
+    private ?int $userId = null;
 
     /** @param array<mixed> $configuration */
     public function initialize(string $identifier, array $configuration): void
@@ -170,6 +171,15 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return $count > 0 || $try > 1;
     }
 
+    /** Return a backend that lists only the sessions of one user. Those of all users may exceed `memory_limit`. */
+    public function ofUser(int $userId): self
+    {
+        $backend = clone $this;
+        $backend->userId = $userId;
+
+        return $backend;
+    }
+
     /** @return list<array<mixed>> */
     public function getAll(): array
     {
@@ -183,7 +193,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
                 [$cursor, $texts] = $reply;
                 foreach ($texts as $text) {
                     $session = Record::decode((string) $text);
-                    if (is_string($session['ses_id'] ?? null)) {
+                    if (is_string($session['ses_id'] ?? null) && $this->isListed($session)) {
                         $sessions[$session['ses_id']] = $session; // A key may come twice.
                     }
                 }
@@ -219,6 +229,14 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     public function removeAll(): int
     {
         return $this->removeBefore([PHP_INT_MAX, PHP_INT_MAX]);
+    }
+
+    /** @param array<mixed> $session */
+    private function isListed(array $session): bool
+    {
+        $userId = $session['ses_userid'] ?? 0;
+
+        return $this->userId === null || (is_numeric($userId) && (int) $userId === $this->userId);
     }
 
     /** @return array{int, int} the times before which sessions of users and of visitors have ended */
@@ -335,9 +353,12 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
             try {
                 return $run(0.0);
             } catch (Unavailable $failure) {
-                $result = $failure->isPassing ? Queue::wait(static fn (): array => $run(self::WAIT_S)) : null;
+                if (!$failure->isPassing) {
+                    throw $failure;
+                }
 
-                return $result ?? throw $failure;
+                return Queue::wait(static fn (): array => $run(self::WAIT_S))
+                    ?? throw new Unavailable("{$failure->getMessage()}, and too many PHP processes wait already: enlarge the pool");
             }
         } catch (Unavailable | CommandFailed $failure) {
             throw new NotAvailable("Sessions are not available: {$failure->getMessage()}", 1766577601);

@@ -180,8 +180,12 @@ final class Client
         [$reply] = $connection->run([['INFO', 'replication']], $database);
         $this->breaker->answered($address);
         $master = Replication::parse($reply);
+        if (!$master->isMaster && $master->id === '') { // A Sentinel has no such section.
+            throw new Unavailable("{$address} " . Connection::IS_SENTINEL, isPassing: false);
+        }
         if (!$master->isMaster) {
-            throw new Unavailable("{$address} is not the master");
+            $advice = $this->settings->server === null ? '' : ', but a replica: only `sentinels` follow the master';
+            throw new Unavailable("{$address} is not the master{$advice}");
         }
         if ($master->goodReplicas === 0) {
             throw new Unavailable("{$address} has lost its replicas, so another server may be the master");

@@ -9,17 +9,25 @@ use SensitiveParameter;
 /** A connection to one server. It never reconnects by itself, because the new connection would not be logged in. */
 final class Connection
 {
+    public const IS_SENTINEL = 'is a Sentinel: name it in `sentinels`, not in `server`';
+
     /** Replies of a server that is not ready, or not the master. It has not run the command. */
     private const PASSING = ['READONLY', 'NOREPLICAS', 'LOADING', 'MASTERDOWN', 'UNBLOCKED', 'CLUSTERDOWN', 'TRYAGAIN', 'BUSY'];
 
     private const ADVICE = [
-        'WRONGPASS' => 'check user and password',
+        'WRONGPASS' => 'check user and password, and the port: Redis and Sentinel have separate logins',
         'NOAUTH' => 'it needs a password',
         'NOPERM' => 'give the user more rights: see ACL LOG',
         'OOM' => 'its memory is full: see maxmemory and maxmemory-policy',
         'MISCONF' => 'it cannot save to its disk: see its log',
         'BUSY' => 'a script runs for too long',
         'DENIED' => 'it runs in protected mode: give it a password',
+    ];
+
+    /** What an unknown command shows about the kind of server. */
+    private const WRONG_SERVER = [
+        "ERR unknown command 'SELECT'" => self::IS_SENTINEL,
+        "ERR unknown command 'SENTINEL'" => 'is no Sentinel: give `sentinels` the ports of the Sentinels',
     ];
 
     private const LONGEST_REPLY = 200;
@@ -137,11 +145,13 @@ final class Connection
         [$code] = explode(' ', $error->getMessage());
         $answers = "{$this->address} answers";
         $message = "{$answers} {$code}" . (isset(self::ADVICE[$code]) ? ': ' . self::ADVICE[$code] : '');
+        $reply = $this->shorten($error->getMessage());
 
         return match (true) {
             in_array($code, self::PASSING, true) => new Unavailable($message, isMaybeDone: $isMaybeDone),
             isset(self::ADVICE[$code]) => new Unavailable($message, isPassing: false),
-            default => new CommandFailed("{$answers} {$this->shorten($error->getMessage())}"),
+            isset(self::WRONG_SERVER[$reply]) => new Unavailable("{$this->address} " . self::WRONG_SERVER[$reply], isPassing: false),
+            default => new CommandFailed("{$answers} {$reply}"),
         };
     }
 

@@ -76,7 +76,8 @@ final class Sentinels
     private function ask(?array $known): Address
     {
         $count = count($this->settings->sentinels);
-        $first = $known === null ? 0 : $known['sentinel'];
+        $bookmark = new Bookmark($this->settings);
+        $first = $known['sentinel'] ?? $bookmark->read() % $count;
         $causes = [];
         for ($number = $first; $number < $first + $count; $number++) {
             $sentinel = $this->settings->sentinels[$number % $count];
@@ -88,6 +89,9 @@ final class Sentinels
                 $address = $this->askOne($sentinel);
                 $this->breaker->answered($sentinel);
                 $this->keep($address, $number % $count);
+                if ($number !== $first) {
+                    $bookmark->write($number % $count);
+                }
 
                 return $address;
             } catch (Unavailable | CommandFailed $failure) {

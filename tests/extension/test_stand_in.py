@@ -1,0 +1,149 @@
+"""The printed settings and the extension with a real Redis, and a stand-in for TYPO3."""
+
+import json
+import subprocess
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import redis
+
+from redis_ha.nodes.pages import responds
+from redis_ha.wait import wait_until
+from tests.extension.web_site import running
+from tests.php.servers import ADDRESS, TIMEOUT_S, Server, free_port
+from tests.php.typo3 import printed_settings
+
+BEGIN = f"require '{Path(__file__).with_name('stand_in.php')}'; require 'redis.php';"
+STORE, READ = "pages()->set('page', 'old', ['tag']);", "echo pages()->get('page');"
+REMOVALS = ("remove('page')", "flush()", "flushByTag('tag')", "flushByTags(['tag'])")
+EACH_REMOVAL = pytest.mark.parametrize("removal", [f"pages()->{call};" for call in REMOVALS])
+EACH_MODE = pytest.mark.parametrize("mode", ["proxy", "sentinel"])
+NOT_FLUSHED = "The caches in Redis are not flushed"
+
+
+@dataclass(frozen=True)
+class Site:
+    folder: Path
+    server: Server
+
+    def command(self, code: str, status: int = 0) -> subprocess.CompletedProcess[str]:
+        words = ("php", "-d", "memory_limit=16M", "-r", BEGIN + code)
+        done = subprocess.run(words, cwd=self.folder, capture_output=True, text=True, check=False)
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def request(self, code: str) -> str:
+        (self.folder / "page.php").write_text(f"<?php {BEGIN} {code}")
+        (self.folder / "index.html").touch()
+        address = f"{ADDRESS}:{free_port()}"
+        with running("php", "-S", address, cwd=self.folder):
+            url = f"http://{address}/"
+            wait_until(lambda: responds(url), what="PHP answers", timeout_s=TIMEOUT_S)
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            with opener.open(f"{url}page.php", timeout=TIMEOUT_S) as response:
+                return response.read().decode()
+
+    @contextmanager
+    def without_password(self) -> Iterator[None]:
+        hidden = (self.folder / "redis-password").rename(self.folder / "hidden")
+        yield
+        hidden.rename(self.folder / "redis-password")
+
+
+@pytest.fixture
+def site(mode: str, tmp_path: Path) -> Iterator[Site]:
+    server = Server(tmp_path / "redis", "a-password")
+    patient = f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S}, 'server' =>"
+    settings = printed_settings(server, mode, tmp_path).replace("'server' =>", patient)
+    (tmp_path / "redis.php").write_text(settings)
+    (tmp_path / "redis-password").write_text(server.password)
+    server.start()
+    yield Site(tmp_path, server)
+    server.stop()
+
+
+@EACH_REMOVAL
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_a_removal_without_the_password_ends_the_generation(site: Site, removal: str) -> None:
+    assert site.command(STORE + READ).stdout == "old"
+    with site.without_password():
+        site.command(removal)
+    assert site.command(READ).stdout == ""
+
+
+@EACH_REMOVAL
+@pytest.mark.parametrize("mode", ["proxy"])
+def test_a_removal_without_the_password_fails_at_its_end(site: Site, removal: str) -> None:
+    site.command(STORE)
+    with site.without_password():
+        rest = "echo 'work'; register_shutdown_function(fn() => print ', shutdown');"
+        done = site.command(removal + removal + rest, status=1)
+    assert (done.stdout, done.stderr.count(NOT_FLUSHED)) == ("work, shutdown", 1)
+    assert site.request(READ) == ""
+
+
+@EACH_MODE
+def test_reading_and_storing_without_the_password_keep_the_cache(site: Site) -> None:
+    site.command(STORE)
+    with site.without_password():
+        assert site.command(STORE.replace("old", "file") + READ).stdout == "file"
+    assert site.request(READ) == "old"
+
+
+@EACH_MODE
+def test_a_removal_reaches_the_files_of_an_account_without_the_password(site: Site) -> None:
+    with site.without_password():
+        site.command(STORE)
+    site.command("pages()->flushByTag('tag');")
+    with site.without_password():
+        assert site.command(READ).stdout == ""
+
+
+@pytest.mark.parametrize("mode", ["proxy"])
+@pytest.mark.parametrize("is_web", [False, True], ids=["command", "request"])
+def test_a_flush_without_a_connection_is_repeated_once(site: Site, is_web: bool) -> None:
+    site.command(STORE)
+    site.server.stop()
+    site.command(READ)
+    if is_web:
+        site.request("pages()->flush();")
+    else:
+        assert "takes no connection" in site.command("pages()->flush();", status=1).stderr
+    site.server.start()
+
+    assert site.command(READ).stdout == "old"
+    assert site.request(READ + STORE) == ""
+    assert site.request(READ) == "old"
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_a_lifetime_may_be_any_number(site: Site) -> None:
+    for lifetime, seconds in {"'3600'": 3600, "599.5": 600, "'0'": 31_536_000}.items():
+        site.command(f"pages()->set('page', 'text', [], {lifetime});")
+        with redis.Redis(ADDRESS, site.server.port, 5, site.server.password) as client:
+            assert seconds - TIMEOUT_S < client.ttl("identData:page") <= seconds
+    done = site.command("pages()->set('page', 'text', [], 'an hour');", status=255)
+    assert "must be a number" in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_the_sessions_of_one_user_end_in_little_memory(site: Site) -> None:
+    site.command("sessions()->set('own', ['ses_userid' => 7]);")
+    with redis.Redis(ADDRESS, site.server.port, 2, site.server.password) as client:
+        (own,) = client.keys()
+        other = {"ses_userid": 8, "ses_data": "x" * 2000}
+        client.mset(
+            {own + b"%d" % n: json.dumps(other | {"ses_id": f"{n}."}) for n in range(10_000)}
+        )
+
+        site.command(r"""
+            TYPO3\CMS\Core\Utility\GeneralUtility
+                ::makeInstance(TYPO3\CMS\Core\Session\SessionManager::class)
+                ->invalidateAllSessionsByUserId(sessions(), 7);
+        """)
+
+        assert (client.exists(own), client.dbsize()) == (0, 10_000)
