@@ -23,7 +23,6 @@ def _hand_over() -> None:
 if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exists():
     _hand_over()
 
-import json
 import re
 import shlex
 from collections.abc import Callable
@@ -49,13 +48,14 @@ REPORTS = Path("reports")
 LOCKED = ("--require-hashes", "--no-deps", "--no-compile")
 """Options of pip for a lock file. Python compiles the few modules that are used."""
 SCRIPT_PATTERNS = ("*.sh", "*.bash", "*.bats")
+CI_SCRIPTS = (".ci/install", ".ci/job", ".ci/job-inside", ".ci/run")
 SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
 """One sequence with three nodes."""
 
 
 def lint(session: nox.Session, _: Run) -> None:
     found = (str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}"))
-    scripts = ["inv", ".ci/install", ".ci/run", *sorted(found)]
+    scripts = ["inv", *CI_SCRIPTS, *sorted(found)]
     session.install("-q", *LOCKED, "--requirement=requirements/lint.txt", silent=True)
     session.run("ruff", "check")
     session.run("ruff", "format", "--check")
@@ -139,7 +139,9 @@ def _pytest(session: nox.Session, run: Run, *words: str) -> None:
     if run.provider:
         options.append(f"--provider={run.provider}")
     if run.session.inventory:
-        options.append(f"--inventory=tests/suites/{_filled(run.session.inventory, run)}.toml")
+        options.append(
+            f"--inventory=tests/suites/inventories/{_filled(run.session.inventory, run)}.toml"
+        )
     session.run(PYTHON, "-m", "pytest", *words, *options, *session.posargs)
 
 
@@ -204,25 +206,27 @@ def speed(session: nox.Session) -> None:
 
 @nox.session
 def matrix(session: nox.Session) -> None:
-    """Print the jobs of a workflow as JSON, also for GitHub Actions; `-- nightly`."""
-    (workflow,) = session.posargs or ["checks"]
-    line = f"jobs={json.dumps(workflows.matrix(workflow))}\n"
-    sys.stdout.write(line)
-    if output := os.environ.get("GITHUB_OUTPUT"):
-        with Path(output).open("a", encoding="utf-8") as file:
-            file.write(line)
+    """Print the jobs of a workflow as JSON; `-- nightly`."""
+    session.run(PYTHON, "-m", "tests.runner.workflows", *(session.posargs or ["checks"]))
 
 
 @nox.session
 def job(session: nox.Session) -> None:
-    """Run the sessions of one job of GitHub Actions, one at a time; `-- checks failover`."""
-    from redis_ha.errors import CheckFailed
-    from tests.runner.run import run_all
+    """Run the sessions of one job; `-- checks failover`, `--install` for engines."""
+    from redis_ha.errors import RedisHaError
+    from tests.runner.run import PARALLEL_JOBS, build_images, run_all
 
-    workflow, name = session.posargs
-    if workflow != "checks":
+    workflow, name = (word for word in session.posargs if word != "--install")
+    if error := workflows.unknown_name(workflow, name):
+        session.error(error)
+    runs = workflows.jobs(workflow)[name]
+    for task in workflows.installers(runs) if "--install" in session.posargs else ():
+        session.run("./inv", task, external=True)
+    measures_time = workflow != "checks"
+    if measures_time:
         os.environ["PYTEST_ADDOPTS"] = "--night"
     try:
-        run_all(workflows.jobs(workflow)[name], parallel=1)
-    except CheckFailed as error:
-        session.error(str(error))
+        build_images(runs)
+        run_all(runs, parallel=1 if measures_time else PARALLEL_JOBS)
+    except RedisHaError as failure:
+        session.error(str(failure))

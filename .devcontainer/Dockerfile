@@ -1,4 +1,4 @@
-# A Linux for laptops with macOS or Windows: local nodes, the web node, the console, and SSH to production servers.
+# A Linux for laptops with macOS or Windows: local nodes, the web node with TYPO3, the console, and SSH to production servers.
 # It needs no privileges. docs/installation.md has the line for `docker run`.
 ARG BASE_IMAGE=debian:trixie-slim
 FROM ${BASE_IMAGE}
@@ -7,8 +7,9 @@ FROM ${BASE_IMAGE}
 RUN set -eu; \
 	apt-get update; \
 	DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-		age ca-certificates git haproxy iproute2 less nginx-light npm openssh-client php-apcu php-cli php-fpm \
-		php-redis procps python3-venv redis-tools socat tini tmux; \
+		age ca-certificates composer git haproxy iproute2 less nginx-light npm openssh-client php-apcu php-cli \
+		php-curl php-fpm php-gd php-intl php-mbstring php-redis php-sqlite3 php-xml php-zip procps python3-venv \
+		redis-tools socat tini tmux unzip; \
 	rm -r /var/lib/apt/lists/*
 
 # The SSH agent of Docker Desktop has a socket for the group root.

@@ -1,4 +1,5 @@
 # The jobs of one workflow. tests/sessions.toml decides which they are, and what they run.
+# Each runs in the container of `.ci/job`, so the programs of the runner do not matter.
 name: sessions
 
 on:
@@ -31,45 +32,33 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - run: ./inv --version
       - id: matrix
-        run: .venv/bin/nox -s matrix -- "$WORKFLOW"
+        run: |
+          jobs=$(.ci/job "$WORKFLOW")
+          echo "jobs=$jobs" >>"$GITHUB_OUTPUT"
 
   job:
     name: ${{ matrix.job }}
     needs: list
     runs-on: ubuntu-24.04
-    container:
-      # None, except for Vagrant
-      image: ${{ matrix.image }} # zizmor: ignore[unpinned-images]
-      options: --privileged # for /dev/kvm and the networks of libvirt
     timeout-minutes: ${{ inputs.minutes }}
     permissions:
       contents: read
     strategy:
       fail-fast: false
       matrix:
-        include: ${{ fromJson(needs.list.outputs.jobs) }}
+        job: ${{ fromJson(needs.list.outputs.jobs) }}
     steps:
-      - if: matrix.image
-        run: apt-get -qq update && apt-get -qq install --no-install-recommends ca-certificates git sudo
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
           fetch-depth: 0 # some tests need the commits of earlier releases
-      - run: sudo env PATH="$PATH" .ci/install
-      - run: ./inv --version
-      - if: matrix.image
-        run: ./inv vagrant.install
-      - run: .venv/bin/nox -s job -- "$WORKFLOW" "$JOB"
+      - run: .ci/job "$WORKFLOW" "$JOB"
         env:
           JOB: ${{ matrix.job }}
       - if: always()
         uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: reports-${{ strategy.job-index }}
-          path: |
-            reports/
-            .state/**/*.log
-          include-hidden-files: true
+          path: reports/
           if-no-files-found: ignore

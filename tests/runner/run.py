@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import chain, takewhile
 from threading import Event
 
+from redis_ha import inventory
 from redis_ha.cli.output import note, say
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import opened
@@ -58,6 +59,22 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
         say(line)
     if failed:
         raise CheckFailed(f"a session failed ({', '.join(failed)}); see its output above")
+
+
+def build_images(runs: Sequence[Run]) -> None:
+    """Build the images of Docker nodes now: a first test would exceed its timeout with that."""
+    from redis_ha.providers.docker import DockerProvider
+
+    on_docker = [run for run in runs if run.provider == "docker" and not run.session.variables]
+    for name in dict.fromkeys(map(_inventory, on_docker)):
+        DockerProvider(inventory.load(name)).ensure_images(note)
+
+
+def _inventory(run: Run) -> str:
+    if run.session.shares:
+        return SHARED_NODES[run.session.shares]
+    name = run.session.inventory.format(case=run.case)
+    return f"tests/suites/inventories/{name}.toml" if name else "default"
 
 
 def _runnable(runs: Sequence[Run]) -> list[Run]:

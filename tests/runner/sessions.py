@@ -11,7 +11,7 @@ from redis_ha.templates import PROJECT
 
 TIERS = QUICK, PULL_REQUEST, NIGHTLY, WEEKLY = ("quick", "pull_request", "nightly", "weekly")
 PROVIDERS = ("local", "docker", "vagrant")
-SHARED_NODES = {"with-web": "default", "without-web": "tests/suites/without-web.toml"}
+SHARED_NODES = {"with-web": "default", "without-web": "tests/suites/inventories/without-web.toml"}
 """The inventories of nodes that several suites can share."""
 Cases = bool | Sequence[str]
 
@@ -23,12 +23,13 @@ class Session:
     Args:
         about: its description in `nox --list`.
         group: the job of GitHub Actions that runs it for a pull request, and each week.
+        night_job: the job that it shares at night; by default it has its own.
         quick, pull_request, nightly, weekly: the tiers in which it runs. Each is true, or the
             list of its cases: most are providers, as in `failover(docker)`.
         commands: what it runs; by default pytest with `tests/suites/test_NAME.py`, or the function
             of its name in `noxfile.py`. `{case}` is the case, and `{day}` a number for each day.
         provider: that of its nodes, if the case is no provider.
-        inventory: the name of its inventory in `tests/suites`; by default `default`.
+        inventory: the name of its inventory in `tests/suites/inventories`; by default `default`.
         variables: more environment variables.
         shares: a key of `SHARED_NODES`, if it can use the nodes of other sessions.
         needs, needs_locally: names in `.ci/packages`; the second only for local nodes.
@@ -40,6 +41,7 @@ class Session:
     name: str
     about: str
     group: str
+    night_job: str = ""
     quick: Cases = False
     pull_request: Cases = False
     nightly: Cases = False

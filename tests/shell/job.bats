@@ -1,0 +1,43 @@
+#!/usr/bin/env bats
+# shellcheck disable=SC2016,SC2154  # stubs
+# .ci/job with stubs of Docker and git.
+
+load stubs
+
+setup() {
+	job=$BATS_TEST_DIRNAME/../../.ci/job
+	use_stubs
+	stub git 'echo /checkout/.git'
+}
+
+# engine PATTERN STATUS - Docker ends with this status for one command, and succeeds otherwise
+engine() {
+	stub docker 'case "$*" in '"$1"') exit '"$2"' ;; build*) echo image ;; esac'
+}
+
+@test "a failed job keeps its status and its reports, and leaves no container" {
+	engine '*job-inside*' 7
+	run "$job" weekly 'failover on docker'
+	[ "$status" -eq 7 ]
+	[ "$(grep '^docker' "$calls" | cut -d ' ' -f 2 | tail -n 3 | xargs)" = 'run cp rm' ]
+}
+
+@test "an unknown job is refused before the large image is built" {
+	engine '*tests.runner.workflows*' 2
+	run "$job" checks failovr
+	[ "$status" -eq 2 ]
+	refute grep -e '--target job' "$calls"
+}
+
+@test "a failed build starts no container" {
+	engine 'build*' 1
+	run "$job" checks quick
+	[ "$status $output" = '2 job: cannot build the image redis-ha-ci:python; the reason is above' ]
+	refute grep '^docker run' "$calls"
+}
+
+@test "without an engine, the message names the ways on" {
+	engine version 1
+	run "$job" checks
+	[ "$status $output" = '2 job: no Docker engine answers this user: start one, or join the group docker' ]
+}
