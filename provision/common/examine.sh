@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Find out whether an existing machine can take a Redis. It changes nothing.
-# usage: examine.sh --ports PORT,... --units UNIT,... [--all-ports PORT,...] [--scripts yes]
+# usage: examine.sh --ports PORT,... --units UNIT,... [--address ADDRESS] [--all-ports PORT,...] [--scripts yes]
+#   --address    the one on which its servers listen
 #   --all-ports  those of all servers of the set, to which this machine's servers connect
 #   --scripts    Sentinel runs scripts
 # Prints a line for each fact:
+#   addresses ADDRESS...       this machine has these addresses, and lacks that of --address
 #   clock SECONDS              the time of this machine (epoch)
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
@@ -15,6 +17,7 @@ set -euo pipefail
 
 PORTS=
 UNITS=
+ADDRESS=
 ALL_PORTS=
 SCRIPTS=
 PROC=${PROC:-/proc}
@@ -31,6 +34,7 @@ parse() {
 		case $1 in
 		--ports) PORTS=,${2:?}, ;;
 		--units) UNITS=,${2:?}, ;;
+		--address) ADDRESS=${2:?} ;;
 		--all-ports) ALL_PORTS=${2:?} ;;
 		--scripts) SCRIPTS=${2:?} ;;
 		*) die "unknown option: $1" ;;
@@ -38,6 +42,20 @@ parse() {
 		shift 2
 	done
 	[ -n "$PORTS" ] && [ -n "$UNITS" ] || die "--ports and --units are needed"
+}
+
+# The same test as before each start of a server. Without `ip`, addresses are compared as text.
+address() {
+	local own
+	[ -n "$ADDRESS" ] || return 0
+	own=$(hostname -I 2>/dev/null) || own=
+	if have ip; then
+		[[ $(ip route get "$ADDRESS" 2>/dev/null) != local* ]] || return 0
+	elif [[ -z $own || " $own " == *" $ADDRESS "* ]]; then
+		return 0
+	fi
+	own=${own% }
+	echo "addresses ${own:-unknown}"
 }
 
 unwritable() {
@@ -98,6 +116,7 @@ selinux() {
 
 main() {
 	parse "$@"
+	address
 	echo "clock $(date +%s)"
 	unwritable
 	selinux

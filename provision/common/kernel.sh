@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Give Redis the kernel settings and the open files that it asks for, now and at each boot; reports the
-# step `kernel`. Settings that are right stay as they are.
+# step `kernel`. Settings that are right keep their values.
 # usage: kernel.sh [--check] [--root FOLDER] [--unit UNIT]
 # A container cannot change the kernel: there it prints what the host needs.
 set -euo pipefail
@@ -18,6 +18,7 @@ UNIT=redis.service
 OPEN_FILES=10032
 # Redis asks for a queue of 511 connections
 QUEUE=511
+DEFAULT_QUEUE=4096
 
 parse() {
 	while [ $# -gt 0 ]; do
@@ -56,6 +57,27 @@ needed() {
 	[[ ! $value =~ ^[0-9]+$ || $value -ge $OPEN_FILES ]] || echo "$LIMITS LimitNOFILE=65536"
 }
 
+# at_boot PATTERN - whether a line of the configuration for the boot matches it
+at_boot() {
+	grep -qsE "^[^#;]*$1" "$ROOT"/{etc,run,usr/lib}/{sysctl,tmpfiles}.d/*.conf \
+		"$ROOT/etc/sysctl.conf" "$ROOT/proc/cmdline"
+}
+
+# unsaved - print the same for right settings that the next boot may lose, such as those made by hand
+unsaved() {
+	local value
+	value=$(kernel_value vm.overcommit_memory)
+	[ "$value" != 1 ] || at_boot 'overcommit_memory *= *1' || echo "$SYSCTL vm.overcommit_memory = 1"
+	value=$(kernel_value net.core.somaxconn)
+	if [ "${value:-0}" -ge "$QUEUE" ] && [ "$value" != "$DEFAULT_QUEUE" ] && ! at_boot somaxconn; then
+		echo "$SYSCTL net.core.somaxconn = $value"
+	fi
+	value=$(grep -osE '\[(madvise|never)\]' "$ROOT$HUGE_PAGES" | tr -d '[]' || true)
+	if [ -n "$value" ] && ! at_boot 'transparent_hugepage(=|/enabled.* )(madvise|never)'; then
+		echo "$TMPFILES w $HUGE_PAGES - - - - $value"
+	fi
+}
+
 # add_line FILE LINE
 add_line() {
 	local file=$ROOT$1 head=$HEAD
@@ -65,10 +87,11 @@ add_line() {
 	grep -qxF "$2" "$file" || printf '%s\n' "$2" >>"$file"
 }
 
+# activate FILE LINE
 activate() {
 	case $1 in
 	"$SYSCTL") quietly sysctl --load "$ROOT$SYSCTL" ;;
-	"$TMPFILES") echo madvise >"$ROOT$HUGE_PAGES" ;;
+	"$TMPFILES") echo "${2##* }" >"$ROOT$HUGE_PAGES" ;;
 	"$LIMITS") quietly systemctl daemon-reload ;;
 	esac
 }
@@ -82,6 +105,8 @@ main() {
 		line=$(grep -v "^$LIMITS" <<<"$lines" | cut -d ' ' -f 2- | paste -sd ';' || true)
 		[ -z "$line" ] || echo "note a container cannot change its kernel; set on its host: ${line//;/; }"
 		lines=$(grep "^$LIMITS" <<<"$lines" || true)
+	else
+		lines=$(needed && unsaved)
 	fi
 	if [ -z "$lines" ]; then
 		report kernel ok
@@ -90,7 +115,7 @@ main() {
 	due kernel || return 0
 	while read -r file line; do
 		add_line "$file" "$line"
-		activate "$file"
+		activate "$file" "$line"
 	done <<<"$lines"
 	report kernel changed
 }

@@ -60,6 +60,14 @@ have() {
 	command -v "$1" >/dev/null 2>&1
 }
 
+# apt_offers PACKAGE [VERSION] - whether apt can install this version or a newer one. `apt-cache show`
+# would also succeed for a package that another one only mentions.
+apt_offers() {
+	local candidate
+	candidate=$(LC_ALL=C apt-cache policy "$1" | awk '$1 == "Candidate:" { print $2 }')
+	[[ -n $candidate && $candidate != "(none)" ]] && dpkg --compare-versions "$candidate" ge "${2:-0}"
+}
+
 # systemd_runs - whether systemd manages this machine's services
 systemd_runs() {
 	[ -d /run/systemd/system ]

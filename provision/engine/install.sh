@@ -49,13 +49,6 @@ require_root() {
 
 # --- packages
 
-# apt_knows PACKAGE [VERSION] - whether apt can install this version or a newer one
-apt_knows() {
-	local candidate
-	candidate=$(apt-cache policy "$1" | awk '$1 == "Candidate:" { print $2 }')
-	[[ -n $candidate && $candidate != "(none)" ]] && dpkg --compare-versions "$candidate" ge "${2:-0}"
-}
-
 apt_get() {
 	DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 "$@"
 }
@@ -66,20 +59,20 @@ apt_install() {
 
 install_engine() {
 	local packages=(docker.io iptables ca-certificates mmdebstrap debian-archive-keyring)
-	apt_knows docker.io || quietly apt_get update
-	apt_knows docker.io || die "apt has no package docker.io: add the distribution's main archive (Ubuntu: universe)"
+	apt_offers docker.io || quietly apt_get update
+	apt_offers docker.io || die "apt has no package docker.io: add the distribution's main archive (Ubuntu: universe)"
 	# The client has its own package since Debian 13. It may also be installed without a package
-	if ! have docker && apt_knows docker-cli; then packages+=(docker-cli); fi
+	if ! have docker && apt_offers docker-cli; then packages+=(docker-cli); fi
 	# dockerd needs the parser to load its profile if the kernel enforces AppArmor
 	if grep -qs Y /sys/module/apparmor/parameters/enabled; then packages+=(apparmor); fi
 	apt_install "${packages[@]}"
 }
 
 install_compose() {
-	apt_knows docker.io || quietly apt_get update
-	if apt_knows docker-compose-v2; then
+	apt_offers docker.io || quietly apt_get update
+	if apt_offers docker-compose-v2; then
 		apt_install docker-compose-v2
-	elif apt_knows docker-compose 2; then
+	elif apt_offers docker-compose 2; then
 		apt_install docker-compose
 	else
 		fetch_compose

@@ -81,6 +81,7 @@ main() {
 	packages
 	users
 	folders
+	[ -n "$ROOT" ] || label_folders
 }
 
 main "$@"

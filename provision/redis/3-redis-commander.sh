@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Install Redis Commander: Node.js, the package, its settings and its service. See ../common/role.sh
+# Install Redis Commander: the package, its settings and its service. See ../common/role.sh
 # for the options.
 #   --payload FOLDER  has the `digest` of the package, and package.tgz if the node has another one
 # The package comes with all its dependencies from the control machine.
@@ -11,9 +11,8 @@ set -euo pipefail
 ACCOUNT=redis-commander
 MIN_NODE_VERSION=12
 
-nodejs() {
+require_nodejs() {
 	local version
-	[ -n "$ROOT" ] || install_packages nodejs nftables
 	# Node.js is not installed yet
 	if [ -n "$CHECK" ] && [ -z "$ROOT" ] && ! have node; then return; fi
 	have node || die "no Node.js on PATH"
@@ -55,7 +54,7 @@ main() {
 	require_files
 	require_processes
 	[ -s "$PAYLOAD/digest" ] || die "--payload: no digest of a package in $PAYLOAD"
-	nodejs
+	require_nodejs
 	account "$ACCOUNT" /nonexistent
 	package
 	install_files

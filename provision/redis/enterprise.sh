@@ -60,6 +60,28 @@ add_sentinel_template() {
 	fi
 }
 
+# label_folders - with SELinux, give the folders of Redis the labels of Valkey's own, unless the policy
+# has the same for both. Without them, Valkey may not write its files.
+label_folders() {
+	local parent folders=() result=ok
+	if ! have selinuxenabled || ! selinuxenabled || ! dnf_knows valkey; then return 0; fi
+	for parent in /etc /var/lib /var/log; do
+		folders+=("$parent/redis")
+		[ "$(matchpathcon -n "$parent/redis")" != "$(matchpathcon -n "$parent/valkey")" ] || continue
+		due labels || return 0
+		have semanage || install_packages policycoreutils-python-utils
+		# A rule of the policy, because a plain label would not survive the next relabelling
+		quietly semanage fcontext --add --equal "$parent/valkey" "$parent/redis"
+		result=changed
+	done
+	if [ -n "$(restorecon -Rinv "${folders[@]}")" ]; then
+		due labels || return 0
+		quietly restorecon -R "${folders[@]}"
+		result=changed
+	fi
+	report labels "$result"
+}
+
 # write_unit NAME PROGRAM CONFIGURATION
 write_unit() {
 	writing "$UNIT_FOLDER/$1.service" replace_file "$UNIT_FOLDER/$1.service" /dev/fd/3 -m 644 3<<-UNIT

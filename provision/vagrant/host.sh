@@ -41,7 +41,7 @@ packages() {
 	fi
 	require_root
 	quietly apt-get -qq update
-	if apt-cache show vagrant-libvirt >/dev/null 2>&1; then
+	if apt_offers vagrant-libvirt; then
 		PACKAGES+=("${VAGRANT_PACKAGES[@]}")
 	elif ! have vagrant; then
 		# Ubuntu 22.04 is the last release with a package

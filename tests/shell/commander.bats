@@ -132,11 +132,12 @@ pack() {
 	ln -s "$(command -v cmp)" "$limited"
 	echo one >"$payload/digest"
 	: >"$files/files.list"
+	PATH=$limited run bash "$project/commander/1-provision.sh" --check
+	[ "$status $output" = '0 :: packages due' ]
 	PATH=$limited run bash "$project/redis/3-redis-commander.sh" --check --files "$files" --payload "$payload" \
 		--process commander=redis-commander.service
 	[ "$status" -eq 0 ]
-	[ "$output" = ":: packages due
-:: account due
+	[ "$output" = ":: account due
 :: package due
 :: commander due" ]
 	[ "$(cut -d ' ' -f 1,2 "$calls" | LC_ALL=C sort -u)" = "dpkg-query -W

@@ -195,7 +195,7 @@ s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); time.sleep(6
 	fetch_compose() { echo fetched; }
 	apt_install() { echo "install $*"; }
 	compose_works() { true; }
-	apt_knows() { [[ $1 == docker.io ]] || [[ $1 == docker-compose && $release == 13 ]] || [[ $1 == docker-compose-v2 && $release == ubuntu ]]; }
+	apt_offers() { [[ $1 == docker.io ]] || [[ $1 == docker-compose && $release == 13 ]] || [[ $1 == docker-compose-v2 && $release == ubuntu ]]; }
 	release=12 run install_compose
 	[ "$output" = fetched ]
 	release=13 run install_compose
@@ -207,10 +207,10 @@ s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); time.sleep(6
 @test "a package is available only if apt has a new enough candidate" {
 	source "$install"
 	stub apt-cache 'echo "docker-compose:"; echo "  Candidate: 1.29.2-3"'
-	apt_knows docker-compose
-	refute apt_knows docker-compose 2
+	apt_offers docker-compose
+	refute apt_offers docker-compose 2
 	stub apt-cache 'echo "docker-compose:"; echo "  Candidate: (none)"'
-	refute apt_knows docker-compose
+	refute apt_offers docker-compose
 	stub apt-cache 'true'
-	refute apt_knows docker-compose
+	refute apt_offers docker-compose
 }

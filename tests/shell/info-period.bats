@@ -34,12 +34,12 @@ sentinel() {
 	wait_until test -e "$folder/sentinel-26380.conf"
 }
 
-@test "Sentinel is set to send INFO every 2 s" {
+@test "Sentinel gets the periods of INFO and PING" {
 	sentinel +OK
 	run bash "$BATS_TEST_DIRNAME/../../files/sentinel/info-period.sh" "$folder" 26380
 	[ "$status" -eq 0 ]
 	[ -z "$output" ]
-	[ "$(cat "$folder/asked")" = $'AUTH p4ss/w&rd\nSENTINEL DEBUG INFO-PERIOD 2000' ]
+	[ "$(cat "$folder/asked")" = $'AUTH p4ss/w&rd\nSENTINEL DEBUG INFO-PERIOD 2000 PING-PERIOD 1000' ]
 }
 
 @test "with ACL users it logs in like the other Sentinels" {
@@ -49,11 +49,18 @@ sentinel() {
 	[ "$(head -n 1 "$folder/asked")" = "AUTH peer s3cret/x" ]
 }
 
+@test "a Sentinel with a second master keeps its periods" {
+	printf 'port 1\nsentinel monitor shop 127.0.0.1 1 2\nsentinel monitor other 127.0.0.1 2 2\n' >"$folder/sentinel.conf"
+	run bash "$BATS_TEST_DIRNAME/../../files/sentinel/info-period.sh" "$folder"
+	[ "$status" -eq 0 ]
+	[ -z "$output" ]
+}
+
 @test "if Sentinel refuses the command, its reply is the error message" {
 	sentinel '-ERR unknown subcommand'
 	run bash "$BATS_TEST_DIRNAME/../../files/sentinel/info-period.sh" "$folder" 26380
 	[ "$status" -eq 1 ]
-	[[ $output == "Sentinel refuses INFO-PERIOD: -ERR unknown subcommand" ]]
+	[[ $output == "Sentinel refuses its periods: -ERR unknown subcommand" ]]
 }
 
 # pair NAME - create a certificate with its key

@@ -122,12 +122,40 @@ kernel() { run bash "$COMMON/kernel.sh" --root "$root" "$@"; }
 	[ "$(cat "$root/sys/kernel/mm/transparent_hugepage/enabled")" = madvise ]
 }
 
-@test "right kernel settings stay, also larger ones" {
-	kernel_settings 1 65535 'always [madvise] never'
+@test "right kernel settings that were made by hand keep their values, also after a boot" {
+	kernel_settings 1 65535 'always madvise [never]'
+	stub systemd-detect-virt 'exit 1'
+	kernel
+	[ "$output" = ':: kernel changed' ]
+	grep -qx 'vm.overcommit_memory = 1' "$root/etc/sysctl.d/60-redis-ha.conf"
+	grep -qx 'net.core.somaxconn = 65535' "$root/etc/sysctl.d/60-redis-ha.conf"
+	grep -q 'transparent_hugepage/enabled - - - - never' "$root/etc/tmpfiles.d/redis-ha.conf"
+	[ "$(cat "$root/sys/kernel/mm/transparent_hugepage/enabled")" = never ]
+	kernel_settings 1 65535 'always madvise [never]'
+	kernel
+	[ "$output" = ':: kernel ok' ]
+}
+
+@test "right kernel settings that each boot makes need no file" {
+	kernel_settings 1 4096 'always [madvise] never'
+	mkdir -p "$root/usr/lib/sysctl.d"
+	echo 'vm.overcommit_memory=1' >"$root/usr/lib/sysctl.d/10-own.conf"
+	echo 'ro quiet transparent_hugepage=madvise' >"$root/proc/cmdline"
 	stub systemd-detect-virt 'exit 1'
 	kernel
 	[ "$output" = ':: kernel ok' ]
 	[ ! -e "$root/etc" ]
+}
+
+@test "an address that the machine lacks is reported with those that it has" {
+	stub mktemp "echo $root/probe"
+	stub hostname 'echo "192.0.2.11 2001:db8::11 "'
+	# shellcheck disable=SC2016  # for the stub
+	stub ip '[ "$3" != 192.0.2.11 ] || echo "local $3 dev lo"'
+	run bash "$COMMON/examine.sh" --ports 1 --units - --address 198.51.100.11
+	[ "${lines[0]}" = 'addresses 192.0.2.11 2001:db8::11' ]
+	run bash "$COMMON/examine.sh" --ports 1 --units - --address 192.0.2.11
+	[[ ${lines[0]} == clock* ]]
 }
 
 @test "a container says what its host needs" {

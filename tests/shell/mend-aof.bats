@@ -55,3 +55,11 @@ mend() {
 		printf text | cmp - "$folder/$name.1.incr.aof"
 	done
 }
+
+@test "an unfinished transaction before the zeros is cut, and saved" {
+	aof '*1\r\n$4\r\nPING\r\n*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDE\0\0'
+	mend
+	[[ ${lines[1]} == 'removed 25 bytes of a transaction'* ]]
+	printf '*1\r\n$4\r\nPING\r\n' | cmp - "$aof/a.4.incr.aof"
+	printf '*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDE' | cmp - "$aof"/a.4.incr.aof.*.cut
+}

@@ -48,7 +48,7 @@ start_daemon() {
 @test "Vagrant is installed if the distribution has a package" {
 	stub dpkg-query 'exit 1'
 	stub apt-get 'exit 0'
-	stub apt-cache 'exit 0'
+	stub apt-cache 'echo "  Candidate: 0.11.2-1"'
 	stub virsh 'exit 0'
 	run run_host install
 	[ "$status" -eq 0 ]
@@ -56,9 +56,10 @@ start_daemon() {
 	grep 'apt-get.* install .*libvirt-daemon-system.* vagrant vagrant-libvirt vagrant-hostmanager' "$calls"
 }
 
-@test "an installed Vagrant from another source is kept" {
+@test "an installed Vagrant from another source is kept, also if apt has only heard of the package" {
 	stub dpkg-query 'exit 1'
 	stub apt-get 'exit 0'
+	stub apt-cache 'echo "  Candidate: (none)"'
 	stub virsh 'exit 0'
 	run run_host install
 	[ "$status" -eq 0 ]
@@ -70,7 +71,7 @@ start_daemon() {
 	stub dpkg-query 'exit 1'
 	stub apt-get 'exit 0'
 	rm "$stubs/vagrant"
-	for tool in bash dirname cat timeout; do ln -sf "$(command -v "$tool")" "$stubs/$tool"; done
+	for tool in bash dirname cat timeout awk; do ln -sf "$(command -v "$tool")" "$stubs/$tool"; done
 	PATH=$stubs run run_host install
 	[ "$status" -eq 2 ]
 	[[ $output == *": this distribution has no package of Vagrant: install Vagrant from its website"* ]]
@@ -182,6 +183,13 @@ start_daemon() {
 	run bash "$build" trixie "$BATS_TEST_TMPDIR/boxes"
 	[ "$status" -eq 2 ]
 	[[ $output == *'only on Debian and Ubuntu for amd64; set vagrant.box, or vagrant.system'* ]]
+}
+
+@test "on arm64, build.sh names no box that exists only for x86-64" {
+	stub uname 'echo aarch64'
+	run bash "$build" trixie "$BATS_TEST_TMPDIR/boxes"
+	[ "$status" -eq 2 ]
+	[[ $output == *'set vagrant.box to a box for this machine, or use --provider docker' ]]
 }
 
 # --- name-servers.sh

@@ -31,6 +31,8 @@ ROOT_START_MIB=$((BOOT_START_MIB + BOOT_MIB))
 SCRATCH=
 
 require_tools() {
+	[ "$(uname -m)" = x86_64 ] ||
+		die "builds boxes only for x86-64; set vagrant.box to a box for this machine, or use --provider docker"
 	[ "$(dpkg --print-architecture 2>/dev/null)" = amd64 ] ||
 		die "builds boxes only on Debian and Ubuntu for amd64; set vagrant.box, or vagrant.system to enterprise-linux-9"
 	(($(id -u) == 0)) || die "needs root: ${REDIS_HA_ROOT_CMD:-sudo ./inv} vagrant.box"
