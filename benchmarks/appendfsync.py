@@ -14,8 +14,8 @@ from statistics import median
 from rich.console import Console
 from rich.table import Table
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill.clients import set_and_wait
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened

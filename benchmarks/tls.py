@@ -16,7 +16,7 @@ from statistics import median
 from rich.console import Console
 from rich.table import Table
 
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import opened
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE

@@ -1,4 +1,4 @@
-"""The import paths and names of the first release, for the roles in REDIS_HA_ROLES.
+"""The import paths and names of earlier releases, for the roles in REDIS_HA_ROLES.
 
 They exist only after `install`, and nothing is imported before a role asks for it. The tables cover
 what the manual led authors to: the console's modules, and the values of the optional functions.
@@ -14,26 +14,43 @@ from types import ModuleType
 from typing import Any
 
 PREFIX = "redis_ha."
+CLUSTER = {
+    "reading": "acl acl_rules certificates client config_damage config_file logs maintenance peers "
+    "query redis_replies sentinel sentinel_events slow_commands",
+    "judging": "existing failover failover_time guards handover_obstacles health processes "
+    "replication rights",
+    "changing": "data_files handover living persist restart switchover wait",
+}
+SERVICES = ("commander", "proxy", "typo3", "web")
 MOVED = {
+    **{f"cluster.{name}": f"cluster.{to}.{name}" for to in CLUSTER for name in CLUSTER[to].split()},
+    **{f"roles.{name}": f"optional.{name}.role" for name in SERVICES},
+    **{f"services.{name}": f"optional.{name}.service" for name in SERVICES},
+    **{f"provision.{name}": f"optional.{name}.provision" for name in SERVICES},
     "checkers": "doctor",
-    "checkers.configuration": "doctor.finding",
-    "checkers.configuration.finding": "doctor.finding",
+    "checkers.configuration": "finding",
+    "checkers.configuration.finding": "finding",
     "checkers.configuration.settings": "doctor.settings",
     "cli.choices": "cli.options",
+    "cli.commander": "optional.commander.cli",
     "cli.console": "cli.output",
     "cli.group": "cli.task",
     "cli.number": "cli.options",
-    "cli.opening": "cli.web",
+    "cli.opening": "cli.pages",
     "cli.option": "cli.options",
+    "cli.web": "cli.pages optional.web.cli",
+    "doctor.finding": "finding",
     "endpoint": "text",
     "nodes.group": "concurrency",
-    "provision.commander_package": "provision.commander",
+    "provision.commander_package": "optional.commander.provision",
     "provision.hashes": "secrets",
     "render": "templates",
     "roles.trouble": "roles.process",
-    "services.http": "services.web",
-    "services.running": "cluster.processes",
+    "services": "",  # only a package
+    "services.http": "nodes.pages",
+    "services.running": "cluster.judging.processes",
     "services.snapshot": "cluster.state",
+    "services.web": "nodes.pages optional.web.service",
 }
 """Former modules, and the modules that have their content now."""
 
@@ -133,11 +150,12 @@ class _Finder:
 
 
 class _MovedLoader(SourceFileLoader):
-    """Fills a former module from its successor."""
+    """Fills a former module from its successors."""
 
     def exec_module(self, module: ModuleType) -> None:
-        successor = import_module(PREFIX + MOVED[self.name.removeprefix(PREFIX)])
-        vars(module).update(item for item in vars(successor).items() if item[0][0] != "_")
+        for name in MOVED[self.name.removeprefix(PREFIX)].split():
+            content = vars(import_module(PREFIX + name))
+            vars(module).update(item for item in content.items() if item[0][0] != "_")
         _add_former_names(module)
 
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from redis_ha.kinds import Kind
 from redis_ha.text import printable
 
 
@@ -24,7 +25,7 @@ class Diagnosis:
     server: str = ""
     node: str = ""
     fix: str = ""
-    kind: str = ""
+    kind: Kind = Kind.OTHER
     is_temporary: bool = False
 
     @property
@@ -81,7 +82,11 @@ class InvalidValues(InventoryError):
 
     def __init__(self, problems: Mapping[Path, list[str]]) -> None:
         self.problems = problems
-        super().__init__(*(f"{path}: {'; '.join(texts)}" for path, texts in problems.items()))
+        super().__init__(*(f"{path}: {text}" for path, texts in problems.items() for text in texts))
+
+    def __str__(self) -> str:
+        """Return a line for each mistake."""
+        return "\n".join(printable(str(diagnosis)) for diagnosis in self.diagnoses)
 
 
 class ProviderError(RedisHaError):

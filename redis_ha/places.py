@@ -46,7 +46,9 @@ def hide_from_git(folder: Path, *patterns: str) -> None:
     Outside the workspace and all repositories it does nothing.
     """
     path = folder.resolve()
-    if not any(one == WORKSPACE or (one / ".git").exists() for one in (path, *path.parents)):
+    if not any(
+        folder == WORKSPACE or (folder / ".git").exists() for folder in (path, *path.parents)
+    ):
         return
     if path != WORKSPACE and not (path / ".git").exists():  # there the user will want the file
         ignore_in_git(path, *patterns)

@@ -11,12 +11,14 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
-from redis_ha.cluster import health, persist, query, redis_replies, restart, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import periods, persist, restart, wait
+from redis_ha.cluster.changing.switchover import PAUSE_S
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query, redis_replies
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
-from redis_ha.cluster.switchover import PAUSE_S
 from redis_ha.concurrency import run_each
-from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable
+from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
 from redis_ha.faults import disk, loading, network
 from redis_ha.faults.target import REDIS
 from redis_ha.journal import SURVIVES_RESTART, Change
@@ -214,12 +216,6 @@ def find_unfinished(environment: Environment) -> list[UnfinishedChange]:
     return [entry for entry in changes if results[entry.name] is not False]
 
 
-def diagnose(environment: Environment) -> list[Diagnosis]:
-    """Return the same as warnings."""
-    fix = f"`{CMD} up` reverts it"
-    return [Diagnosis(str(one), fix=fix, kind="left") for one in find_unfinished(environment)]
-
-
 def _recorded_changes(environment: Environment) -> Iterator[UnfinishedChange]:
     """Yield the changes of ended commands from the journal and the nodes."""
     journal = environment.journal
@@ -318,13 +314,14 @@ def repair(environment: Environment, log: Log) -> None:
 
 
 def settle(environment: Environment, log: Log) -> Snapshot:
-    """Wait until all servers work. Sentinels then forget unknown servers that do not reply.
+    """Wait until all servers work. Sentinels then get their periods, and forget what is outdated.
 
     Raises:
         CheckFailed: everything runs, but the cluster is not healthy.
     """
     snapshot = _restart_stalled_sentinels(environment, log)
     snapshot = wait.wait_healthy(environment, snapshot=snapshot)
+    periods.shorten(environment)
     return restart.reset_sentinels(environment, snapshot, log)
 
 
@@ -337,7 +334,7 @@ def _restart_stalled_sentinels(environment: Environment, log: Log) -> Snapshot:
     for sentinel in snapshot.sentinels:
         if sentinel.set_back_s > health.TILT_S:
             node = environment.node(sentinel.node)
-            process = next(one for one in node.servers if one.port == sentinel.port)
+            process = next(server for server in node.servers if server.port == sentinel.port)
             persist.persist(environment, node, log)
             node.units.restart(process.name)
             log(f"Sentinel {sentinel.name} is restarted, because its clock was set back")

@@ -146,7 +146,10 @@ def _message(item: dict[str, Any], loc: Loc, keys_beside: KeysBeside) -> str:
     match item["type"]:
         case "unexpected_keyword_argument":
             keys = keys_beside(loc)
-            return f"unknown key{did_you_mean(str(loc[-1]), keys)}; allowed are {', '.join(keys)}"
+            hint = did_you_mean(str(loc[-1]), keys)
+            if "directives" in keys and not hint:
+                hint = f"; a directive of the server belongs in `[{loc[0]}.directives]`"
+            return f"unknown key{hint}; allowed are {', '.join(keys)}"
         case "missing" | "missing_argument":
             return REQUIRED
     message = item["msg"].removeprefix("Value error, ")

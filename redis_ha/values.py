@@ -21,7 +21,9 @@ from pydantic import (
     GetCoreSchemaHandler,
     GetJsonSchemaHandler,
     PlainValidator,
+    ValidatorFunctionWrapHandler,
     WithJsonSchema,
+    WrapValidator,
 )
 from pydantic_core import CoreSchema, core_schema
 
@@ -110,12 +112,24 @@ Port = Annotated[int, Field(ge=1024, le=65535)]
 """A port for a server that does not run as root."""
 Positive = Annotated[int, Field(ge=1)]
 Natural = Annotated[int, Field(ge=0)]
+DECIMAL_UNITS = {"b": 1, "k": 10**3, "m": 10**6, "g": 10**9}
+
+
+def _plain_size(text: str) -> str:
+    """Return a size in lower case, and in bytes if its unit is decimal: `2G` is `2000000000`."""
+    size = text.lower()
+    number = size.rstrip("kmgb")
+    unit = size.removeprefix(number)
+    return str(int(number) * DECIMAL_UNITS[unit]) if unit in DECIMAL_UNITS else size
+
+
 Size = Annotated[
     str,
     TextPattern(
-        r"^(0|[1-9][0-9]{6,12}|[1-9][0-9]{3,9}kb|[1-9][0-9]{0,6}mb|[1-9][0-9]{0,3}gb)$",
-        "bytes from `1mb` to `9999gb`, also in `kb` or as a plain number, or `0` for no limit",
+        r"^(0|[1-9][0-9]{6,12}[bB]?|[1-9]([0-9]{3,9}[kK]|[0-9]{0,6}[mM]|[0-9]{0,3}[gG])[bB]?)$",
+        "a size as Redis takes it, from `1mb` to `9999gb`, or `0` for no limit",
     ),
+    AfterValidator(_plain_size),
 ]
 """An amount of memory. Redis also accepts smaller values, which leave no room for keys, and larger
 ones, which overflow."""
@@ -132,8 +146,19 @@ DirectiveText = Annotated[
     str,
     TextPattern(r"^[^\x00-\x1f\x7f]{0,500}$", "the value as in a configuration file"),
 ]
+
+
+def _one_error(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:
+    """Report one error for a value, in place of one for each type that it may have."""
+    try:
+        return validate(value)
+    except pydantic.ValidationError:
+        raise ValueError("takes a number, a boolean, or one line of up to 500 characters") from None
+
+
+DirectiveValue = Annotated[bool | int | DirectiveText, WrapValidator(_one_error)]
 Directives = Annotated[
-    dict[DirectiveName, bool | int | DirectiveText],
+    dict[DirectiveName, DirectiveValue],
     Field(json_schema_extra={"title": "a table of `NAME = VALUE`: text, a number or a boolean"}),
 ]
 """Directives for the configuration file of a server, by name."""

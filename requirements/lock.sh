@@ -16,6 +16,7 @@ main() {
 	uv pip compile "${flags[@]}" "${without_server[@]}" "$@" --constraints run.txt "$program" lint.in --output-file lint.txt
 	uv pip compile "${flags[@]}" "$@" --constraints run.txt browser.in --output-file browser.txt
 	uv pip compile "${flags[@]}" "$@" frameworks.in --output-file frameworks.txt
+	uv pip compile "${flags[@]}" "$@" old-redis-py.in --output-file old-redis-py.txt
 }
 
 main "$@"

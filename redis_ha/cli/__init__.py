@@ -1,12 +1,13 @@
 """The command line: each task parses its options, calls the library and sets the exit status."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from invoke.collection import Collection
 from invoke.tasks import Task
 
 from redis_ha import roles
+from redis_ha.cli import hooks
 
 
 def namespace() -> Collection:
@@ -52,7 +53,7 @@ def _single_tasks() -> Iterator[Task[Any]]:
     yield from (host.test, host.ci, host.schema)
 
 
-def _task_families() -> dict[str, dict[str, Task[Any]]]:
+def _task_families() -> dict[str, Mapping[str, Task[Any]]]:
     """Return the tasks with a name of two words, such as `logs.redis`, by the first one."""
     from redis_ha.cli import certificates, host, logs, monitor, provision, report, secrets
 
@@ -65,9 +66,5 @@ def _task_families() -> dict[str, dict[str, Task[Any]]]:
         "certificates": certificates.TASKS,
         "engine": {"install": host.install_engine, "stop": host.stop_engine},
         "vagrant": {"install": host.install_vagrant, "box": host.box, "machines": host.machines},
-        **{
-            name: tasks
-            for name in roles.names()
-            if (tasks := roles.capability("cli", name, "TASKS"))
-        },
+        **{name: tasks for name in roles.names() if (tasks := hooks.TASKS.of(name))},
     }

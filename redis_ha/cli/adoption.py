@@ -105,7 +105,7 @@ def leave(
     and the set still fails over. It names what stays, and what cannot be undone.
     """
     from redis_ha import recover
-    from redis_ha.provision import leaving
+    from redis_ha.provision import uninstall
 
     name = environment.topology.name
     if not is_production(environment):
@@ -113,15 +113,15 @@ def leave(
             f"`leave` is for production servers; `{CMD} down --purge` removes nodes"
         )
     environment.require_up()
-    irreversible = list(leaving.irreversible(environment))
-    remaining = list(leaving.remaining(environment, opens_ports=open_ports))
+    irreversible = list(uninstall.irreversible(environment))
+    remaining = list(uninstall.remaining(environment, opens_ports=open_ports))
     question = "; ".join([f"this removes redis-ha from the machines of {name}", *irreversible])
     if check:
-        leaving.leave(environment, say, opens_ports=open_ports, is_check=True)
+        uninstall.leave(environment, say, opens_ports=open_ports, is_check=True)
     elif output.confirm(yes=yes)(question):
         with environment.changing():
             recover.undo(environment, note)
-            leaving.leave(environment, note, opens_ports=open_ports, is_check=False)
+            uninstall.leave(environment, note, opens_ports=open_ports, is_check=False)
         verdict(f"Redis and Sentinel of {name} run without redis-ha", good=True)
     else:
         raise RedisHaError(f"{question}; nothing was changed; `{CMD} leave --yes` does not ask")

@@ -47,7 +47,7 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     before a sudden loss of keys. Exit status 1 if `backup.after` fails.
     """
     from redis_ha.backup import rdb
-    from redis_ha.cluster import living
+    from redis_ha.cluster.changing import living
 
     environment = living.without_dead_nodes(environment, note)
     with output.spinner("saving the data of a replica"):
@@ -150,10 +150,11 @@ def history(environment: Environment, json: bool = False) -> None:
     """List flushes and large deletions that can be undone.
 
     The nodes keep their writes for `backup.history_hours`, or else until Redis
-    rewrites its files. A large deletion is one command with 99 keys or more.
+    rewrites its files. A large deletion has 99 keys or more: one command, or
+    a run of commands whose keys share a prefix.
     """
     from redis_ha.backup import history as kept
-    from redis_ha.cluster import living
+    from redis_ha.cluster.changing import living
 
     environment = living.without_dead_nodes(environment, note)
     with output.spinner("reading the history"):
@@ -173,9 +174,12 @@ def _show_history(chains: Sequence[Chain]) -> None:
     say(f"{kept.reach(chains)}{'' if deletions else ', and has no flush and no large deletion'}")
     for period in kept.uncertain(chains):
         say(f"{kept.doubt(period)}; `--until` refuses them")
-    rows = [(*one.row, "--without" if one.id in continued else "--until") for one in deletions]
+    rows = [
+        (*deletion.row, "--without" if deletion.id in continued else "--until")
+        for deletion in deletions
+    ]
     if rows:
-        columns = ("=id", "=time", "command", ">database", ">keys", "=undo")
+        columns = ("=id", "=time", "command", ">database", ">keys", "prefix", "=undo")
         output.show(output.table("", columns, rows))
         say(f"`{CMD} restore --without ID` keeps the later writes, and `--until TIME` drops them")
 

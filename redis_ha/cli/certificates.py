@@ -25,8 +25,8 @@ def certificates(environment: Environment, json: bool = False) -> None:
     Each is read from a new connection, which verifies it.
     Exit status 1 if a server has none that clients accept.
     """
-    from redis_ha.cluster import living
-    from redis_ha.cluster.certificates import served_certificates
+    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.reading.certificates import served_certificates
 
     environment = living.without_dead_nodes(environment, note)
     if not environment.tls.is_used:

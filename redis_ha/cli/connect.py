@@ -54,7 +54,10 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     from redis_ha.operations.connect import printed_form
 
     if form and form not in FORMS:
-        raise RedisHaError(unknown_name("form", form, FORMS))
+        raise RedisHaError(
+            unknown_name("form", form, FORMS),
+            fix=f"a command for Redis goes after `--`: `{CMD} connect -- PING`",
+        )
     if not environment.provider.running():
         environment.require_up()
     environment.require_own(is_current=True)  # an old folder has old passwords

@@ -8,15 +8,15 @@ from rich.text import Text
 
 from redis_ha.cli.output import coloured, print_json, show, table, verdict
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
-from redis_ha.doctor.finding import Finding, Requirement, failures
 from redis_ha.errors import CheckFailed
+from redis_ha.finding import Finding, Requirement, failures
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from rich.table import Table
 
-    from redis_ha.cluster.existing import ExistingSet
+    from redis_ha.cluster.judging.existing import ExistingSet
     from redis_ha.nodes.environment import Environment
 
 
@@ -59,7 +59,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
 def _examine_existing(environment: ExistingSet, *, json: bool) -> None:
     """Say whether a failover of existing servers would work now, and what is unwise."""
     from redis_ha.doctor import existing, run
-    from redis_ha.doctor.verdict import read_verdict
+    from redis_ha.verdict.read import read_verdict
 
     found = read_verdict(environment)
     failover = Requirement("able to fail over", found.is_ready, found.failover_text, True, "")

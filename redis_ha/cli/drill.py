@@ -12,9 +12,10 @@ from redis_ha.cli import drill_tables, options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import EnvironmentOptions, TaskGroup, environment_task, lazy_environment_task
-from redis_ha.errors import CheckFailed
+from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.report import phrases
+from redis_ha.roles import TYPO3
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -97,10 +98,14 @@ def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
 @contextmanager
 def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
     """Lock the environment, and give its TYPO3 site the mode."""
-    from redis_ha.drill.site_mode import temporary_mode
+    from redis_ha.drill.hooks import TEMPORARY_MODE
 
-    with environment.changing(), temporary_mode(environment, mode, output.progress) as changed:
-        yield changed
+    with environment.changing():
+        if not mode:
+            yield environment
+            return
+        with TEMPORARY_MODE.required_of(TYPO3)(environment, mode, output.progress) as changed:
+            yield changed
 
 
 def _explore(environment: Environment, url: str, requests_per_s: int | None) -> Site | None:
@@ -157,6 +162,9 @@ def failover(
     from redis_ha.drill import run as drill_run
     from redis_ha.drill.plan import DrillPlan
 
+    if fault in (node.name for node in environment.topology.redis_nodes):  # as in Patroni
+        fix = f"`{CMD} switchover {fault}` makes it master, `{CMD} failover kill {fault}` kills it"
+        raise RedisHaError(f"`failover` takes a fault, and `{fault}` is a node", fix=fix)
     require_permission(environment, "failover", confirm)
     environment.require_up()
     kinds = _client_kinds(clients, mode)
@@ -251,6 +259,8 @@ def drill(
     if json != "-":
         output.verdict(summary, good=not failed)
         output.show(drill_tables.matrix(drills))
+        if unconfirmed := phrases.unconfirmed_text([drill for drill in drills if drill.is_judged]):
+            output.say(f"without WAIT: {unconfirmed}; the verdicts do not count them")
         if comparison := drill_tables.compared_clients(drills):
             output.show(comparison)
     if json:

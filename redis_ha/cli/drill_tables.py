@@ -76,8 +76,10 @@ def drill_notes(drill: Drill) -> Iterator[str]:
     figures = client_figures(drill)
     if figures and (refusals := phrases.refusals_text(figures[0])):
         yield f"refused writes of clients with WAIT: {refusals}"
-    others = figures[1:]
-    if losses := [f"{one.kind} {one.total('lost')}" for one in others if one.total("lost")]:
+    if unconfirmed := phrases.unconfirmed_text([drill]):
+        yield f"without WAIT: {unconfirmed}; the verdict does not count them"
+    others = [client for client in figures[1:] if client.kind not in phrases.WITHOUT_WAIT]
+    if losses := [f"{client.kind} {lost}" for client in others if (lost := client.total("lost"))]:
         yield f"lost by other clients, which the verdict does not count: {', '.join(losses)}"
 
 
@@ -212,7 +214,7 @@ def matrix(drills: Sequence[Drill]) -> Table:
     """Return a row for each drill."""
     columns = ("=fault", "target", ">rounds", ">median\ns", ">worst\ns", ">predicted\ns")
     return table(
-        "Drills (writes: acknowledged ones)",
+        "Drills (writes: confirmed ones)",
         (*columns, ">writes", ">lost", "verdict"),
         (
             (

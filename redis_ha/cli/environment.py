@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import proc, roles
-from redis_ha.cli import connect, options, output, parser, status
+from redis_ha.cli import connect, hooks, options, output, parser, status
 from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
@@ -106,8 +106,9 @@ def up(
     Safe to repeat: it changes only what differs from the inventory.
     With --from, clients get no answer until the set has the data.
     """
-    from redis_ha.cluster import guards, peers
-    from redis_ha.cluster.failover import layout_warnings
+    from redis_ha.cluster.judging import guards
+    from redis_ha.cluster.judging.failover import layout_warnings
+    from redis_ha.cluster.reading import peers
     from redis_ha.encryption import Key
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import lifecycle
@@ -166,7 +167,7 @@ LAST_STEP = ("down", "stop the nodes; --purge also deletes their data")
 
 def _show_environment(environment: Environment, result: UpResult, *, verbose: bool) -> None:
     """Print the result, what an application needs, and the next steps."""
-    from redis_ha.cluster.maintenance import summary
+    from redis_ha.cluster.reading.maintenance import summary
     from redis_ha.providers import ExistingMachines
 
     snapshot = result.snapshot
@@ -183,10 +184,10 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
     steps = [*CONNECT_STEPS, *(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)]
     for role in roles.registry():
         if role not in result.missing and environment.nodes_with(role):
-            if ready := roles.capability("cli", role, "ready"):
+            if ready := hooks.READY.of(role):
                 for line in ready(environment):
                     say(line)
-            steps += roles.capability("cli", role, "NEXT") or ()
+            steps += hooks.NEXT.of(role) or ()
     steps += [] if is_existing else [LAST_STEP]
     say("")
     connect.show_access(environment)
@@ -255,13 +256,18 @@ def reset_master(environment: Environment) -> None:
 @environment_task(
     TaskGroup.CHANGE,
     help={
-        "to": Option("the new master", options.REDIS_NODES, "the one that Sentinel prefers", "NODE")
+        "to": Option(
+            "the new master",
+            options.REDIS_NODES,
+            "the replica with the lowest nodes.priority",
+            "NODE",
+        )
     },
     words=("to",),
 )
 def switchover(environment: Environment, to: str = "") -> None:
     """Make another node master without losing a write."""
-    from redis_ha.cluster import living
+    from redis_ha.cluster.changing import living
 
     node = environment.node(to).name if to else None
     environment = living.without_dead_nodes(environment, note)
@@ -279,7 +285,7 @@ def switchover(environment: Environment, to: str = "") -> None:
 )
 def restart(environment: Environment, rolling: bool = False, confirm: str = "") -> None:
     """Restart Redis and Sentinel on all nodes."""
-    from redis_ha.cluster import restart as cluster_restart
+    from redis_ha.cluster.changing import restart as cluster_restart
 
     if not rolling:
         require_permission(environment, "restart", confirm)

@@ -12,9 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from redis_ha import input_files
-from redis_ha.cli.output import note
-from redis_ha.cli.task import masked
-from redis_ha.cluster import existing
+from redis_ha.cli.output import masked, note
+from redis_ha.cluster.judging import existing
 from redis_ha.errors import RedisHaError, WrongPassword
 from redis_ha.secrets import Secrets
 
@@ -50,7 +49,7 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
     file, tls = servers["password_file"], _tls_context(servers)
     passwords, *others = _passwords(file)
     while True:
-        login = existing.Login(Secrets(passwords), users, tls)
+        login = existing.ExistingLogin(Secrets(passwords), users, tls)
         try:
             with masked(login.secrets):
                 return existing.discover(sentinels, servers["master"], login)

@@ -25,7 +25,7 @@ from redis_ha.text import printable
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from redis_ha.cluster.logs import LogSource, SentinelEvent
+    from redis_ha.cluster.reading.logs import LogSource, SentinelEvent
     from redis_ha.errors import RedisHaError
     from redis_ha.nodes.environment import Environment
 
@@ -39,16 +39,22 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
     TaskGroup.INSPECT,
     help={
         "lines": LINES,
-        "follow": "continue with new events until Ctrl-C",
-        "json": "print records; with --follow one line for each",
+        "verbose": "show every event",
+        "follow": "show every event, and continue with new ones until Ctrl-C",
+        "json": "print every event as a record; with --follow one line for each",
     },
 )
 def events(
-    environment: Environment, lines: int = 200, follow: bool = False, json: bool = False
+    environment: Environment,
+    lines: int = 200,
+    verbose: bool = False,
+    follow: bool = False,
+    json: bool = False,
 ) -> None:
-    """Explain the events of the Sentinels and the guards.
+    """Show each change of master with its cause.
 
-    Also names the commands that have blocked a Redis for half a second or more.
+    --verbose explains all events of the Sentinels and the guards, and names the
+    commands that have blocked a Redis for half a second or more.
     With --sentinels: the last failover, and the servers that they do not reach.
     """
     read = _published_events if existing_set(environment) else partial(_logged_events, lines=lines)
@@ -57,22 +63,37 @@ def events(
     if json and not follow:
         print_json([event.as_json() for event in recent])
         return
-    width = max(map(len, names), default=0)
+    if not (verbose or follow or existing_set(environment)):
+        _show_changes(environment, recent, lines)
+        return
+    width = max(map(len, names), default=0) + len(":")
     with suppress(KeyboardInterrupt):
         for event in chain(recent, new):
             if json:
                 print_line(event.as_json())
             else:
                 time, text = event.at.replace("T", " "), printable(event.says)
-                line = f"{time} {event.sentinel:<{width}} {text}"
-                OUT.print(line)
+                OUT.print(f"{time} {event.sentinel + ':':<{width}} {text}")
+
+
+def _show_changes(environment: Environment, recent: list[SentinelEvent], lines: int) -> None:
+    from redis_ha.cluster.judging.master_changes import find_changes
+    from redis_ha.cluster.reading.peers import ServerNames
+
+    changes = [*find_changes(recent, ServerNames(environment).name)]
+    for change in changes:
+        time = change.at.replace("T", " ")
+        say(printable(f"{time} {change.new} replaced {change.old}: {change.cause}"))
+    if not changes:
+        say(f"no change of master in the last {lines} lines of each log")
+    note(f"--verbose shows all {len(recent)} events")
 
 
 def _published_events(environment: Environment, *, follow: bool) -> Events:
-    from redis_ha.cluster import sentinel_events, slow_commands
-    from redis_ha.cluster.client import all_sentinels
+    from redis_ha.cluster.reading import sentinel_events, slow_commands
+    from redis_ha.cluster.reading.client import all_sentinels
 
-    names = [f"{one.node.name}:{one.port}" for one in all_sentinels(environment)]
+    names = [f"{sentinel.node.name}:{sentinel.port}" for sentinel in all_sentinels(environment)]
     recent = [*sentinel_events.lasting_events(environment), *slow_commands.read_events(environment)]
     if not (recent or follow):
         note("no failover, and no server is down; Sentinels keep no events, use --follow")
@@ -80,13 +101,13 @@ def _published_events(environment: Environment, *, follow: bool) -> Events:
 
 
 def _logged_events(environment: Environment, *, follow: bool, lines: int) -> Events:
-    from redis_ha.cluster import logs, slow_commands
+    from redis_ha.cluster.reading import logs, slow_commands
     from redis_ha.roles import guard, sentinel
 
     sources = _running_sources(environment, sentinel.NAME)
     names = [source.name for source in sources]
     living = environment.without(environment.nodes.keys() - environment.provider.running())
-    sources += [replace(one, is_added=True) for one in logs.log_sources(living, guard.NAME)]
+    sources += [replace(source, is_added=True) for source in logs.log_sources(living, guard.NAME)]
     recent = [*logs.read_events(environment, logs.merge_logs(sources, lines, _report_missing))]
     if lines:
         recent += slow_commands.read_events(living)
@@ -107,7 +128,7 @@ def logs(
     environment: Environment, role: str, lines: int = 50, follow: bool = False, tmux: bool = False
 ) -> None:
     """Show the logs of ROLE on all nodes, sorted by time."""
-    from redis_ha.cluster import logs as cluster_logs
+    from redis_ha.cluster.reading import logs as cluster_logs
 
     sources = _running_sources(environment, role)
     if tmux:
@@ -131,7 +152,7 @@ def _running_sources(environment: Environment, role: str) -> list[LogSource]:
         NotApplicable: no node has the role.
         Unreachable: none of its nodes runs.
     """
-    from redis_ha.cluster import logs
+    from redis_ha.cluster.reading import logs
 
     sources = logs.log_sources(environment, role)
     names = dict.fromkeys(source.node.name for source in sources)

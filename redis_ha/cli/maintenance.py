@@ -32,7 +32,7 @@ def maintenance(environment: Environment, node: str = "", state: str = "") -> No
     It moves the master away, and no failover promotes the node, also
     after a reboot. `off` waits until the node is in sync.
     """
-    from redis_ha.cluster import living
+    from redis_ha.cluster.changing import living
     from redis_ha.operations.maintenance import begin, end
 
     if not node or state not in STATES:

@@ -11,8 +11,8 @@ from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, saved, say, show, table, verdict
 from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
-from redis_ha.doctor.finding import Finding, failures
 from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.finding import Finding, failures
 from redis_ha.places import CMD
 from redis_ha.text import KIB, MIB, printable
 from redis_ha.wait import DAY_S
@@ -79,7 +79,7 @@ def memory(
     from redis_ha.memory import rules, run
 
     if servers := existing_set(environment):
-        from redis_ha.cluster import existing
+        from redis_ha.cluster.judging import existing
 
         existing.require_master(servers)
     with output.spinner("reading keys"):

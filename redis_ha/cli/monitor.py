@@ -108,7 +108,7 @@ def _check(options: EnvironmentOptions, sources: Mapping[str, Any]) -> int:
 def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[tuple[str, Find]]:
     """Yield the name of the set, and the function that finds it for each reading."""
     from redis_ha.cli import existing
-    from redis_ha.cluster.existing import Endpoint
+    from redis_ha.cluster.judging.existing import Endpoint
     from redis_ha.monitor import credentials, source
     from redis_ha.roles.users import MONITOR
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from importlib import import_module
 
 from redis_ha.errors import RedisHaError
+from redis_ha.roles import TYPO3
 from redis_ha.text import shorten
 
 Names = Callable[[str], Iterable[str]]
@@ -25,7 +26,7 @@ class Choices:
     more: str = ""
 
 
-def _names(module: str, *constants: str) -> Names:
+def names_in(module: str, *constants: str) -> Names:
     """Return the names in constants of a module, which is imported when they are needed."""
 
     def names(_: str) -> Iterator[str]:
@@ -68,20 +69,23 @@ def _targets(inventory: str) -> Iterable[str]:
     return (*TARGETS, *(node.name for node in nodes), *sentinels)
 
 
+def _modes(_: str) -> Iterable[str]:
+    from redis_ha.drill import hooks
+
+    return hooks.MODES.required_of(TYPO3)
+
+
 SEVERAL = "several, separated by commas"
-PROVIDERS = Choices(_names("providers", "AUTO", "PROVIDERS"))
+PROVIDERS = Choices(names_in("providers", "AUTO", "PROVIDERS"))
 INVENTORIES = Choices(_inventories, "the path of a .toml file")
-FAULTS = Choices(_names("faults", "FAULTS"))
-FAULT_LIST = Choices(_names("faults", "ALL_FAULTS", "FAULTS"), f"FAULT:TARGET; {SEVERAL}")
-CLIENTS = Choices(_names("drill.load", "CLIENT_KINDS"), SEVERAL)
+FAULTS = Choices(names_in("faults", "FAULTS"))
+FAULT_LIST = Choices(names_in("faults", "ALL_FAULTS", "FAULTS"), f"FAULT:TARGET; {SEVERAL}")
+CLIENTS = Choices(names_in("drill.load", "CLIENT_KINDS"), SEVERAL)
 COMPARED = Choices(FAULT_LIST.names, SEVERAL)
 NODES = Choices(_nodes)
 REDIS_NODES = nodes_with("redis")
 TARGETS = Choices(_targets)
-TYPO3 = Choices(_names("typo3.versions", "VERSIONS"))
-MODES = Choices(_names("provision.typo3_settings", "MODES"))
-CACHES = Choices(_names("typo3.versions", "LIFETIMES"), SEVERAL)
-EXTENSIONS = Choices(_names("typo3.versions", "LOCKS", "GRACEFUL"), SEVERAL)
+MODES = Choices(_modes)
 
 
 @dataclass(frozen=True)

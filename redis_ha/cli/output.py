@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from textwrap import TextWrapper
 from typing import TYPE_CHECKING, Any, Self
@@ -26,8 +27,10 @@ from redis_ha.roles.process import killed_message
 if TYPE_CHECKING:
     from rich.console import RenderableType
 
+    from redis_ha.nodes.environment import Environment
     from redis_ha.providers import Log
-    from redis_ha.provision.scripts import Step
+    from redis_ha.provision.scripts import StepResult
+    from redis_ha.secrets import Secrets
 
 DOWNGRADE_HELP = "change nodes that a newer release of redis-ha has installed"
 EVICT_HELP = "apply a `redis.maxmemory` below the memory in use: Redis evicts keys"
@@ -123,7 +126,7 @@ def error_text(message: str) -> str:
     """Return an error for stderr. In a terminal it leaves out the verdict, and may be empty."""
     if ERR.is_terminal and _verdicts and message.startswith(_verdicts[-1]):
         message = message.removeprefix(_verdicts[-1]).lstrip("; ")
-    return message and wrapped(f"redis-ha: {message}", ERR)
+    return "\n".join(wrapped(f"redis-ha: {line}", ERR) for line in message.splitlines())
 
 
 def paragraph(text: str, style: str = "") -> Text:
@@ -252,7 +255,7 @@ class Steps:
     """
 
     def __init__(self, *, listed: bool = False, verbose: bool = False) -> None:
-        self.steps: list[Step] = []
+        self.steps: list[StepResult] = []
         self._listed, self._verbose = listed or verbose, verbose
         self._lock = threading.Lock()
         self._spinner = Spinner("dots", "reading the nodes …" if listed else "starting the nodes …")
@@ -269,7 +272,7 @@ class Steps:
             if listed := self._listed_steps():
                 ERR.print(matrix(listed), soft_wrap=False)
 
-    def add(self, step: Step) -> None:
+    def add(self, step: StepResult) -> None:
         """Add a step; any thread may call this."""
         from redis_ha.nodes import audit
 
@@ -293,10 +296,10 @@ class Steps:
         """Return the record."""
         return [step.as_json() for step in self.steps]
 
-    def _is_listed(self, step: Step) -> bool:
+    def _is_listed(self, step: StepResult) -> bool:
         return self._listed and (self._verbose or step.result != "ok")
 
-    def _listed_steps(self) -> list[Step]:
+    def _listed_steps(self) -> list[StepResult]:
         with self._lock:
             return [*filter(self._is_listed, self.steps)]
 
@@ -309,7 +312,7 @@ class Steps:
         return self._spinner
 
 
-def matrix(steps: Sequence[Step]) -> Table:
+def matrix(steps: Sequence[StepResult]) -> Table:
     """Return a row for each step and a column for each node, with the latest result."""
     nodes = sorted({step.node for step in steps})
     results = {(step.step, step.node): step.result for step in steps}
@@ -321,3 +324,14 @@ def matrix(steps: Sequence[Step]) -> Table:
             for name in dict.fromkeys(step.step for step in steps)
         ),
     )
+
+
+@contextmanager
+def masked(owner: Environment | Secrets) -> Iterator[None]:
+    """Mask the passwords of an environment in error messages."""
+    try:
+        yield
+    except RedisHaError as error:
+        mask = owner.masked
+        error.revise(lambda item: replace(item, problem=mask(item.problem), fix=mask(item.fix)))
+        raise

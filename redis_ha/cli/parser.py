@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from redis_ha.cli.options import Flag
+from redis_ha.cli.options import INVENTORIES, Flag
 from redis_ha.cli.task import CliTask
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -16,6 +16,27 @@ ALL = f"`{CMD}` shows all"
 INVENTORY = "--inventory"
 GLOBAL_OPTIONS = ("--help", "--list", "--print-completion-script", "--version")
 """The useful ones among Invoke's own options."""
+
+SHORT_OPTIONS = {"-h": "--help", "-f": "--follow", "-y": "--yes"}
+OTHER_TOOLS = {
+    "start": "up",
+    "deploy": "up",
+    "apply": "provision",
+    "stop": "down",
+    "halt": "down",
+    "destroy": "down --purge",
+    "delete": "down --purge",
+    "list": "status",
+    "describe": "status",
+    "ps": "status",
+    "ssh": "shell",
+    "exec": "run -- COMMAND",
+    "launch": "web.open",
+    "pause": "maintenance all on",
+    "resume": "maintenance all off",
+}
+"""The words of DDEV, Kamal, Patroni, Compose and Vagrant, with the tasks that do the same."""
+TAKE_COMMANDS = ("connect", "run")
 
 
 @dataclass
@@ -90,6 +111,8 @@ class Line:
 
     def _add_option(self, word: str) -> None:
         name, equals, value = word.partition("=")
+        if self.task and SHORT_OPTIONS.get(name) in ("--help", *self._flags):
+            name = word = SHORT_OPTIONS[name]
         if name in self.core:
             self.words.append(word)
             return
@@ -105,12 +128,20 @@ class Line:
         if equals:
             self._add_value(value)
 
+    @property
+    def _flags(self) -> dict[str, Flag]:
+        return {flag.name: flag for flag in self.task.flags} if self.task else {}
+
     def _find_flag(self, name: str) -> Flag:
-        flags = {flag.name: flag for flag in self.task.flags} if self.task else {}
-        if name in flags:
-            return flags[name]
+        if name in self._flags:
+            return self._flags[name]
         if self.task:
-            hint = did_you_mean(name, [*flags, "--help"])
+            hint = did_you_mean(name, [*self._flags, "--help"])
+            if name in ("--dry-run", "--check") and self.name.partition(".")[0] in (
+                "up",
+                "provision",
+            ):
+                hint = " (did you mean `provision --check`?)"
             raise RedisHaError(
                 f"`{self.name}` has no option `{name}`{hint}; `{CMD} help {self.name}` shows all"
             )
@@ -143,6 +174,12 @@ class Line:
             raise RedisHaError(self._unknown_word(word))
 
     def _unknown_word(self, word: str) -> str:
+        if self.name in TAKE_COMMANDS:
+            return f"`{word}` is no task; a command goes after `--`: `{CMD} {self.name} -- COMMAND`"
+        if INVENTORY in self._flags and _is_inventory(word):
+            return f"no task `{word}` (did you mean `{self.name} {INVENTORY} {word}`?); {ALL}"
+        if word in OTHER_TOOLS:
+            return f"no task `{word}` (did you mean `{OTHER_TOOLS[word]}`?); {ALL}"
         hint = did_you_mean(word, first_words(self.tasks))
         if self.task and self.task.words and not hint:
             values = " and ".join(f"one {flag.value}" for flag in self.task.words)
@@ -161,6 +198,10 @@ class Line:
     def _start_task(self, name: str, family: str = "") -> None:
         self.words.append(name)
         self.task, self.name, self.family, self.given = self.tasks[name], name, family, set()
+
+
+def _is_inventory(word: str) -> bool:
+    return word.lower().endswith(".toml") or word in INVENTORIES.names("")
 
 
 def remainder() -> list[str]:

@@ -59,7 +59,7 @@ def provision(
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
-    from redis_ha.cluster import living
+    from redis_ha.cluster.changing import living
     from redis_ha.monitor import credentials
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import saved_plan
@@ -176,14 +176,14 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
         export.export(environment, Path(to).expanduser())
         say(f"{to}/{export.PAGE} has the steps")
         return
-    from redis_ha.cluster import query
-    from redis_ha.provision import files, observed
+    from redis_ha.cluster.reading import query
+    from redis_ha.provision import current_master, files
     from redis_ha.provision.access import users
 
     environment.require_up()
     snapshot = query.read_snapshot(environment, requires_password=False)
     environment = users.as_wanted(environment)
-    master = observed.current_master(environment, snapshot)
+    master = current_master.find_master(environment, snapshot)
     targets = [environment.node(node)] if node else environment.nodes.values()
     for target in targets:
         for file in files.read_files(environment, target, master):

@@ -104,7 +104,7 @@ def verdicts(series: DrillSeries) -> Table:
             counts = (new.writes.acknowledged, new.writes.lost) if new.evidence else (None, None)
             both = coloured(old.verdict), coloured(new.verdict)
             rows.append((*name, number, *counts, *both))
-    headings = ("fault", "target", "provider", ">round", ">acknowledged", ">lost")
+    headings = ("fault", "target", "provider", ">round", ">confirmed", ">lost")
     return table("Recorded verdicts and today's", (*headings, "recorded", "today"), rows)
 
 

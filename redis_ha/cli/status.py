@@ -16,6 +16,7 @@ from rich.text import Text
 from redis_ha.cli import output
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
+from redis_ha.kinds import Kind
 from redis_ha.places import CMD
 from redis_ha.text import endpoint
 from redis_ha.wait import ticks
@@ -23,7 +24,7 @@ from redis_ha.wait import ticks
 if TYPE_CHECKING:
     from rich.table import Table
 
-    from redis_ha.cluster.processes import ProcessState
+    from redis_ha.cluster.judging.processes import ProcessState
     from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations.status import EnvironmentStatus
@@ -59,7 +60,11 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 def require_healthy(current: EnvironmentStatus) -> None:
     """Raise `CheckFailed` with all problems, if there are any."""
     if current.problems:
-        hint = f"; not every node runs: `{CMD} up` starts them" if current.snapshot.stopped else ""
+        unreachable = {
+            problem.node for problem in current.found.problems if problem.kind == Kind.UNREACHABLE
+        }
+        is_stopped = current.snapshot.stopped - unreachable and not current.found.blindness
+        hint = f"; not every node runs: `{CMD} up` starts them" if is_stopped else ""
         raise CheckFailed(f"{current.verdict}{hint}")
 
 
@@ -72,7 +77,7 @@ def show_status(current: EnvironmentStatus) -> None:
     output.say(found.failover_line, style="" if found.is_ready else "yellow")
     for line in (*explain_two_masters(current.snapshot), *explain_stopped(found.states)):
         output.say(line)
-    for warning in found.warnings:
+    for warning in (*found.warnings, *current.held):
         output.say(str(warning))
     if current.chains is not None:
         output.say(history.reach(current.chains))
@@ -239,11 +244,39 @@ def _print_changes(environment: Environment) -> None:
             for line in (current.verdict, current.found.failover_line):
                 output.say(f"{_clock(at)} {line}")
             show_cluster(current.snapshot)
-        elif changes := list(changes_between(last.snapshot, current.snapshot)):
-            changes += [*explain_two_masters(current.snapshot), current.found.failover_line]
-            for line in (*changes, current.verdict):
+        else:
+            for line in lines_between(last, current):
                 output.say(f"{_clock(at)} {line}")
         last = current
+
+
+def lines_between(last: EnvironmentStatus, current: EnvironmentStatus) -> list[str]:
+    """Return what has changed and the new verdict; no line if only figures have changed."""
+    changes = [*changes_between(last.snapshot, current.snapshot)]
+    if not changes and _outline(last) == _outline(current):
+        return []
+    old = {_subject(warning) for warning in last.found.warnings}
+    new = {_subject(warning) for warning in current.found.warnings}
+    return [
+        *changes,
+        *(
+            f"ended: {warning.statement}"
+            for warning in last.found.warnings
+            if _subject(warning) not in new
+        ),
+        *(str(warning) for warning in current.found.warnings if _subject(warning) not in old),
+        *explain_two_masters(current.snapshot),
+        current.found.failover_line,
+        current.verdict,
+    ]
+
+
+def _subject(finding: Diagnosis) -> tuple[str, str, str]:
+    return finding.kind, finding.node, finding.server
+
+
+def _outline(status: EnvironmentStatus) -> list[set[tuple[str, str, str]]]:
+    return [{*map(_subject, part)} for part in (status.found.findings, status.found.obstacles)]
 
 
 def _show_live(environment: Environment) -> None:
@@ -252,7 +285,9 @@ def _show_live(environment: Environment) -> None:
     with Live(console=output.OUT, auto_refresh=False) as live:
         for at, current in _statuses(environment):
             if last:
-                lines = changes_between(last.snapshot, current.snapshot)
+                lines = [*changes_between(last.snapshot, current.snapshot)]
+                if not lines and _outline(last) != _outline(current):
+                    lines = [current.verdict]
                 changes.extend(f"{_clock(at)} {line}" for line in lines)
             last = current
             view = status_view(at, current, list(changes), output.OUT.height, output.OUT.width)

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import wraps
 from pathlib import Path
@@ -19,15 +19,14 @@ from invoke.exceptions import Exit
 from invoke.tasks import Task
 
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
-from redis_ha.cli.output import error_text, note
+from redis_ha.cli.output import error_text, masked, note
 from redis_ha.errors import RedisHaError
 from redis_ha.places import IS_CHECKOUT, WORKSPACE
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from redis_ha.cluster.existing import ExistingSet
+    from redis_ha.cluster.judging.existing import ExistingSet
     from redis_ha.nodes.environment import Environment
-    from redis_ha.secrets import Secrets
 
 
 class TaskGroup(StrEnum):
@@ -52,17 +51,6 @@ class TaskGroup(StrEnum):
 Body = Callable[..., object]
 Options = Mapping[str, str | Option]
 """Help texts or declarations of options, by the names of their parameters."""
-
-
-@contextmanager
-def masked(owner: Environment | Secrets) -> Iterator[None]:
-    """Mask the passwords of an environment in error messages."""
-    try:
-        yield
-    except RedisHaError as error:
-        mask = owner.masked
-        error.revise(lambda item: replace(item, problem=mask(item.problem), fix=mask(item.fix)))
-        raise
 
 
 @contextmanager

@@ -180,7 +180,7 @@ class KnownServer:
 
     @property
     def is_heard(self) -> bool:
-        """Say the same without waiting for `down-after-milliseconds`, which may be minutes."""
+        """Say whether it has replied just now; `down-after-milliseconds` may be minutes."""
         return self.is_usable and self.unheard_s <= HEARD_S
 
 
@@ -244,7 +244,9 @@ class SentinelState:
     def can_use(self, node: RedisState) -> bool:
         """Say whether it knows a Redis and gets its replies."""
         is_known = node.name in (self.master, *dict(self.replicas))
-        return is_known and all(one.is_heard for one in self.servers_seen if one.node == node.name)
+        return is_known and all(
+            entry.is_heard for entry in self.servers_seen if entry.node == node.name
+        )
 
     @property
     def set_back_s(self) -> float:
@@ -302,12 +304,16 @@ class Snapshot:
     def silent(self) -> set[tuple[str, int]]:
         """Return the node and port of each Redis that is down, and each Sentinel with an error."""
         down = {(node.name, node.port) for node in self.nodes if node.is_down}
-        return down | {(one.node, one.port) for one in self.sentinels if one.error}
+        return down | {
+            (sentinel.node, sentinel.port) for sentinel in self.sentinels if sentinel.error
+        }
 
     def version_at(self, node: str, port: int | None) -> Version | None:
         """Return the version of the Redis or Sentinel at a port, None if it does not answer."""
-        versions = {(one.name, one.port): one.server_version for one in self.nodes}
-        versions |= {(one.node, one.port): one.server_version for one in self.sentinels}
+        versions = {(node.name, node.port): node.server_version for node in self.nodes}
+        versions |= {
+            (sentinel.node, sentinel.port): sentinel.server_version for sentinel in self.sentinels
+        }
         return versions.get((node, port or 0))
 
     def replicas_of(self, sentinel: SentinelState) -> tuple[tuple[str, int], ...]:

@@ -1,6 +1,6 @@
 """The advice about `maxmemory-policy`, which all commands share."""
 
-from redis_ha.doctor.finding import Finding, Severity
+from redis_ha.finding import Finding, Severity
 
 EVICTS_ALL = (
     "when memory is full Redis evicts jobs, locks, sessions and the tag sets of TYPO3's caches: "

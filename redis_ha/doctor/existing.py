@@ -3,11 +3,10 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from redis_ha.cluster import acl
-from redis_ha.cluster.existing import BY_HAND, ExistingSet
+from redis_ha.cluster.judging.existing import BY_HAND, ExistingSet
+from redis_ha.cluster.reading import acl
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.doctor import differences, rules, server_rules
-from redis_ha.doctor.finding import Finding, Requirement
+from redis_ha.doctor import hooks, loading, rules, server_rules
 from redis_ha.doctor.settings import (
     Config,
     RedisSettings,
@@ -16,7 +15,9 @@ from redis_ha.doctor.settings import (
     hostnames,
     read_redis,
 )
+from redis_ha.finding import Finding, Requirement
 from redis_ha.roles.users import DEFAULT
+from redis_ha.verdict import differences
 
 RIGHTS: Mapping[str, str] = {
     "CONFIG GET": "persistence, passwords and `min-replicas-to-write` are not checked",
@@ -46,16 +47,19 @@ def examine_settings(environment: ExistingSet, snapshot: Snapshot) -> list[Findi
     """Return the findings about the running settings, the worst first."""
     servers = [node for node in snapshot.nodes if node.info]
     read = _by_config if all(node.settings for node in servers) else _by_info
-    sentinels = tuple(_sentinel(one) for one in snapshot.sentinels if not one.error)
+    sentinels = tuple(_sentinel(sentinel) for sentinel in snapshot.sentinels if not sentinel.error)
     settings = Settings(environment.topology, tuple(map(read, servers)), sentinels)
-    unfit: list[rules.Rule] = [rules.retry_budget]  # it needs an inventory
+    unfit: list[hooks.Rule] = [rules.retry_budget]  # it needs an inventory
     if not all(node.settings for node in snapshot.nodes):
         unfit.append(rules.enough_replicas)
     if len(sentinels) < len(snapshot.sentinels):
         unfit += [rules.number_of_sentinels, rules.loss_of_a_host, rules.partition]
     found = rules.check_settings(settings, without=unfit) if servers and sentinels else []
     found += [*server_rules.check_running(snapshot), *differences.node_differences(snapshot)]
-    advised = [replace(one, better=BY_HAND.get(one.kind, one.better)) for one in found]
+    found += loading.skipped_commands(snapshot)
+    advised = [
+        replace(finding, better=BY_HAND.get(finding.kind, finding.better)) for finding in found
+    ]
     return rules.join_findings({"": advised})
 
 

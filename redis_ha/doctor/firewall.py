@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from redis_ha import ports
 from redis_ha.concurrency import for_each
-from redis_ha.doctor.finding import Requirement
 from redis_ha.errors import RedisHaError
+from redis_ha.finding import Requirement
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -61,7 +61,7 @@ def _read_sets(node: Node) -> dict[str, list[str]]:
 
 
 def _read_policy(node: Node) -> dict[str, list[str]]:
-    """Return the same from firewalld; empty if it does not run."""
+    """Return the ports and the allowed networks in firewalld; empty if it does not run."""
     sets: dict[str, list[str]] = defaultdict(list)
     output = node.run(*POLICY, sudo=True, check=False).stdout
     for version, network, port in ALLOWED.findall(output):

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import proc
-from redis_ha.doctor.finding import Requirement
 from redis_ha.errors import RedisHaError
+from redis_ha.finding import Requirement
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.networks import Vagrant
 from redis_ha.places import CMD, ROOT_CMD

@@ -1,20 +1,21 @@
 """Rules about failovers: who takes over, how long it takes, and which writes it loses."""
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from itertools import chain
 from math import ceil
 
 from redis_ha import roles
-from redis_ha.cluster import failover_time
-from redis_ha.doctor import server_rules
-from redis_ha.doctor.finding import Finding, Severity, worst_first
+from redis_ha.cluster.judging import failover_time
+from redis_ha.doctor import hooks, server_rules
+from redis_ha.doctor.hooks import Rule
 from redis_ha.doctor.settings import ProcessSettings, Settings
+from redis_ha.finding import Finding, Severity, worst_first
 from redis_ha.inventory.model import Client
 
-PING_MS = 1_000
-"""Sentinel pings and reconnects once per second. With a down-after of 1 s a drill had a second
-failover one second after the first: the new master had not answered a ping yet."""
+SHORTEST_MS = 1_000
+"""A down-after up to this is risky. Without the hand-over, Sentinel pings and reconnects once in
+this time, and may replace a new master that has not answered a ping yet."""
 LONGEST_MS = 10_000
 """A longer down-after gets a note."""
 ELECTION_S = 3
@@ -32,9 +33,9 @@ def down_after(settings: Settings) -> Iterator[Finding]:
     if not settings.sentinels:
         return
     now, better = settings.down_after_ms, (settings.max_lag_s + 1) * 1000
-    if now <= PING_MS:
+    if now <= SHORTEST_MS:
         severity = Severity.RISKY
-        why = "Sentinels ping once a second: one late reply of the master causes a failover"
+        why = f"one reply of the master that takes {now / 1000:g} s causes a failover"
     elif now > LONGEST_MS:
         severity, better = Severity.NOTE, min(better, LONGEST_MS)
         why = f"when the master fails, writes fail for about {predicted_s(settings):.1f} s"
@@ -94,12 +95,15 @@ def retry_budget(settings: Settings) -> Iterator[Finding]:
 
 def predicted_s(settings: Settings, *, is_silent: bool = True) -> float:
     """Return the time until the first write after a hang, or after a crash, which takes less."""
+    sentinel = settings.topology.sentinel
     inputs = failover_time.FailoverInputs(
         down_after_s=max(100, settings.down_after_ms) / 1000,
-        quorum=settings.topology.sentinel.quorum,
+        quorum=sentinel.quorum,
         is_silent=is_silent,
         sentinels_left=sum(len(node.sentinels) for node in settings.topology.nodes),
         min_replicas=settings.min_replicas,
+        ping_period_s=sentinel.ping_ms / 1000,
+        guard_announces=bool(sentinel.handover),
     )
     return failover_time.estimate(inputs).median_s
 
@@ -107,6 +111,8 @@ def predicted_s(settings: Settings, *, is_silent: bool = True) -> float:
 LAG_ROUNDS_S = 2
 """An isolated master stops this much later than max-lag: Redis checks the lag once per second, in
 whole seconds."""
+GUARDED_LAG_S = 1.5
+"""The same with the hand-over: the guard does not let Redis wait for its next check."""
 PAIR = 2
 """With two nodes, writes cannot wait for a replica and also survive the loss of a node."""
 
@@ -116,16 +122,17 @@ def two_masters(settings: Settings) -> Iterator[Finding]:
     if not settings.min_replicas or not settings.sentinels:
         return
     lag = settings.max_lag_s
-    stops, begins = lag + LAG_ROUNDS_S, predicted_s(settings, is_silent=False)
+    late_s = GUARDED_LAG_S if settings.topology.sentinel.handover else LAG_ROUNDS_S
+    stops, begins = lag + late_s, predicted_s(settings, is_silent=False)
     if begins > stops:
         return
-    shorter = min(lag, ceil(begins - LAG_ROUNDS_S) - 1)
+    shorter = min(lag, ceil(begins - late_s) - 1)
     yield Finding(
         "down-after-milliseconds",
         Severity.RISKY,
         f"{settings.down_after_ms} with min-replicas-max-lag {lag}",
         f"{(lag + 1) * 1000}" + (f", or min-replicas-max-lag {shorter}" if shorter > 0 else ""),
-        f"an isolated master acknowledges writes for up to {stops} s, the new master from "
+        f"an isolated master acknowledges writes for up to {stops:g} s, the new master from "
         f"{begins:.2f} s on: for up to {stops - begins:.2f} s both do, and the writes to the old "
         "one are lost",
     )
@@ -234,6 +241,11 @@ def quorum(settings: Settings) -> Iterator[Finding]:
         )
     elif now == 1:
         why = "a single Sentinel that does not reach the master can start a failover"
+    elif now < majority:
+        why = (
+            f"if {now} of {count} Sentinels lose their connection to the master, they replace it, "
+            "although most of them still reach it"
+        )
     else:
         return
     yield Finding("quorum", severity, str(now), str(majority), why)
@@ -304,7 +316,6 @@ def hostnames(settings: Settings) -> Iterator[Finding]:
             yield Finding(option, severity, now, "yes", why, kind=HOSTNAMES)
 
 
-Rule = Callable[[Settings], Iterator[Finding]]
 RULES: tuple[Rule, ...] = (
     two_masters,
     enough_replicas,
@@ -326,7 +337,7 @@ RULES: tuple[Rule, ...] = (
 
 def check_settings(settings: Settings, without: Collection[Rule] = ()) -> list[Finding]:
     """Return the findings of all other rules, the worst first."""
-    role_rules = (roles.capability("doctor", name, "RULES") or () for name in roles.registry())
+    role_rules = (hooks.RULES.of(name) or () for name in roles.registry())
     rules = (rule for rule in chain(RULES, *role_rules) if rule not in without)
     findings = [finding for rule in rules for finding in rule(settings)]
     return worst_first(_with_one_advice(finding, findings) for finding in findings)
@@ -334,7 +345,9 @@ def check_settings(settings: Settings, without: Collection[Rule] = ()) -> list[F
 
 def _with_one_advice(finding: Finding, findings: list[Finding]) -> Finding:
     """For different values, advise the one that another rule advises, not the most common one."""
-    others = (one for one in findings if one.setting == finding.setting and one is not finding)
+    others = (
+        other for other in findings if other.setting == finding.setting and other is not finding
+    )
     if finding.kind == server_rules.UNEVEN and (other := next(others, None)):
         return replace(finding, better=f"{other.better} everywhere")
     return finding

@@ -6,22 +6,25 @@ from dataclasses import replace
 
 from redis_ha import roles
 from redis_ha import version as version_module
-from redis_ha.cluster import handover, processes
-from redis_ha.cluster.kinds import DIFFERENCES
+from redis_ha.cluster.changing import handover
+from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.doctor import differences, firewall, host, rules, server_rules
-from redis_ha.doctor.finding import Finding, Requirement, Severity
+from redis_ha.doctor import firewall, hooks, host, loading, rules, server_rules
 from redis_ha.doctor.settings import ConfigTexts, read_settings
-from redis_ha.doctor.verdict import Verdict, read_verdict
 from redis_ha.errors import RedisHaError
+from redis_ha.finding import Finding, Requirement, Severity
+from redis_ha.kinds import DIFFERENCES
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, IS_CHECKOUT
 from redis_ha.providers import ExistingMachines, docker_engine
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import machines, observed
+from redis_ha.provision import machines, runtime_drift
 from redis_ha.roles.adopted import is_adopted
 from redis_ha.tool import Tool, locate
+from redis_ha.verdict import differences
+from redis_ha.verdict.model import Verdict
+from redis_ha.verdict.read import read_verdict
 
 PROJECT_TOOLS = (
     Tool("docker", ("docker",), "the provider docker", docker_engine.INSTALL),
@@ -60,6 +63,7 @@ AUTOMATIC = {
 """What the programs of provision/hosts/automatic.sh do, and the fix."""
 RENDERED = {
     rules.HOSTNAMES: f"addresses instead of hostnames: `{CMD} provision` sets them",
+    **loading.BY_INVENTORY,
     "repl-backlog-size": f"`{CMD} provision` derives it from `redis.maxmemory`",
 }
 
@@ -91,9 +95,11 @@ def verdict_checks(verdict: Verdict) -> list[Requirement]:
         # It blocks nothing: an inventory may need every node for a write.
         Requirement("failover", verdict.is_ready, verdict.failover_line, False, ""),
         *(
-            Requirement(one.kind, False, one.statement, one in verdict.problems, one.fix)
-            for one in verdict.findings
-            if one.kind not in DIFFERENCES
+            Requirement(
+                finding.kind, False, finding.statement, finding in verdict.problems, finding.fix
+            )
+            for finding in verdict.findings
+            if finding.kind not in DIFFERENCES
         ),
     ]
 
@@ -193,13 +199,15 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     if snapshot:
         environment = environment.without(snapshot.stopped)
         texts, missing = ({}, []) if snapshot.stopped else _config_texts(environment)
-        changed = observed.runtime_drift(environment, snapshot)
+        changed = runtime_drift.read_drift(environment, snapshot)
         findings["nodes"] = [
             *(check_files(texts) if texts and not missing else missing),
             *_undrilled_versions(environment, snapshot),
             *server_rules.check_running(snapshot),
+            *loading.skipped_commands(snapshot),
             *_role_findings(environment),
             *_automatic_restarts(environment),
+            *_small_machines(environment),
         ]
         findings["run time"] = differences.node_differences(
             snapshot, {setting.name for setting in changed}
@@ -208,7 +216,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
             reported = {*findings["inventory"], *findings["nodes"]}
             findings["run time"] += [
                 finding
-                for finding in check_files(observed.with_runtime_settings(texts, changed))
+                for finding in check_files(runtime_drift.with_runtime_settings(texts, changed))
                 if finding not in reported
             ]
     joined = rules.join_findings(findings)
@@ -224,8 +232,13 @@ def _undrilled_versions(environment: Environment, snapshot: Snapshot) -> Iterato
     """Yield the versions of servers and Sentinels with which the hand-over is not tested."""
     if not environment.topology.sentinel.handover:
         return
-    versions = {*snapshot.versions.values(), *(one.server_version for one in snapshot.sentinels)}
-    for name in sorted(str(one) for one in versions if one and not handover.is_drilled(one)):
+    versions = {
+        *snapshot.versions.values(),
+        *(sentinel.server_version for sentinel in snapshot.sentinels),
+    }
+    for name in sorted(
+        str(release) for release in versions if release and not handover.is_drilled(release)
+    ):
         better = f"test it with `{CMD} failover kill`, which says if the guard declines"
         why = "no drill has passed with this version; if the hand-over fails, Sentinel takes over"
         yield Finding("sentinel.handover", Severity.NOTE, f"on, with {name}", better, why)
@@ -241,14 +254,23 @@ def _automatic_restarts(environment: Environment) -> Iterator[Finding]:
         yield Finding(kind, Severity.RISKY, f"{source} on {', '.join(nodes)}", better, why)
 
 
+def _small_machines(environment: Environment) -> Iterator[Finding]:
+    """Yield a `maxmemory` that is too large for the machines."""
+    limit = environment.topology.redis.maxmemory
+    for warning in machines.memory_warnings(environment):
+        yield Finding("maxmemory", Severity.RISKY, limit, warning.fix, warning.problem)
+
+
 def _role_findings(environment: Environment) -> Iterator[Finding]:
     """Yield what roles find on their nodes; a role may read values that redis-ha does not set."""
     for name in roles.registry():
-        read = roles.capability("services", name, "found_on")
-        check = roles.capability("doctor", name, "findings_on")
+        read = hooks.FOUND_ON.of(name)
+        check = hooks.FINDINGS_ON.of(name)
         if read and check:
             values = run_each(environment.nodes_with(name), read)
-            found = {node: one for node, one in values.items() if not isinstance(one, RedisHaError)}
+            found = {
+                node: value for node, value in values.items() if not isinstance(value, RedisHaError)
+            }
             yield from check(environment.topology, found)
 
 

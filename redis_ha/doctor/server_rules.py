@@ -7,13 +7,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from redis_ha.cluster import redis_replies
+from redis_ha.cluster.reading import redis_replies
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.doctor.eviction import policy_findings
-from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
+from redis_ha.finding import Finding, Severity
 from redis_ha.inventory.model import Client
-from redis_ha.roles import typo3
+from redis_ha.roles import TYPO3
 from redis_ha.text import MIB
 
 
@@ -89,7 +89,7 @@ RESTARTED_MASTER = {
 
 def redis_settings(settings: Settings) -> Iterator[Finding]:
     """Check the memory, the persistence and the write protection of each Redis."""
-    has_site = bool(settings.topology.nodes_with(typo3.NAME))
+    has_site = bool(settings.topology.nodes_with(TYPO3))
     yield from check_each(settings.redis, partial(_memory_findings, has_site=has_site))
     yield from check_each(settings.redis, _data_findings)
 
@@ -137,21 +137,42 @@ ADVISED_OPTIONS: Mapping[str, Mapping[str, tuple[str, str]]] = {
             "without it ioredis waits for a master that hangs; when that responds again, it "
             "acknowledges writes that are lost",
         ),
+        "connectTimeout": ("250 (ms)", "without it ioredis waits 10 s for a machine that is lost"),
+        "sentinelCommandTimeout": (
+            "250 (ms)",
+            "without it ioredis waits for a Sentinel that hangs, and does not ask the next one",
+        ),
     },
     "redis-py": {
         "socket_timeout": (
             "0.5 (s)",
             "without a short timeout redis-py waits for a master that hangs: 5 s in version 8, and "
             "in earlier versions until the master resumes and closes the connection",
-        )
+        ),
+        "socket_connect_timeout": (
+            "0.25 (s)",
+            "without it redis-py waits 5 s for each connection to a master whose machine is lost",
+        ),
+        "sentinel_kwargs": (
+            "with both timeouts at 0.25 (s) and retry=Retry(NoBackoff(), 0)",
+            "without them redis-py waits 5 s for a Sentinel whose machine is lost, and version 8.1 "
+            "asks it ten more times",
+        ),
+    },
+    "phpredis": {
+        "timeout": (
+            "0.25 (s)",
+            "without it each request waits 60 s while the machine of the first Sentinel is lost",
+        ),
+        "read_timeout": ("0.5 (s)", "without it phpredis waits 60 s for a server that hangs"),
     },
 }
-"""For each library the options that it needs when the master hangs, each with a value and the
-reason. docs/results.md has the measurements."""
+"""For each library the options that it needs when the master hangs or a machine is lost, each with
+a value and the reason. docs/results.md has the measurements."""
 
 
 def client_options(settings: Settings) -> Iterator[Finding]:
-    """Check that the application's client recovers from a master that hangs."""
+    """Check that the application's client recovers from a hang and from the loss of a machine."""
     if not settings.sentinels:
         return
     client = settings.topology.table(Client)

@@ -6,8 +6,8 @@ from functools import cached_property
 from ipaddress import ip_address
 from typing import TypeVar
 
-from redis_ha.cluster.config_file import DEFAULT_USER, Key, Values, parse_config
-from redis_ha.doctor.finding import Finding
+from redis_ha.cluster.reading.config_file import DEFAULT_USER, Key, Values, parse_config
+from redis_ha.finding import Finding
 from redis_ha.inventory import Inventory
 from redis_ha.roles.redis import NAME as REDIS
 

@@ -8,7 +8,7 @@ from redis_ha.drill import checks, external_clients, web_clients
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill.checks import Availability, Edits, Locks, Pages, SurvivingWrites, Writes
 from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE
-from redis_ha.drill.evidence import Evidence, Verdict, worst
+from redis_ha.drill.evidence import CheckResult, Evidence, worst
 from redis_ha.drill.expected import MOVES, Expected, Prediction
 from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
 from redis_ha.drill.record import ClientFigures, Round
@@ -296,9 +296,9 @@ def analyze(evidence: Evidence, history: History) -> Round:
     )
 
 
-def verdict_of(writes: Writes, problems: Sequence[str]) -> Verdict:
+def verdict_of(writes: Writes, problems: Sequence[str]) -> CheckResult:
     """Return invalid for lost writes or any other problem."""
-    return worst([Verdict.INVALID if problems else Verdict.VALID, writes.verdict])
+    return worst([CheckResult.INVALID if problems else CheckResult.VALID, writes.verdict])
 
 
 def _account_for_writes(analysis: Analysis, kind: str) -> Writes:

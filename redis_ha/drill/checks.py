@@ -5,11 +5,11 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
-from redis_ha.drill.evidence import Evidence, Verdict
+from redis_ha.drill.edits import EditedPage, edit_number, edited_path
+from redis_ha.drill.evidence import CheckResult, Evidence
 from redis_ha.drill.history import Count, History, Operation, Outcome, Seconds
 from redis_ha.drill.timeline import Event
 from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
-from redis_ha.services.typo3 import EditedPage, edit_number, edited_path
 
 THRESHOLD_S = 0.5
 """The minimum time between two acknowledged writes that counts as a gap."""
@@ -101,13 +101,13 @@ class Writes:
     """Acknowledged, but possibly lost: without a single master the result is undecided."""
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> CheckResult:
         """Return invalid for a loss, unknown for too few or undecided writes."""
         if self.lost:
-            return Verdict.INVALID
+            return CheckResult.INVALID
         if self.unknown:
-            return Verdict.UNKNOWN
-        return Verdict.VALID if self.acknowledged >= ENOUGH else Verdict.UNKNOWN
+            return CheckResult.UNKNOWN
+        return CheckResult.VALID if self.acknowledged >= ENOUGH else CheckResult.UNKNOWN
 
 
 @dataclass(frozen=True)

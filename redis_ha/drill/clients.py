@@ -8,9 +8,9 @@ from typing import Protocol
 
 import redis
 
-from redis_ha.cluster import client as cluster_client
-from redis_ha.cluster.client import connect, send
-from redis_ha.cluster.sentinel import SentinelClient
+from redis_ha.cluster.reading import client as cluster_client
+from redis_ha.cluster.reading.client import connect, send
+from redis_ha.cluster.reading.sentinel import SentinelClient
 from redis_ha.drill.history import NO_MASTER
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment

@@ -11,7 +11,7 @@ from fnmatch import fnmatch
 from typing import Any
 
 from redis_ha import proc, state
-from redis_ha.cluster.existing import ExistingProvider
+from redis_ha.cluster.judging.existing import ExistingProvider
 from redis_ha.errors import Diagnosis, NotApplicable, ProviderError, Unreachable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.model import tables

@@ -8,13 +8,14 @@ from typing import Annotated
 
 from pydantic import ConfigDict, PlainSerializer, TypeAdapter
 
+from redis_ha.cluster.changing.switchover import Switchover
+from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
-from redis_ha.cluster.switchover import Switchover
+from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.timeline import Event
-from redis_ha.services.typo3 import EditedPage
 
 
-class Verdict(StrEnum):
+class CheckResult(StrEnum):
     """The result of a check; `unknown` counts as a failure."""
 
     VALID = "valid"
@@ -24,13 +25,13 @@ class Verdict(StrEnum):
     """The provider cannot inject this fault: the drill did not run."""
 
 
-SEVERITY = (Verdict.NOT_APPLICABLE, Verdict.VALID, Verdict.UNKNOWN, Verdict.INVALID)
+SEVERITY = (CheckResult.NOT_APPLICABLE, CheckResult.VALID, CheckResult.UNKNOWN, CheckResult.INVALID)
 """In rising order of severity."""
 
 
-def worst(verdicts: Sequence[Verdict]) -> Verdict:
+def worst(verdicts: Sequence[CheckResult]) -> CheckResult:
     """Return the most severe verdict, or `unknown` without any."""
-    return max(verdicts, key=SEVERITY.index, default=Verdict.UNKNOWN)
+    return max(verdicts, key=SEVERITY.index, default=CheckResult.UNKNOWN)
 
 
 def middle(values: Sequence[float]) -> float | None:
@@ -88,9 +89,13 @@ class Injection:
     guards_ask: bool = False
     """The guards of the replicas ask for a failover while the master loads its data."""
     guards_take_over: bool = False
-    """Instead of asking, such a guard promotes its server and announces it."""
+    """While the master loads its data, a replica's guard promotes its server and announces it."""
     hands_over: bool = False
     """The master's guard passes the role on after a crash, and in a switchover."""
+    guards_announce: bool = False
+    """The guard of a server that a Sentinel has promoted announces it at once."""
+    ping_period_s: float = PING_S
+    """The longest interval at which a Sentinel pings the servers."""
     guards_disconnect: bool = False
     """A guard closes the connections of clients when it demotes a master."""
     syncs_always: bool = False

@@ -6,17 +6,17 @@ from dataclasses import dataclass, field, fields
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from redis_ha.cluster import failover_time, health
-from redis_ha.cluster.failover_time import FailoverInputs
-from redis_ha.cluster.sentinel import INFO_S, PING_S
+from redis_ha.cluster.judging import failover_time, health
+from redis_ha.cluster.judging.failover_time import FailoverInputs
+from redis_ha.cluster.reading.sentinel import INFO_S
 from redis_ha.drill.history import Seconds
 from redis_ha.drill.timeline import Phases
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
+    from redis_ha.cluster.changing.switchover import Switchover
     from redis_ha.cluster.state import Snapshot
-    from redis_ha.cluster.switchover import Switchover
     from redis_ha.drill.evidence import Evidence, Injection
     from redis_ha.drill.history import History
 
@@ -274,6 +274,8 @@ def predict(injection: Injection, ping_s: float) -> Prediction | None:
             min_replicas=injection.min_replicas,
             ping_s=ping_s,
             reboot_s=injection.reboot_s if injection.loads else None,
+            ping_period_s=injection.ping_period_s,
+            guard_announces=injection.guards_announce,
         )
     )
 
@@ -296,7 +298,8 @@ def predict_handover(ping_s: float) -> Prediction:
 
 def _is_asked_first(injection: Injection) -> bool:
     """Say whether a guard asks for a failover before the Sentinels replace a master that loads."""
-    return not injection.reboot_s or injection.down_after_s / 2 < injection.reboot_s + PING_S
+    sentinels_s = injection.reboot_s + injection.ping_period_s
+    return not injection.reboot_s or injection.down_after_s / 2 < sentinels_s
 
 
 def predict_take_over(injection: Injection, ping_s: float) -> Prediction:

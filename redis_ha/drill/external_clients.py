@@ -10,13 +10,12 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from types import MappingProxyType
 
-from redis_ha import proc, tool
+from redis_ha import npm, proc, tool
+from redis_ha.drill import hooks
 from redis_ha.drill.clients import ClientSettings, client_settings
 from redis_ha.errors import CommandFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import commander
-from redis_ha.roles import web
-from redis_ha.services import web as services_web
+from redis_ha.roles import WEB
 from redis_ha.templates import PROJECT
 from redis_ha.text import last_line
 
@@ -154,11 +153,10 @@ def _find_node_js() -> str:
 
 
 def _php_command(environment: Environment, *flags: str) -> tuple[str, ...]:
-    nodes = environment.nodes_with(web.NAME)
+    nodes = environment.nodes_with(WEB)
     if not nodes:
-        raise RedisHaError(f"no node of `{environment.topology.name}` has the role `{web.NAME}`")
-    program = nodes[0].path(f"{web.PROGRAM}/bin/writer.php")
-    return nodes[0].piped(services_web.php(nodes[0]), program, *flags)
+        raise RedisHaError(f"no node of `{environment.topology.name}` has the role `{WEB}`")
+    return hooks.PHP_COMMAND.required_of(WEB)(nodes[0], "writer.php", flags)
 
 
 def _client_package() -> Path:
@@ -167,14 +165,14 @@ def _client_package() -> Path:
     Raises:
         ProviderError: npm fails.
     """
-    name = f"{NODE}-{commander.locked_version(RECIPE, NODE)}-{commander.recipe_digest(RECIPE)[:12]}"
-    folder = commander.NPM_CACHE / name
+    name = f"{NODE}-{npm.locked_version(RECIPE, NODE)}-{npm.recipe_digest(RECIPE)[:12]}"
+    folder = npm.CACHE / name
     if not folder.exists():
-        commander.NPM_CACHE.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=commander.NPM_CACHE) as temporary:
+        npm.CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=npm.CACHE) as temporary:
             draft = Path(temporary, name)
             shutil.copytree(RECIPE, draft, ignore=shutil.ignore_patterns("node_modules"))
-            commander.npm_install(draft, NODE)
+            npm.install(draft, NODE)
             with suppress(OSError):  # another command was quicker
                 draft.rename(folder)
     return folder

@@ -8,7 +8,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -17,18 +17,30 @@ from typing import Self
 
 import redis
 
-from redis_ha.cluster import client
-from redis_ha.cluster.client import redis_client
-from redis_ha.drill import external_clients, web_clients
+from redis_ha.cluster.reading import client
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.drill import external_clients, hooks
 from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import SITE_PAGE, History, Operation
 from redis_ha.drill.site import Site
-from redis_ha.drill.web_clients import ALL_KINDS, EDITOR, PAGE, SESSION, VISITOR, WebLoad
+from redis_ha.drill.web_clients import (
+    ALL_KINDS,
+    EDITOR,
+    PAGE,
+    REQUESTS_PER_S,
+    SESSION,
+    SITE_REQUESTS_PER_S,
+    VISIT_KINDS,
+    VISITOR,
+    WebLoad,
+    require_site,
+)
 from redis_ha.drill.worker import WORKER_CONFIG, WorkerConfig, WriterConfig
 from redis_ha.errors import RedisHaError, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.roles import TYPO3, WEB
 from redis_ha.templates import PROJECT
 from redis_ha.text import last_line, unknown_name
 from redis_ha.wait import now_s, wait_until
@@ -100,7 +112,7 @@ def writers(
     )
 
 
-CLIENT_KINDS = (*web_clients.VISIT_KINDS, *external_clients.EXTERNAL_KINDS)
+CLIENT_KINDS = (*VISIT_KINDS, *external_clients.EXTERNAL_KINDS)
 """The optional kinds of client."""
 
 
@@ -112,9 +124,7 @@ def require_clients(environment: Environment, kinds: Collection[str]) -> dict[st
     """
     if unknown := [kind for kind in kinds if kind not in CLIENT_KINDS]:
         raise RedisHaError(unknown_name("kind of client", unknown[0], CLIENT_KINDS))
-    web_clients.require_site(
-        environment, [kind for kind in kinds if kind in web_clients.VISIT_KINDS]
-    )
+    require_site(environment, [kind for kind in kinds if kind in VISIT_KINDS])
     return external_clients.client_versions(environment, kinds)
 
 
@@ -163,7 +173,7 @@ class Workload:
         confirmations: number of replicas that confirm each write of clients with WAIT; by default
             `min_replicas_to_write` of the inventory.
         share: share of the full load, see `load_share`.
-        web_loads: load of the web nodes, see `web_clients.visitor_config`.
+        web_loads: load of the web nodes, see `visitor_config`.
         external_clients: third-party clients, see `external_clients.external_clients`.
         site: a site that gets visitors from this machine.
     """
@@ -309,3 +319,22 @@ def last_failure(history: History, since_s: float) -> str:
     if last.refused:
         return f"; {client.server_error(str(last.node), 'SET', str(last.error))}"
     return f"; the last write failed: {last.error}"
+
+
+def visitor_config(
+    environment: Environment, kinds: Collection[str], requests_per_s: float | None = None
+) -> tuple[WebLoad, ...]:
+    """Return the load of the web node.
+
+    Args:
+        kinds: kinds of client; others than `VISIT_KINDS` are ignored.
+        requests_per_s: page requests per second, for sessions and for the TYPO3 site each; None for
+            the defaults.
+    """
+    loads = []
+    for node in require_site(environment, [kind for kind in kinds if kind in VISIT_KINDS]):
+        web_load, site_load = hooks.WEB_LOAD.required_of(WEB), hooks.SITE_LOAD.required_of(TYPO3)
+        load = web_load(environment, node, kinds, requests_per_s or REQUESTS_PER_S)
+        site = site_load(environment, node, kinds, requests_per_s or SITE_REQUESTS_PER_S)
+        loads.append(replace(load, typo3=site))
+    return tuple(loads)

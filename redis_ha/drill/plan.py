@@ -9,10 +9,10 @@ from os import cpu_count
 from pathlib import Path
 
 from redis_ha import faults
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
+from redis_ha.drill import hooks, web_clients
 from redis_ha.drill import load as drill_load
-from redis_ha.drill import web_clients
 from redis_ha.drill.evidence import ClusterMember, Injection
 from redis_ha.drill.expected import Expected, expected_result
 from redis_ha.drill.record import FigureValue
@@ -24,7 +24,7 @@ from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import loses_cache
-from redis_ha.roles.typo3 import Typo3
+from redis_ha.roles import TYPO3
 
 
 @dataclass(frozen=True)
@@ -109,6 +109,7 @@ class DrillPlan:
             guards_ask=True,
             guards_take_over=True,
             hands_over=self.handover and bool(topology.sentinel.handover),
+            guards_announce=bool(topology.sentinel.handover),
             guards_disconnect=True,
             syncs_always=topology.redis.syncs_always,
         )
@@ -125,7 +126,7 @@ class DrillPlan:
             "min_replicas_max_lag": topology.redis.min_replicas_max_lag,
             **({"handover": self.handover} if topology.sentinel.handover else {}),
             **({"appendfsync": "always"} if topology.redis.syncs_always else {}),
-            **({"typo3_mode": topology.table(Typo3).mode} if self.has_site else {}),
+            **({"typo3_mode": hooks.MODE.required_of(TYPO3)(topology)} if self.has_site else {}),
             **({"site": self.site.url} if self.site else {}),
         }
 

@@ -7,7 +7,7 @@ from typing import Any, cast
 from pydantic import ConfigDict, TypeAdapter
 
 from redis_ha.drill.checks import Edits, Gap, Locks, Loss, Pages, SplitBrain, StaleReads, Writes
-from redis_ha.drill.evidence import Verdict, middle, worst
+from redis_ha.drill.evidence import CheckResult, middle, worst
 from redis_ha.drill.expected import Expected, SwitchoverResult
 from redis_ha.drill.history import Count, Seconds, Series
 from redis_ha.drill.timeline import Event, Phases
@@ -106,7 +106,7 @@ class Round:
     slower one widens the tolerance `band_s`."""
     load_share: float = 1.0
     """Share of the full load, 0 to 1: less on slow nodes, or as requested."""
-    verdict: Verdict
+    verdict: CheckResult
     """Verdict of this round: `valid`, `invalid`, `unknown`."""
 
 
@@ -152,7 +152,7 @@ class Drill:
     """`system`, `cores`, `python` of the machine that ran the drill."""
     clients: dict[str, str] = field(default_factory=dict)
     """Versions of third-party clients and their runtimes, by kind."""
-    verdict: Verdict
+    verdict: CheckResult
     """The worst verdict of the rounds: `valid`, `invalid`, `unknown`; or `not applicable`."""
     rounds: tuple[Round, ...]
     """One entry per injected fault. Times are seconds after the fault on one monotonic clock."""
@@ -168,7 +168,7 @@ class Drill:
     @property
     def is_applicable(self) -> bool:
         """Say whether the drill could run."""
-        return self.verdict is not Verdict.NOT_APPLICABLE
+        return self.verdict is not CheckResult.NOT_APPLICABLE
 
     @property
     def is_judged(self) -> bool:
@@ -178,7 +178,7 @@ class Drill:
     @property
     def fails(self) -> bool:
         """Say whether the drill counts as failed: any verdict but valid does."""
-        return self.is_judged and self.verdict is not Verdict.VALID
+        return self.is_judged and self.verdict is not CheckResult.VALID
 
     @property
     def kind(self) -> str:
@@ -236,11 +236,11 @@ def parse_drill(data: Any) -> Drill:
 
 def drill_verdict(
     rounds: Sequence[Round], *, reason: str | None = None, applicable: bool = True
-) -> Verdict:
+) -> CheckResult:
     """Return the worst verdict of the rounds; unknown if the drill did not finish."""
     if not applicable:
-        return Verdict.NOT_APPLICABLE
-    return Verdict.UNKNOWN if reason else worst([round_.verdict for round_ in rounds])
+        return CheckResult.NOT_APPLICABLE
+    return CheckResult.UNKNOWN if reason else worst([round_.verdict for round_ in rounds])
 
 
 def _round_figures(value: object) -> object:

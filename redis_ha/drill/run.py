@@ -2,7 +2,7 @@
 
 import secrets
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -12,18 +12,21 @@ from typing import Any, cast
 import redis
 
 from redis_ha import archive, faults, ports, recover
-from redis_ha.cluster import handover, health, processes, query, switchover, wait
-from redis_ha.cluster.client import chunks, redis_client
-from redis_ha.cluster.sentinel import PING_S
+from redis_ha.cluster.changing import handover, periods, restart, switchover, wait
+from redis_ha.cluster.changing.switchover import Switchover
+from redis_ha.cluster.judging import health, processes
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import chunks, redis_client
+from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
-from redis_ha.cluster.switchover import Switchover
 from redis_ha.concurrency import run_each
-from redis_ha.drill import ddev, evidence, external_clients, web_clients
+from redis_ha.drill import ddev, evidence, external_clients, hooks, web_clients
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import plan as drill_plan
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.clients import CONFIRMED
+from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.evidence import Evidence, Injection
 from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan, check_drill, machine_facts
@@ -34,9 +37,7 @@ from redis_ha.faults.target import Target, make_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
-from redis_ha.roles.typo3 import NAME as TYPO3
-from redis_ha.services import typo3, web
-from redis_ha.services.typo3 import EditedPage
+from redis_ha.roles import TYPO3, WEB
 from redis_ha.wait import now_s, pause_until, wait_until
 
 
@@ -109,7 +110,7 @@ def run_drill(
         plan.kind.setup(environment),
     ):
         for number in range(1 if plan.kind.has_one_round else plan.rounds):
-            before = wait.wait_settled(environment, RECOVERY_LIMIT_S)
+            before = _settled(environment)
             processes.require_supported_versions(environment, before.versions)
             target = make_target(
                 environment, plan.spec, plan.kind.affects, str(before.master), number
@@ -119,6 +120,7 @@ def run_drill(
             with nullcontext() if plan.handover else handover.turned_off(environment, master):
                 rounds.append(_run_round(plan, target, before, on_begin))
             on_round(rounds[-1])
+    periods.shorten(environment)
     return _drill_record(
         environment,
         plan,
@@ -129,6 +131,13 @@ def run_drill(
         verdict=drill_verdict(rounds),
         rounds=tuple(rounds),
     )
+
+
+def _settled(environment: Environment) -> Snapshot:
+    """Wait for a healthy set whose Sentinels have no old votes, which would change the result."""
+    snapshot = wait.wait_settled(environment, RECOVERY_LIMIT_S)
+    snapshot = restart.clear_votes(environment, snapshot)
+    return wait.wait_settled(environment, RECOVERY_LIMIT_S, snapshot=snapshot)
 
 
 def not_run(environment: Environment, plan: DrillPlan, reason: str, *, applicable: bool) -> Drill:
@@ -207,12 +216,14 @@ def _timestamp() -> str:
 
 def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBegin) -> Round:
     """Inject the fault once, save the evidence and analyze it."""
-    environment, injection = target.environment, plan.injection(target)
+    environment = target.environment
+    # A Sentinel that the last round has restarted may have its own periods again.
+    injection = replace(plan.injection(target), ping_period_s=periods.shorten(environment))
     name = f"{plan.fault}-{secrets.token_hex(4)}"
     share = plan.load or drill_load.load_share(
         environment, environment.node(injection.master), injection.min_replicas
     )
-    web_loads = web_clients.visitor_config(environment, plan.clients, plan.requests_per_s)
+    web_loads = drill_load.visitor_config(environment, plan.clients, plan.requests_per_s)
     load = Workload(
         environment,
         plan.histories / f"{name}.csv",
@@ -234,7 +245,11 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
     remaining = find_remaining(environment, after, load)
     edited_pages = read_edits(environment, load, monitor.set_stage)
     declines = [
-        *(one.timing.declined for one in times.switchovers if one.timing.declined),
+        *(
+            switchover.timing.declined
+            for switchover in times.switchovers
+            if switchover.timing.declined
+        ),
         *(
             why
             for at, why in _declines(environment, injection).items()
@@ -252,10 +267,13 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         **vars(remaining),
         load_share=share,
         stories=edited_pages,
-        sessions=web.session_handler(environment) if web_loads else None,
+        sessions=hooks.SESSION_HANDLER.required_of(WEB)(environment) if web_loads else None,
         declined=declines[0] if declines else None,
     )
     archive.save_packed(plan.histories / recorded.file, evidence.to_bytes(recorded))
+    if converged_s is not None:
+        with suppress(RedisHaError):  # the round keeps its result, and `status` warns of the votes
+            restart.clear_votes(environment, after)
     return analyze(recorded, load.history)
 
 
@@ -381,7 +399,7 @@ def _remove_keys(
                 timeout_s=REMOVAL_S,
             )
     if drill:
-        web.remove_sessions(environment, master, drill)
+        hooks.REMOVE_SESSIONS.required_of(WEB)(environment, master, drill)
 
 
 def _unlink(client: redis.Redis, keys: Sequence[str]) -> bool:
@@ -401,7 +419,8 @@ def _keys_on_node(
     """Return the plain keys of a drill on a node, and the writes that its sessions contain."""
     present: set[str] = set()
     if drill:
-        present.update(*web.drill_sessions(environment, node, drill).values())
+        sessions = hooks.SESSIONS.required_of(WEB)(environment, node, drill)
+        present.update(*sessions.values())
     with redis_client(environment, node) as client:
         for chunk in chunks(keys):
             values = cast(list[str | None], client.mget(chunk))
@@ -427,4 +446,4 @@ def read_edits(
     log(f"waiting {AFTER_S:g} s, then reading every edited page again")
     pause_until(max(edit.ended_s for edit in edits) + AFTER_S)
     (node, *_) = environment.nodes_with(TYPO3)
-    return typo3.read_edited_pages(environment, node, [edit.key for edit in edits])
+    return hooks.EDITED_PAGES.required_of(TYPO3)(environment, node, [edit.key for edit in edits])

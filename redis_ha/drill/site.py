@@ -15,15 +15,15 @@ from urllib import request
 from urllib.error import HTTPError, URLError
 from urllib.parse import urljoin, urlsplit
 
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import run_each
 from redis_ha.drill.history import SITE_PAGE, Operation, Outcome
 from redis_ha.drill.web_clients import SITE_REQUESTS_PER_S
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.pages import FIRST_PAGE_S, encoded, linked_pages
 from redis_ha.providers import Log
-from redis_ha.services.typo3 import FIRST_PAGE_S, encoded, linked_pages
 from redis_ha.text import printable
 from redis_ha.wait import now_s
 

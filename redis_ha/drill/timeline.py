@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Self
 
 import redis
 
-from redis_ha.cluster import client as cluster_client
-from redis_ha.cluster.client import connect, send
+from redis_ha.cluster.reading import client as cluster_client
+from redis_ha.cluster.reading.client import connect, send
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import Outcome, Seconds
 from redis_ha.guard.election import CANDIDATE
@@ -80,13 +80,14 @@ def phase_times(
                 return event.at_s - since_s
         return None
 
+    # The leader names the new master from `+promoted-slave` on, unless a guard announces it first.
+    named_s = filter(None, (first("+promoted-slave"), first("+switch-master")))
     return Phases(
         sdown_s=first("+sdown", "master "),
         odown_s=first("+odown", "master "),
         elected_s=first("+elected-leader") or first(VOTE, CANDIDATE),
         promoted_s=first("role", "master", not_of=old_master),
-        # The leader names the new master from `+promoted-slave` on, the others after its hello.
-        visible_s=first("+promoted-slave") or first("+switch-master"),
+        visible_s=min(named_s, default=None),
         first_write_s=None if first_write_s is None else first_write_s - since_s,
     )
 
@@ -123,7 +124,7 @@ RESPONSES = 250
 class Timeline:
     """Records events of every Sentinel and roles of every Redis, as a context manager."""
 
-    def __init__(self, environment: Environment) -> None:
+    def __init__(self, environment: Environment, *, reads_roles: bool = True) -> None:
         self._environment = environment
         self._events: list[Event] = []
         self._response_s: dict[str, deque[float]] = {
@@ -139,6 +140,7 @@ class Timeline:
             *(
                 threading.Thread(target=partial(self._watch, node), daemon=True)
                 for node in environment.redis_nodes
+                if reads_roles
             ),
         ]
 
@@ -171,7 +173,7 @@ class Timeline:
         while not self._done.is_set():
             client = connect(node.address, port, **options)
             try:
-                channel = client.pubsub()  # type: ignore[no-untyped-call]
+                channel = client.pubsub()
                 channel.psubscribe("*")
                 while not self._done.is_set():
                     message = channel.get_message(timeout=LISTEN_S)

@@ -5,17 +5,13 @@ The program php/bin/visitors.php on the node runs them; `worker.ClientProcess` s
 
 import json
 from collections.abc import Collection
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field
 
-from redis_ha.drill import project_users
 from redis_ha.drill.history import SITE_PAGE
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles import typo3 as roles_typo3
-from redis_ha.roles import web
-from redis_ha.services import typo3 as services_typo3
-from redis_ha.services import web as services_web
+from redis_ha.roles import TYPO3, WEB
 
 SESSION, LOCK = "php-session", "php-lock"
 PAGE, VISITOR, EDITOR = "typo3-page", "typo3-visitor", "typo3-editor"
@@ -105,7 +101,6 @@ VISITORS, REQUESTS_PER_S, LOCKS = 25, 50.0, 3
 """Defaults: visitors, page requests per second, and sessions with a shared lock."""
 SITE_REQUESTS_PER_S = 20.0
 """Default of page requests per second for a TYPO3 site."""
-PROGRAM = f"{web.PROGRAM}/bin/visitors.php"
 
 
 def require_site(environment: Environment, kinds: Collection[str]) -> list[Node]:
@@ -114,7 +109,7 @@ def require_site(environment: Environment, kinds: Collection[str]) -> list[Node]
     Raises:
         RedisHaError: there is no web node.
     """
-    role = roles_typo3.NAME if set(kinds) & set(OF_SITE) else web.NAME
+    role = TYPO3 if set(kinds) & set(OF_SITE) else WEB
     nodes = environment.nodes_with(role) if kinds else []
     if kinds and not nodes:
         raise RedisHaError(
@@ -122,49 +117,3 @@ def require_site(environment: Environment, kinds: Collection[str]) -> list[Node]
             f"`{role}`"
         )
     return nodes[:1]
-
-
-def visitor_config(
-    environment: Environment, kinds: Collection[str], requests_per_s: float | None = None
-) -> tuple[WebLoad, ...]:
-    """Return the load of the web node.
-
-    Args:
-        kinds: kinds of client; others than `VISIT_KINDS` are ignored.
-        requests_per_s: page requests per second, for sessions and for the TYPO3 site each; None for
-            the defaults.
-    """
-    return tuple(
-        WebLoad(
-            node=node.name,
-            command=node.piped(services_web.php(node), node.path(PROGRAM)),
-            address=services_web.addresses(environment, node)[0],
-            port=environment.topology.table(web.Web).port,
-            servers={redis.address: redis.name for redis in environment.redis_nodes},
-            visitors=VISITORS if SESSION in kinds else 0,
-            requests_per_s=requests_per_s or REQUESTS_PER_S,
-            locks=LOCKS if LOCK in kinds else 0,
-            typo3=_site_config(environment, node, kinds, requests_per_s or SITE_REQUESTS_PER_S),
-        )
-        for node in require_site(environment, [kind for kind in kinds if kind in VISIT_KINDS])
-    )
-
-
-def _site_config(
-    environment: Environment, node: Node, kinds: Collection[str], requests_per_s: float
-) -> SiteLoad | None:
-    """Return the load of the TYPO3 site, None without any of its kinds."""
-    site_kinds = tuple(kind for kind in OF_SITE if kind in kinds)
-    if not site_kinds:
-        return None
-    secrets = environment.secrets
-    load = SiteLoad(
-        site_kinds, requests_per_s, secrets[roles_typo3.EDITOR], secrets[roles_typo3.VISITOR]
-    )
-    if not environment.topology.table(roles_typo3.Typo3).project:
-        return load
-    load = replace(load, pages=services_typo3.find_pages(environment, node))
-    if not {VISITOR, EDITOR} & {*site_kinds}:
-        return load
-    users = project_users.add_users(environment, node)
-    return replace(load, first_record=users.first_record, cookies=users.cookies)

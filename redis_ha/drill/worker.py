@@ -23,7 +23,7 @@ from typing import IO, Any
 import redis
 from pydantic import TypeAdapter
 
-from redis_ha.cluster import client as cluster_client
+from redis_ha.cluster.reading import client as cluster_client
 from redis_ha.drill.clients import (
     CONFIRM_MS,
     CONFIRMED,

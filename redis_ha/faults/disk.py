@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ServerRefused, Unreachable
 from redis_ha.faults.target import REDIS, Target, TargetNode

@@ -10,8 +10,9 @@ from functools import partial
 
 import redis
 
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError, TimedOut
 from redis_ha.faults.target import REDIS, Target

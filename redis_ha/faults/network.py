@@ -12,7 +12,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.faults.target import WHOLE_NODE, Target, TargetNode
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles import web
+from redis_ha.roles import WEB
 
 SCRIPT = "provision/faults/network.sh"
 LOST_PERCENT = 10
@@ -59,7 +59,7 @@ def with_web(target: Target) -> AbstractContextManager[float]:
 
 def web_nodes(environment: Environment) -> list[Node]:
     """Return the web nodes without Redis and Sentinel."""
-    return [node for node in environment.nodes_with(web.NAME) if not node.servers]
+    return [node for node in environment.nodes_with(WEB) if not node.servers]
 
 
 @contextmanager

@@ -10,7 +10,8 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from redis_ha.cluster import query, restart, switchover, wait
+from redis_ha.cluster.changing import restart, switchover, wait
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.faults.target import REDIS, Target
@@ -157,6 +158,8 @@ def _provision(environment: Environment) -> None:
 
     # A drill raises `maxmemory` by a few MiB. Only the return from such a value may evict keys.
     highest = environment.topology.redis.maxmemory_bytes + VALUES * MEBIBYTE
-    limits = (one.info.get("maxmemory", 0) for one in query.read_snapshot(environment).masters)
+    limits = (
+        master.info.get("maxmemory", 0) for master in query.read_snapshot(environment).masters
+    )
     may_evict = all(0 < limit <= highest for limit in limits)
     apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None, may_evict=may_evict)

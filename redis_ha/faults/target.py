@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from redis_ha.cluster import logs
+from redis_ha.cluster.reading import logs
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.node import TARGETS

@@ -84,7 +84,12 @@ class _SwitchOrList:
             # Pydantic has converted the value, and would refuse it as no JSON.
             return tables.validate_json(json.dumps(value)) if switch is None else switch
 
-        return core_schema.no_info_wrap_validator_function(read, handler(source))
+        schema = handler(source)
+        write = core_schema.wrap_serializer_function_ser_schema(
+            lambda value, as_list: value if isinstance(value, bool) else as_list(value),
+            schema=schema,
+        )
+        return core_schema.no_info_wrap_validator_function(read, schema, serialization=write)
 
     def __get_pydantic_json_schema__(
         self, schema: CoreSchema, handler: GetJsonSchemaHandler

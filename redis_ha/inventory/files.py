@@ -199,7 +199,7 @@ def _inventory_files() -> Iterator[Path]:
 def _read_source(path: Path) -> Source:
     try:
         data, syntax_errors = parse_document(input_files.read_text(path, input_files.INVENTORY))
-        errors = [f"not valid TOML: {'; '.join(syntax_errors)}"] if syntax_errors else []
+        errors = [f"not valid TOML: {error}" for error in syntax_errors]
         return Source(path, _lower_directives(data), (*errors, *_duplicate_directives(data)))
     except input_files.Unreadable as error:
         if not error.is_missing:

@@ -47,7 +47,7 @@ JumpText = Annotated[
 
 
 @dataclass(frozen=True)
-class Login:
+class SshAddress:
     """A place to log in, as it is written.
 
     Args:
@@ -61,7 +61,7 @@ class Login:
     port: int | None = None
 
     @classmethod
-    def read(cls, text: str) -> "Login":
+    def read(cls, text: str) -> "SshAddress":
         """Parse `USER@HOST:PORT`."""
         user, _, place = text.rpartition("@")
         if match := re.fullmatch(r"\[(.+)\](?::(\d+))?", place):

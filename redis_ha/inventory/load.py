@@ -83,9 +83,11 @@ def _validate(plain: Any, kind: Any) -> Any:
 
 def _keys_beside(table: Any, loc: Loc) -> list[str]:
     """Return the allowed keys of a table, or of one in its list at this place."""
-    return sorted(item.name for item in fields(LISTS.get(loc[:-2], table)))
+    return sorted({item.name for item in fields(LISTS.get(loc[:-2], table))} - WITHOUT_EFFECT)
 
 
+WITHOUT_EFFECT = {"restart_grace_s", "check_port"}
+"""Released keys that an inventory may still have. No message offers them."""
 LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser}
 """The classes of tables in lists, by the place of the list."""
 

@@ -34,6 +34,18 @@ from redis_ha.values import (
     table,
 )
 
+ClientOption = Literal[
+    "commandTimeout",
+    "connectTimeout",
+    "failoverDetector",
+    "read_timeout",
+    "sentinelCommandTimeout",
+    "sentinel_kwargs",
+    "socket_connect_timeout",
+    "socket_timeout",
+    "timeout",
+]
+
 
 @table
 class Client:
@@ -43,10 +55,9 @@ class Client:
     """How long your client retries a failed operation, in milliseconds. `doctor` compares this with
     the duration of a failover."""
     library: Literal["ioredis", "phpredis", "redis-py"] | None = None
-    """Its library. `doctor` names the options that it needs when a master hangs."""
-    options: Annotated[
-        tuple[Literal["commandTimeout", "failoverDetector", "socket_timeout"], ...], *Unique
-    ] = ()
+    """Its library, if it asks the Sentinels itself. `doctor` names the options that it needs when a
+    master hangs or a machine is lost."""
+    options: Annotated[tuple[ClientOption, ...], *Unique] = ()
     """The options that are set."""
 
 

@@ -8,9 +8,10 @@ from typing import Any, cast
 
 import redis
 
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.redis_replies import memory_counted
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.redis_replies import memory_counted
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from redis_ha.cluster import redis_replies
+from redis_ha.cluster.reading import redis_replies
 from redis_ha.memory.scan import Key, PurposeMemory
 from redis_ha.providers import EXISTING
 from redis_ha.text import MIB

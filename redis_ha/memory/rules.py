@@ -5,7 +5,7 @@ from dataclasses import asdict
 from typing import Any
 
 from redis_ha.doctor.eviction import policy_findings
-from redis_ha.doctor.finding import Finding, Severity
+from redis_ha.finding import Finding, Severity
 from redis_ha.memory.key_patterns import BY_ENTRY, CACHE, ENTRIES, SESSIONS
 from redis_ha.memory.model import NOT_KEYS, Memory, memory_verdict, mib, recommend, with_unit
 from redis_ha.memory.scan import PurposeMemory

@@ -6,8 +6,9 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor.host import MEMORY, available_mb
 from redis_ha.errors import CheckFailed, RedisHaError

@@ -13,7 +13,7 @@ from typing import Any
 
 import redis
 
-from redis_ha.cluster.client import TIMEOUT_S
+from redis_ha.cluster.reading.client import TIMEOUT_S
 from redis_ha.memory.key_patterns import Naming, Purpose, as_text, without_ids
 from redis_ha.wait import now_s, pause_until
 

@@ -4,9 +4,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Self
 
-from redis_ha.cluster import maintenance
-from redis_ha.cluster.guards import REPLACED_DATA
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.kinds import Kind
 from redis_ha.monitor.reading import Reading
 from redis_ha.text import printable
 
@@ -38,7 +37,7 @@ class Check:
         verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
         disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
         figures = (f"problems={len(verdict.problems)}", *disks)
-        planned = [str(one) for one in verdict.warnings if one.kind == maintenance.KIND]
+        planned = [str(warning) for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
         if planned and verdict.takes_writes:
             return cls._planned(reading, planned, figures)
         if not (verdict.takes_writes and verdict.is_ready):
@@ -51,14 +50,20 @@ class Check:
     @classmethod
     def _planned(cls, reading: Reading, planned: list[str], figures: tuple[str, ...]) -> Self:
         """Return WARNING only for what a stopped server does not explain, as the alerts do."""
-        lost = (one for one in reading.verdict.problems if one.kind == REPLACED_DATA)
-        others = [str(one) for one in (*lost, *reading.warnings) if one.kind != maintenance.KIND]
+        lost = (
+            problem for problem in reading.verdict.problems if problem.kind == Kind.REPLACED_DATA
+        )
+        others = [
+            str(warning)
+            for warning in (*lost, *reading.warnings)
+            if warning.kind != Kind.MAINTENANCE
+        ]
         return cls(State.WARNING if others else State.OK, "; ".join([*others, *planned]), figures)
 
     @classmethod
     def failed(cls, error: RedisHaError) -> Self:
         """Return CRITICAL if the servers are silent or disagree, UNKNOWN for other errors."""
-        is_refused = error.diagnosis.kind == "untrusted"
+        is_refused = error.diagnosis.kind == Kind.UNTRUSTED
         is_critical = isinstance(error, Unreachable | CheckFailed) and not is_refused
         return cls(State.CRITICAL if is_critical else State.UNKNOWN, str(error))
 

@@ -12,7 +12,7 @@ from typing import Any, Self
 from pydantic import TypeAdapter
 
 from redis_ha import secrets, state
-from redis_ha.cluster.existing import ExistingNode, ExistingProvider, ServerSpec
+from redis_ha.cluster.judging.existing import ExistingNode, ExistingProvider, ServerSpec
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory import Inventory

@@ -7,6 +7,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.kinds import Kind
 from redis_ha.monitor.changes import calls
 from redis_ha.monitor.reading import Reading
 
@@ -64,7 +65,7 @@ def samples(reading: Reading | RedisHaError, changes: Mapping[str, int]) -> Iter
     if isinstance(reading, RedisHaError):
         # Existing sets are found through their Sentinels, so the silence of these is the error.
         kind = reading.diagnosis.kind or "other"
-        yield "blind", ("unreachable" if kind == "down" else kind,), 1
+        yield "blind", ("unreachable" if kind == Kind.DOWN else kind,), 1
     else:
         yield from _verdict(reading)
         yield from _servers(reading.verdict.snapshot, reading.settings.precious)
@@ -81,11 +82,15 @@ def _verdict(reading: Reading) -> Iterator[Sample]:
     yield "healthy", (), not verdict.problems
     yield "failover_ready", (), verdict.is_ready
     yield "accepts_writes", (), verdict.takes_writes
-    yield from (("failover_obstacle", (one.kind,), 1) for one in verdict.obstacles)
+    yield from (("failover_obstacle", (obstacle.kind,), 1) for obstacle in verdict.obstacles)
     yield from (("problem", place(problem), 1) for problem in verdict.problems)
     yield from (("warning", place(warning), 1) for warning in reading.warnings)
     yield from (("guard_up", (node,), 1) for node in verdict.reports)
-    yield from (("guard_up", (one.node,), 0) for one in verdict.problems if one.kind == "unguarded")
+    yield from (
+        ("guard_up", (problem.node,), 0)
+        for problem in verdict.problems
+        if problem.kind == Kind.UNGUARDED
+    )
 
 
 def _servers(snapshot: Snapshot, precious: Iterable[int]) -> Iterator[Sample]:
@@ -108,8 +113,8 @@ def _servers(snapshot: Snapshot, precious: Iterable[int]) -> Iterator[Sample]:
 def _supplies(reading: Reading) -> Iterator[Sample]:
     for node, percent in reading.free_percent.items():
         yield "disk_free_ratio", (node,), percent / 100
-    for one in reading.verdict.served:
-        end_s = one.until.timestamp() if one.until else None
-        yield "certificate_end_timestamp_seconds", (one.server,), end_s
+    for certificate in reading.verdict.served:
+        end_s = certificate.until.timestamp() if certificate.until else None
+        yield "certificate_end_timestamp_seconds", (certificate.server,), end_s
     yield "backup_success_timestamp_seconds", (), reading.backup.good_s
     yield "backup_keys", (), reading.backup.keys

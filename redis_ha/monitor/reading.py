@@ -7,14 +7,15 @@ from functools import partial
 
 from redis_ha.backup import result
 from redis_ha.backup.result import BackupResult
-from redis_ha.cluster.existing import by_hand
-from redis_ha.cluster.guards import utc
-from redis_ha.cluster.health import RENAMED
-from redis_ha.doctor.verdict import Verdict, read_verdict
+from redis_ha.cluster.judging.existing import by_hand
+from redis_ha.cluster.judging.guards import utc
 from redis_ha.errors import Diagnosis, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.kinds import Kind
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, WORKSPACE
+from redis_ha.verdict.model import Verdict
+from redis_ha.verdict.read import read_verdict
 
 BACKUP_GRACE_S = 3600
 """A backup is late this long after it was due."""
@@ -32,7 +33,9 @@ class Reading:
     @property
     def free_percent(self) -> Mapping[str, int]:
         """Return the free disk of the nodes whose guards report it."""
-        return {node: one.free for node, one in self.verdict.reports.items() if one.free >= 0}
+        return {
+            node: report.free for node, report in self.verdict.reports.items() if report.free >= 0
+        }
 
     @property
     def warnings(self) -> list[Diagnosis]:
@@ -42,26 +45,26 @@ class Reading:
     @property
     def findings(self) -> list[Diagnosis]:
         """Return all that is wrong. Commands that are renamed on purpose are not."""
-        warnings = (warning for warning in self.warnings if warning.kind != RENAMED)
+        warnings = (warning for warning in self.warnings if warning.kind != Kind.RENAMED_COMMAND)
         return [*self.verdict.problems, *self.verdict.obstacles, *warnings]
 
     def _backup_warnings(self) -> Iterator[Diagnosis]:
         backup, hours = self.backup, self.settings.backup_hours
         if backup.error:
-            yield Diagnosis(f"the last backup has failed: {backup.error}", kind="backup_failed")
+            yield Diagnosis(f"the last backup has failed: {backup.error}", kind=Kind.BACKUP_FAILED)
         if backup.after_error:
             problem = f"the last backup was not copied: {backup.after_error}"
-            yield Diagnosis(problem, kind="backup_not_copied")
+            yield Diagnosis(problem, kind=Kind.BACKUP_NOT_COPIED)
         if backup.file and backup.keys is None:
             yield Diagnosis(
                 "no server has loaded the last backup, so it may be damaged",
                 fix="the machine that takes it needs `redis-server`, and memory for the data",
-                kind="backup_not_loaded",
+                kind=Kind.BACKUP_NOT_LOADED,
             )
         if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
             since = f" since {utc(backup.good_s)}" if backup.good_s else ""
             fix = f"`{CMD} backup` takes one"
-            yield Diagnosis(f"there is no good backup{since}", fix=fix, kind="backup_late")
+            yield Diagnosis(f"there is no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
 
 
 def read(environment: Environment) -> Reading:

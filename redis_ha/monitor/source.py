@@ -4,8 +4,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from redis_ha.cluster import existing
-from redis_ha.cluster.existing import Endpoint, ExistingSet
+from redis_ha.cluster.judging import existing
+from redis_ha.cluster.judging.existing import Endpoint, ExistingSet
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor.credentials import DAY_HOURS, Credentials, addresses_of

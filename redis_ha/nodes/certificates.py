@@ -155,7 +155,10 @@ class Store:
         if self.own or (self._folder / AUTHORITY).exists():
             return False
         start = f"CN={OWN} {self._name}"[:LONGEST_NAME]
-        return any(one.subject.rfc4514_string().startswith(start) for one in self._authorities())
+        return any(
+            authority.subject.rfc4514_string().startswith(start)
+            for authority in self._authorities()
+        )
 
     def _authorities(self) -> list[x509.Certificate]:
         return x509.load_pem_x509_certificates(self.trusted.encode()) if self.trusted else []
@@ -212,7 +215,7 @@ class Store:
             authorities = [issuer.certificate]
         for node in nodes:
             pair = read_pair(self._folder / f"{node.name}.pem")
-            if pair and any(_fits(pair.certificate, one, node) for one in authorities):
+            if pair and any(_fits(pair.certificate, authority, node) for authority in authorities):
                 continue
             if issuer is None:
                 raise _lost_key(f"{node.name} needs a new certificate")

@@ -118,6 +118,10 @@ class Environment:
         """Return this environment, which also accepts expired certificates."""
         return self._copy(accepts_expired=True)
 
+    def with_connect(self, connect: Connect) -> "Environment":
+        """Return this environment with another way to connect to its servers."""
+        return self._copy(connect=connect)
+
     def with_secrets(self, secrets: secrets_module.Secrets | None = None) -> "Environment":
         """Return this environment with other passwords, by default as they are saved now."""
         return self._copy(given_secrets=secrets)

@@ -45,9 +45,9 @@ def decide(environment: Environment) -> Environment:
     if not environment.assumes_handover:
         return environment
     results = run_each(environment.redis_nodes, identity.read).values()
-    nodes = [one for one in results if isinstance(one, identity.Ownership)]
-    if any(one.has_servers or one.configs.get(guard.NAME) for one in nodes):
-        is_on = any(is_configured(one.configs.get(guard.NAME)) for one in nodes)
+    nodes = [result for result in results if isinstance(result, identity.Ownership)]
+    if any(node.has_servers or node.configs.get(guard.NAME) for node in nodes):
+        is_on = any(is_configured(node.configs.get(guard.NAME)) for node in nodes)
     else:
         is_on = _applied(environment.folder, default=is_own(environment.topology))
     return environment.with_handover(is_on=is_on)

@@ -8,8 +8,10 @@ does not know the name on the nodes.
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
@@ -25,6 +27,7 @@ from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.roles import guard, users
+from redis_ha.text import printable
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
@@ -32,6 +35,8 @@ if TYPE_CHECKING:
 FILE = "identity"
 """The file in the folder of an environment with its names, the present one last."""
 ON_NODE = "/var/lib/redis-ha/identity"
+INVENTORY = "/var/lib/redis-ha/inventory.json"
+"""The record of the applied inventory on a node."""
 SHARED = (
     secrets.FILE,
     accounts.FILE,
@@ -42,6 +47,8 @@ SHARED = (
 SIGNS = ("# Managed by redis-ha", "\nrequirepass ")
 """A file with both shows that a node without an identity belongs to an environment."""
 USER_LINE = re.compile(r"^user (\S+) (.*)", re.MULTILINE)
+PORT_LINE = re.compile(r"^(?:tls-)?port ([1-9]\d*)$", re.MULTILINE)
+MONITOR_LINE = re.compile(r'^sentinel monitor "?([^\s"]+)', re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -76,11 +83,23 @@ class Ownership:
         identity: empty on a new node, and on one of an earlier release.
         configs: the configuration of its servers and of its guard, by process.
         trusted: the CAs that it trusts, as PEM.
+        inventory: the text of `INVENTORY`.
     """
 
     identity: str
     configs: Mapping[str, str]
     trusted: str = ""
+    inventory: str = ""
+
+    @property
+    def ports(self) -> dict[str, int]:
+        """Return the ports of the servers that redis-ha has configured, by process."""
+        return {
+            process: int(port)
+            for process, text in self.configs.items()
+            if SIGNS[0] in text and process != guard.NAME
+            for port in PORT_LINE.findall(text)
+        }
 
     @property
     def has_servers(self) -> bool:
@@ -97,10 +116,11 @@ def read(node: Node) -> Ownership:
     """Read the identity and the configuration of a node."""
     processes = (*node.servers, *node.processes.of(guard.NAME))
     paths = {process.name: node.path(process.config) for process in processes}
-    texts = node.read(node.path(ON_NODE), node.path(tls.NODE_CA), *paths.values())
-    identity = (texts[node.path(ON_NODE)] or "").strip()
+    others = [*map(node.path, (ON_NODE, tls.NODE_CA, INVENTORY))]
+    texts = node.read(*others, *paths.values())
+    identity, trusted, inventory = (texts[path] or "" for path in others)
     configs = {name: texts[path] or "" for name, path in paths.items()}
-    return Ownership(identity, configs, texts[node.path(tls.NODE_CA)] or "")
+    return Ownership(identity.strip(), configs, trusted, inventory)
 
 
 def require_own(environment: Environment, *, is_reading: bool = False) -> dict[str, str]:
@@ -112,17 +132,78 @@ def require_own(environment: Environment, *, is_reading: bool = False) -> dict[s
     Raises:
         RedisHaError: they belong to another folder, or this one has lost its passwords.
     """
-    provider = environment.provider
-    silent = provider.problems if isinstance(provider, ExistingMachines) else ()
-    results = run_each([one for one in environment.server_nodes if one.name not in silent], read)
-    nodes = {name: one for name, one in results.items() if isinstance(one, Ownership)}
+    nodes = _read_all(environment, environment.server_nodes)
     if refused := {
-        name: node.identity
+        name: node
         for name, node in nodes.items()
         if not _accepts(environment, node, is_reading=is_reading)
     }:
-        raise _refusal(environment.folder, refused)
+        raise _refusal(environment, refused)
     return {name: node.identity for name, node in nodes.items()}
+
+
+def _read_all(environment: Environment, nodes: Iterable[Node]) -> dict[str, Ownership]:
+    provider = environment.provider
+    silent = provider.problems if isinstance(provider, ExistingMachines) else ()
+    results = run_each([node for node in nodes if node.name not in silent], read)
+    return {name: result for name, result in results.items() if isinstance(result, Ownership)}
+
+
+def require_no_other_set(environment: Environment) -> None:
+    """Check that the existing machines without a server belong to no other set.
+
+    Raises:
+        RedisHaError: one does; this inventory would replace its firewall.
+    """
+    if not isinstance(environment.provider, ExistingMachines):
+        return
+    origins = {"", *(Name.parse(name).origin for name in known_names(environment.folder))}
+    nodes = _read_all(
+        environment, (node for node in environment.nodes.values() if not node.servers)
+    )
+    if names := [name for name in nodes if Name.parse(nodes[name].identity).origin not in origins]:
+        raise _second_set(names, "")
+
+
+def require_same_set(environment: Environment, nodes: Mapping[str, Ownership]) -> None:
+    """Check that the servers of some nodes have the names and the ports of the inventory.
+
+    Raises:
+        RedisHaError: they do not.
+    """
+    found = {
+        name: [*_differences(environment, environment.nodes[name], node)]
+        for name, node in nodes.items()
+    }
+    if names := [name for name in found if found[name]]:
+        raise _second_set(names, f" ({', '.join(found[names[0]])})")
+
+
+def _differences(environment: Environment, node: Node, found: Ownership) -> Iterator[str]:
+    """Yield the names and the ports of a node that the inventory does not have."""
+    topology = environment.topology
+    with suppress(ValueError, KeyError, TypeError):  # the record is missing or damaged
+        record = json.loads(found.inventory)
+        if record["name"] != topology.name:
+            yield f"inventory `{printable(record['name'])}`"
+        for spec in record["nodes"]:
+            if spec["address"] == node.address and spec["name"] != node.name:
+                yield f"node `{printable(spec['name'])}`"
+    masters = MONITOR_LINE.findall("\n".join(found.configs[name] for name in found.ports))
+    if masters and topology.sentinel.master_name not in masters:
+        yield f"master name `{printable(masters[0])}`"
+    for process in node.servers:
+        if (port := found.ports.get(process.name, process.port)) != process.port:
+            yield f"port {port}"
+
+
+def _second_set(names: Sequence[str], details: str) -> RedisHaError:
+    same = "; if it is the same set, give the inventory these values" if details else ""
+    return RedisHaError(
+        f"another set is installed on {', '.join(names)}{details}, and a machine takes only one "
+        "set; nothing was changed",
+        fix=f"take other machines{same}",
+    )
 
 
 def _accepts(environment: Environment, node: Ownership, *, is_reading: bool) -> bool:
@@ -197,7 +278,7 @@ def _is_current(environment: Environment, node: Ownership) -> bool:
     passwords = environment.secrets
     stored = {**passwords.unsaved, **secrets.read_passwords(environment.folder / secrets.FILE)}
     hashes = {*map(hashed, stored.values()), *secrets.HASHES.findall(" ".join(stored.values()))}
-    text = "\n".join(one for one in node.configs.values() if SIGNS[0] in one)
+    text = "\n".join(config for config in node.configs.values() if SIGNS[0] in config)
     for user, rules in USER_LINE.findall(text):
         names = ("redis", "sentinel") if user == users.DEFAULT else (users.secret(user),)
         is_used = user == users.DEFAULT or environment.phase is not Phase.ONE_PASSWORD
@@ -209,7 +290,7 @@ def _is_current(environment: Environment, node: Ownership) -> bool:
 
 def is_newer(identity: str, known: Sequence[str]) -> bool:
     """Say whether an identity names a state of the same environment that follows the known ones."""
-    origins = {Name.parse(one).origin for one in known}
+    origins = {Name.parse(identity).origin for identity in known}
     is_related = Name.parse(identity).origin in origins
     return is_related and identity not in known and not is_older(identity, known)
 
@@ -220,15 +301,16 @@ def is_older(identity: str, known: Sequence[str]) -> bool:
     return identity in known[:-1] or (name.origin == last.origin and name.number < last.number)
 
 
-def _refusal(folder: Path, identities: Mapping[str, str]) -> RedisHaError:
-    names = ", ".join(identities)
-    if all(is_newer(identity, known_names(folder)) for identity in identities.values()):
+def _refusal(environment: Environment, nodes: Mapping[str, Ownership]) -> RedisHaError:
+    folder, names = environment.folder, ", ".join(nodes)
+    if all(is_newer(node.identity, known_names(folder)) for node in nodes.values()):
         return RedisHaError(
             f"{folder} is out of date: another state folder has changed the passwords, the users, "
             f"TLS or the CA of {names}; nothing was changed",
             fix=f"have its operator run `{CMD} secrets.export`, then `{CMD} secrets.import` that "
             "file",
         )
+    require_same_set(environment, nodes)
     if (folder / secrets.FILE).exists():
         cause = f"{folder} is the state of other servers, an older copy, or incomplete"
     else:
@@ -269,11 +351,13 @@ def publish(environment: Environment) -> None:
     name = max(names, key=lambda name: name.number)
     if name.digest != digest:
         name = Name(name.origin, name.number + 1, digest)
-    remember(folder, [*(one for one in earlier if one != str(name)), str(name)])
+    remember(folder, [*(identity for identity in earlier if identity != str(name)), str(name)])
     behind = [environment.nodes[node] for node in found if found[node] != str(name)]
     for_each(behind, lambda node: write_file(node, ON_NODE, f"{name}\n"))
 
 
 def remember(folder: Path, identities: Iterable[str]) -> None:
     """Save the identities that a folder accepts on the nodes."""
-    state.write_private(folder / FILE, "".join(f"{one}\n" for one in dict.fromkeys(identities)))
+    state.write_private(
+        folder / FILE, "".join(f"{identity}\n" for identity in dict.fromkeys(identities))
+    )

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from redis_ha import __version__
 from redis_ha.concurrency import run_each
 from redis_ha.errors import Diagnosis, NotApplicable
+from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.roles import guard, redis
@@ -22,7 +23,6 @@ from redis_ha.roles import guard, redis
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
 
-KIND = "release"
 MANAGED = "# Managed by redis-ha"
 NUMBER = re.compile(r"\d{1,9}(\.\d{1,9})*")
 UPDATE = f"update redis-ha here, or go back to this release with `{CMD} up --downgrade`"
@@ -74,13 +74,13 @@ def _read(node: Node) -> Installed | None:
 
 def diagnose(others: Mapping[str, Installed]) -> list[Diagnosis]:
     """Return one finding about all nodes of another release; newer ones come first."""
-    if newer := {name: one for name, one in others.items() if one.is_newer}:
-        releases = ", ".join(sorted({one.release for one in newer.values()}))
+    if newer := {name: installed for name, installed in others.items() if installed.is_newer}:
+        releases = ", ".join(sorted({installed.release for installed in newer.values()}))
         problem = f"redis-ha {releases} has installed {', '.join(newer)}, and this is {__version__}"
-        return [Diagnosis(problem, fix=UPDATE, kind=KIND)]
+        return [Diagnosis(problem, fix=UPDATE, kind=Kind.RELEASE)]
     if others:
         problem = f"an earlier release of redis-ha has installed {', '.join(others)}"
-        return [Diagnosis(problem, fix=f"`{CMD} up` is due", kind=KIND)]
+        return [Diagnosis(problem, fix=f"`{CMD} up` is due", kind=Kind.RELEASE)]
     return []
 
 
@@ -103,5 +103,5 @@ def require_not_newer(environment: Environment) -> None:
     if _MAY_DOWNGRADE.get() or not (running := environment.provider.running()):
         return
     others = read_others(node for node in environment.redis_nodes if node.name in running)
-    if any(one.is_newer for one in others.values()):
+    if any(installed.is_newer for installed in others.values()):
         raise NotApplicable(*diagnose(others))

@@ -11,12 +11,16 @@ from typing import Any, TypeVar
 from redis_ha import inventory, providers, secrets, state, version
 from redis_ha.backup import rdb
 from redis_ha.backup.rdb import BackupFile
-from redis_ha.cluster import acl, config_file, existing, health, persist, processes
-from redis_ha.cluster.client import Server, server_connection
-from redis_ha.cluster.existing import ExistingSet
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.judging import existing, health, processes
+from redis_ha.cluster.judging.existing import ExistingSet
+from redis_ha.cluster.reading import acl, config_file
+from redis_ha.cluster.reading.client import Server, server_connection
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
+from redis_ha.doctor import loading
 from redis_ha.errors import CheckFailed, InvalidValues, NotApplicable, RedisHaError
+from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -96,12 +100,16 @@ def adopt(
     _save(environment, text, passwords)
     if len({server.priority for server in snapshot.nodes} - {0}) > 1:
         log("after `provision` a failover prefers the newest data to the lowest `replica-priority`")
+    for finding in loading.skipped_commands(snapshot):
+        log(f"warning: {finding}")
     return file
 
 
 def _require_healthy(found: ExistingSet) -> Snapshot:
     snapshot = existing.read_snapshot(found)
-    renamed = [one for one in health.warnings(snapshot) if one.kind == health.RENAMED]
+    renamed = [
+        warning for warning in health.warnings(snapshot) if warning.kind == Kind.RENAMED_COMMAND
+    ]
     problems = [*version.too_old(snapshot.versions), *existing.diagnose(found, snapshot), *renamed]
     if problems:
         raise CheckFailed(f"only a healthy set can be adopted: {'; '.join(map(str, problems))}")
@@ -168,7 +176,12 @@ def _settings(found: ExistingSet, snapshot: Snapshot) -> Tables:
         "maxmemory_policy": _setting(snapshot, "maxmemory-policy"),
     }
     sentinel = {
-        key: int(_same(f"`{name}`", {one.name: one.running[name] for one in snapshot.sentinels}))
+        key: int(
+            _same(
+                f"`{name}`",
+                {sentinel.name: sentinel.running[name] for sentinel in snapshot.sentinels},
+            )
+        )
         for key, name in SENTINEL_NUMBERS.items()
     }
     return {REDIS: redis, SENTINEL: {"master_name": found.topology.name, **sentinel}}
@@ -219,7 +232,7 @@ Services = Mapping[str, Sequence[Service]]
 
 
 def _services(found: ExistingSet, node: Node) -> list[Service]:
-    return [_service(found, Server(node, one.role, one.port or 0)) for one in node.servers]
+    return [_service(found, Server(node, server.role, server.port or 0)) for server in node.servers]
 
 
 def _service(found: ExistingSet, server: Server) -> Service:
@@ -258,7 +271,7 @@ def _by_position(services: Services, role: str) -> list[dict[str, Service]]:
     """Return the first server of a role on each node, then the second one, and so on."""
     positions: dict[int, dict[str, Service]] = {}
     for name, servers in services.items():
-        for number, service in enumerate(one for one in servers if one.role == role):
+        for number, service in enumerate(server for server in servers if server.role == role):
             positions.setdefault(number, {})[f"{service.unit} on {name}"] = service
     return list(positions.values())
 
@@ -267,14 +280,17 @@ def _places(snapshot: Snapshot, services: Services) -> dict[str, Any]:
     """Return the units, paths and accounts for the table `adopted`."""
 
     def same(field: str, servers: Mapping[str, Service]) -> Any:
-        return _same(field, {name: getattr(one, field) for name, one in servers.items()})
+        return _same(field, {name: getattr(server, field) for name, server in servers.items()})
 
     (redis,), sentinels = _by_position(services, REDIS), _by_position(services, SENTINEL)
-    every = {name: one for servers in (redis, *sentinels) for name, one in servers.items()}
+    every = {name: server for servers in (redis, *sentinels) for name, server in servers.items()}
     fields = ("unit", "config", "log")
     return {
         **{f"redis_{field}": same(field, redis) for field in fields},
-        **{f"sentinel_{field}s": [same(field, one) for one in sentinels] for field in fields},
+        **{
+            f"sentinel_{field}s": [same(field, sentinel) for sentinel in sentinels]
+            for field in fields
+        },
         "data": _setting(snapshot, "dir"),
         "programs": same("programs", redis),
         **{field: same(field, every) for field in ("account", "group")},

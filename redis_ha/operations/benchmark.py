@@ -15,8 +15,9 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
-from redis_ha.cluster import health, query
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
@@ -71,7 +72,7 @@ class Medians:
 
     @property
     def replicated_ratio(self) -> float:
-        """Return the same relative to the vendor configuration with as many replicas."""
+        """Return the throughput relative to the vendor configuration with as many replicas."""
         return self.master.per_second / self.replicated.per_second
 
     def as_json(self) -> dict[str, Any]:

@@ -9,8 +9,10 @@ from typing import Any
 
 import redis
 
-from redis_ha.cluster import health, query, switchover, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.drill.clients import EXPIRY_S
 from redis_ha.errors import CheckFailed
@@ -66,8 +68,16 @@ def check_sentinels(environment: Environment) -> SentinelReport:
 
     A wrong state is read again for a while: Sentinels update their information every 10 s.
     """
-    snapshot = wait.wait_for(environment, health.priorities_known, wait.LEARNS_S)
+    snapshot = wait.wait_for(environment, _is_final, wait.LEARNS_S)
     return SentinelReport(environment.choice.name, tuple(judge_sentinels(snapshot)))
+
+
+def _is_final(snapshot: Snapshot) -> bool:
+    """Say whether the Sentinels are up to date, or one is down for its peers too."""
+    silent = {(sentinel.node, sentinel.port) for sentinel in snapshot.sentinels if sentinel.error}
+    peers = (peer for sentinel in snapshot.sentinels for peer in sentinel.peers_seen)
+    down = {(peer.node, peer.port) for peer in peers if "s_down" in peer.flags}
+    return bool(silent & down) or health.priorities_known(snapshot)
 
 
 def judge_sentinels(snapshot: Snapshot) -> list[SentinelCheck]:

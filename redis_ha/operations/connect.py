@@ -1,36 +1,34 @@
 """What an application needs to connect: addresses and logins, as settings or as a program."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
+from urllib.parse import quote
 
 from redis_ha import state
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, loopback
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision.access.logins import sentinel_user
-from redis_ha.roles import proxy as proxy_role
-from redis_ha.roles import users
-from redis_ha.services import proxy
+from redis_ha.roles import PROXY, TYPO3, Hook, users
 from redis_ha.templates import render
 from redis_ha.text import endpoint, unknown_name
 from redis_ha.tool import locate
 
 PASSWORDS = "passwords"
 """The folder in that of an environment with a file for each password that a program reads."""
-TYPO3 = "13.4"
 CLIENTS = ("redis-cli", "valkey-cli")
 
 
 @dataclass(frozen=True)
-class Login:
+class ClientLogin:
     """A user with its password. An empty user stands for `default`.
 
     Args:
@@ -63,6 +61,11 @@ class ProxyAddress:
         place = f" on {self.node.name}" if self.node.is_machine else ""
         return endpoint(self.address, self.port) + place
 
+    def url(self, login: ClientLogin) -> str:
+        """Return the address with a login, as most libraries take it."""
+        password = quote(login.password, safe="")
+        return f"redis://{login.name}:{password}@{endpoint(self.address, self.port)}"
+
 
 @dataclass(frozen=True)
 class ApplicationAccess:
@@ -74,14 +77,20 @@ class ApplicationAccess:
 
     sentinels: tuple[tuple[str, int], ...]
     master_name: str
-    redis: Login
-    sentinel: Login
+    redis: ClientLogin
+    sentinel: ClientLogin
     ca: Path | None
     proxies: tuple[ProxyAddress, ...]
 
     @property
     def sentinel_endpoints(self) -> list[str]:
         return [endpoint(*sentinel) for sentinel in self.sentinels]
+
+
+SITE_SETTINGS = Hook[Callable[[Environment, ApplicationAccess, str], str]](
+    "settings", "for_application"
+)
+"""Returns the settings of a TYPO3 site for a user."""
 
 
 def application_access(environment: Environment, user: str = "") -> ApplicationAccess:
@@ -91,7 +100,6 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
         RedisHaError: there is no such user.
     """
     topology, user = environment.topology, _known_user(environment, user)
-    port = topology.table(proxy_role.Proxy).port
     return ApplicationAccess(
         tuple(
             (node.address, port)
@@ -103,8 +111,8 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
         _login(environment, "sentinel", sentinel_user(environment, user)),
         _ca_file(environment),
         tuple(
-            ProxyAddress(node, proxy.address(node), port)
-            for node in environment.nodes_with(proxy_role.NAME)
+            ProxyAddress(node, loopback(node), node.processes.named(PROXY).port or 0)
+            for node in environment.nodes_with(PROXY)
             if _has_running_proxy(node)
         ),
     )
@@ -112,7 +120,7 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
 
 def _has_running_proxy(node: Node) -> bool:
     try:
-        return node.units.is_active(proxy_role.NAME)
+        return node.units.is_active(PROXY)
     except RedisHaError:  # the machine is down
         return False
 
@@ -142,13 +150,13 @@ def _ca_file(environment: Environment) -> Path | None:
     return environment.folder / CERTIFICATES / TRUSTED if environment.tls.is_used else None
 
 
-def _login(environment: Environment, role: str, user: str) -> Login:
+def _login(environment: Environment, role: str, user: str) -> ClientLogin:
     folder, accounts = environment.folder / PASSWORDS, environment.accounts
     if user == users.DEFAULT:
-        return Login("", environment.secrets[role], folder / role)
+        return ClientLogin("", environment.secrets[role], folder / role)
     account = accounts.of(role, user)
     name = users.secret(user) if accounts.has_users else role
-    return Login(account.user, account.password, folder / name)
+    return ClientLogin(account.user, account.password, folder / name)
 
 
 def printed_form(environment: Environment, form: str, user: str = "") -> str:
@@ -164,7 +172,7 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
         access.redis.save()
         access.sentinel.save()
     if form == "typo3":
-        return _typo3_settings(environment, access, user)
+        return SITE_SETTINGS.required_of(TYPO3)(environment, access, user)
     return render(
         f"connect/{form}.j2",
         access=access,
@@ -178,22 +186,6 @@ def _key_prefix(environment: Environment, user: str) -> str:
     applications = environment.topology.table(Access).applications
     pattern = next((item.keys[0] for item in applications if item.name == user), "")
     return re.split(r"[*?\[]", pattern)[0] + "example:"
-
-
-def _typo3_settings(environment: Environment, access: ApplicationAccess, user: str) -> str:
-    """Return the settings of a site on this machine. A local proxy saves it the extension."""
-    from redis_ha.provision import typo3_settings
-
-    has_proxy = any(not address.node.is_machine for address in access.proxies)
-    request = typo3_settings.SettingsRequest(
-        typo3_settings.find_version(TYPO3),
-        "proxy" if has_proxy else "sentinel",
-        user=user,
-        files=typo3_settings.SiteFiles(
-            str(access.redis.file), str(access.sentinel.file), str(access.ca)
-        ),
-    )
-    return typo3_settings.settings_file(environment, request)
 
 
 @dataclass(frozen=True)

@@ -5,19 +5,23 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from redis_ha.cluster import processes, query
+from redis_ha.cluster.judging import processes
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.provision import apply, guard, observed, plan
+from redis_ha.provision import apply, guard, plan, runtime_drift
 from redis_ha.provision import files as provision_files
+from redis_ha.provision import unmanaged as provision_unmanaged
 from redis_ha.provision.access import users
+from redis_ha.provision.current_master import find_master
 from redis_ha.provision.files import NodeFile
-from redis_ha.provision.observed import RuntimeDrift, UserSource, current_master
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.runtime_drift import RuntimeDrift
+from redis_ha.provision.scripts import StepResult
+from redis_ha.provision.unmanaged import UserSource
 from redis_ha.roles.guard import PROGRAM
 
 STYLES = {"+": "green", "-": "red", "@": "cyan"}
@@ -59,7 +63,7 @@ class Drift:
     def drifted(self) -> list[str]:
         """Return the nodes with a due step, or a file or a server that differs."""
         return sorted(
-            {*self.due, *(one.node for one in self.files if one.differences or one.running)}
+            {*self.due, *(file.node for file in self.files if file.differences or file.running)}
         )
 
     def as_json(self) -> dict[str, Any]:
@@ -91,12 +95,12 @@ def examine(environment: Environment) -> Drift:
     snapshot = query.read_snapshot(environment, requires_password=False)
     due, lines = _check(environment, snapshot)
     environment = users.as_wanted(environment)
-    master, roles = current_master(environment, snapshot), plan.available_roles(environment)
-    runtime = observed.runtime_drift(environment, snapshot)
+    master, roles = find_master(environment, snapshot), plan.available_roles(environment)
+    runtime = runtime_drift.read_drift(environment, snapshot)
 
     def compare(node: Node) -> list[FileDrift]:
         files = provision_files.read_files(environment, node, master, roles)
-        running = observed.unmanaged_users(snapshot, node)
+        running = provision_unmanaged.unmanaged_users(snapshot, node)
         return _compare_files(environment, node, files, runtime, running)
 
     results = for_each(environment.nodes.values(), compare)
@@ -105,7 +109,7 @@ def examine(environment: Environment) -> Drift:
 
 def _check(environment: Environment, snapshot: Snapshot) -> tuple[dict[str, list[str]], list[str]]:
     """Return the due steps and the lines of `provision --check`, which knows more than files."""
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     lines: list[str] = []
     roles = plan.available_roles(environment)
     try:
@@ -156,7 +160,7 @@ def _compare_files(
                     if (drift.node, drift.process) == (node.name, owner)
                 ),
                 vendor=None if vendor is None else masked(_vendor_diff(vendor, file)),
-                unmanaged=tuple(map(masked, observed.unmanaged_names(file, users))),
+                unmanaged=tuple(map(masked, provision_unmanaged.unmanaged_names(file, users))),
             )
         )
     return drifts

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from redis_ha import roles, secrets
+from redis_ha import secrets
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access, starts_with_users
 from redis_ha.nodes import Command, Node
@@ -17,6 +17,7 @@ from redis_ha.places import hide_from_git
 from redis_ha.proc import Result
 from redis_ha.providers import Ssh
 from redis_ha.provision import files, plan
+from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import firewall, node_certificates
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import KERNEL, as_upload, process_flags
@@ -45,7 +46,7 @@ class _EmptyNode(SshNode):
 
 
 @dataclass(frozen=True)
-class Step:
+class MachineCommands:
     """Commands for one machine.
 
     Args:
@@ -123,10 +124,12 @@ def _roles(environment: Environment) -> list[Role]:
 
 def _is_complete(role: Role) -> bool:
     """Say whether files and packages are all that a role needs."""
-    return not roles.capability("provision", role.name, "payloads")
+    return not provision_hooks.PAYLOADS.of(role.name)
 
 
-def _machine(environment: Environment, node: Node, master: str) -> tuple[dict[str, bytes], Step]:
+def _machine(
+    environment: Environment, node: Node, master: str
+) -> tuple[dict[str, bytes], MachineCommands]:
     """Return the files for the folder of a machine, and how to install them."""
     selected = [
         role for role in _roles(environment) if role.is_on(node.spec) and _is_complete(role)
@@ -160,7 +163,7 @@ def _machine(environment: Environment, node: Node, master: str) -> tuple[dict[st
         words = ("bash", script, "--files", name, *process_flags(node, processes))
         commands.append(shlex.join(words))
         installed += node_files
-    return contents, Step(node, commands, installed, rules)
+    return contents, MachineCommands(node, commands, installed, rules)
 
 
 def _certificate_commands(node: Node) -> Iterator[str]:
@@ -185,7 +188,7 @@ def _placeholders(environment: Environment) -> dict[str, str]:
     return {name: PLACEHOLDER.format(name.upper()) for name in sorted(names)}
 
 
-def _used_passwords(environment: Environment, steps: Sequence[Step]) -> list[str]:
+def _used_passwords(environment: Environment, steps: Sequence[MachineCommands]) -> list[str]:
     """Return the names of the passwords that occur in the files."""
     texts = [file.new_text.encode() for step in steps for file in step.files]
     contents = b"".join(_with_placeholders(environment, text) for text in texts)

@@ -7,7 +7,8 @@ from pathlib import Path
 
 from redis_ha import recover, roles, state
 from redis_ha.backup import new_set, source
-from redis_ha.cluster import handover, persist, processes
+from redis_ha.cluster.changing import handover, persist
+from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -18,6 +19,7 @@ from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
 from redis_ha.provision import apply, inventory_changes, machines, replacement
+from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team
 from redis_ha.provision.plan import Confirm, never_confirm, required_roles
 from redis_ha.provision.scripts import OnStep, ScriptRun
@@ -95,6 +97,8 @@ def up(
         _require_sources(environment)
     opened = source.opened(*backup) if backup else nullcontext()
     with opened as file, environment.changing(), display:
+        if file:
+            new_set.begin(environment, file)
         # Whoever starts from a backup says that the old machines are gone.
         replacement.require_known_machines(environment, lambda text: bool(file) or confirm(text))
         unusable = _check_machines(environment, on_step, log)
@@ -106,6 +110,8 @@ def up(
         environment = handover_switch.decide(environment)
         if file:
             data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
+        else:
+            new_set.require_finished(environment)
         snapshot = apply.provision_required(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )
@@ -113,6 +119,7 @@ def up(
         environment.journal.forget()
         inventory_changes.save_applied(environment)
         if only_required:
+            new_set.finish(environment)
             return UpResult(snapshot, {}, [], unusable)
         missing = apply.provision_optional(
             environment, on_step, log, snapshot, confirm, confirm_tls=confirm_tls
@@ -127,7 +134,7 @@ def up(
 def _require_sources(environment: Environment) -> None:
     """Check what roles need on this machine, before any node is created."""
     for role in roles.registry():
-        if require_sources := roles.capability("provision", role, "require_sources"):
+        if require_sources := provision_hooks.REQUIRE_SOURCES.of(role):
             require_sources(environment)
 
 
@@ -155,7 +162,7 @@ def _start_nodes(environment: Environment, log: Log) -> None:
 def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
     """Yield the reasons for missing roles without which `up` has failed."""
     for role, reason in missing.items():
-        is_essential = roles.capability("provision", role, "is_essential")
+        is_essential = provision_hooks.IS_ESSENTIAL.of(role)
         if is_essential and is_essential(environment):
             yield reason
 

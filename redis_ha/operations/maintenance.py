@@ -7,8 +7,10 @@ survives a reboot, and the other guards report a node while it is down.
 
 from collections.abc import Sequence
 
-from redis_ha.cluster import guards, health, living, query, wait
-from redis_ha.cluster.maintenance import PAUSED, is_paused
+from redis_ha.cluster.changing import living, wait
+from redis_ha.cluster.judging import guards, health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.maintenance import PAUSED, is_paused
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut

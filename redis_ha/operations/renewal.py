@@ -3,7 +3,7 @@
 An interrupted renewal continues with the next run.
 """
 
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed
 from redis_ha.monitor import credentials
 from redis_ha.nodes import identity

@@ -20,9 +20,10 @@ from itertools import chain
 import redis
 
 from redis_ha import secrets
-from redis_ha.cluster import query
-from redis_ha.cluster.acl import client_fields, log_entries
-from redis_ha.cluster.client import (
+from redis_ha.cluster.judging.health import silent_servers
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.acl import client_fields, log_entries
+from redis_ha.cluster.reading.client import (
     LINKS,
     OWN_NAME,
     Server,
@@ -32,7 +33,6 @@ from redis_ha.cluster.client import (
     send,
     server_connection,
 )
-from redis_ha.cluster.health import silent_servers
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
@@ -334,4 +334,6 @@ class _Trial:
 
 
 def _connected(client: redis.Redis) -> Iterator[tuple[str, str]]:
-    return ((one["user"], client_address(one)) for one in client.client_list() if is_client(one))
+    return (
+        (entry["user"], client_address(entry)) for entry in client.client_list() if is_client(entry)
+    )

@@ -10,16 +10,16 @@ from typing import Self
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from redis_ha import __version__, input_files, state
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.nodes import handover_switch
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.provision import apply, files, observed
-from redis_ha.provision.access import team, users
-from redis_ha.provision.scripts import OnStep, Step
+from redis_ha.provision import apply, current_master, files, records, runtime_drift
+from redis_ha.provision.access import users
+from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.role import Role
 
 SAVE = f"`{CMD} provision --check --save PLAN`"
@@ -91,7 +91,7 @@ def make(
     lines: list[str] = []
     due: set[str] = set()
 
-    def add(step: Step) -> None:
+    def add(step: StepResult) -> None:
         on_step(step)
         if step.result == "due":
             due.add(f"{step.node}: {step.step}")
@@ -99,6 +99,7 @@ def make(
     apply.provision(
         environment, roles, add, lines.append, is_check=True, in_place=in_place, is_planned=True
     )
+    recorded = records.read(environment)
     plan = SavedPlan(
         environment=f"{environment.topology.name} ({environment.choice.name})",
         in_place=in_place,
@@ -108,7 +109,11 @@ def make(
             "the version of redis-ha": __version__,
             "the roles": ", ".join(role.name for role in roles),
             "the inventory": _digest(*_inventory_texts(environment)),
-            "the table [access] on the nodes": _digest(json.dumps(team.recorded(environment)[1])),
+            "the table [access] on the nodes": _digest(json.dumps(recorded.access.access)),
+            "the inventory on the nodes": _digest(
+                json.dumps(recorded.applied.inventory),
+                *(record.model_dump_json() for record in recorded.pending),
+            ),
         },
     )
     _add_nodes(plan, environment.accepting_expired(), roles)
@@ -120,7 +125,7 @@ def _add_nodes(plan: SavedPlan, environment: Environment, roles: Sequence[Role])
     """Add the master, the files and the settings of running servers to a plan."""
     snapshot, masked = query.read_snapshot(environment), environment.secrets.masked
     wanted = users.as_wanted(environment)
-    master = plan.basis["the master"] = observed.current_master(wanted, snapshot)
+    master = plan.basis["the master"] = current_master.find_master(wanted, snapshot)
     found = for_each(
         wanted.nodes.values(), lambda node: files.read_files(wanted, node, master, roles)
     )
@@ -131,7 +136,7 @@ def _add_nodes(plan: SavedPlan, environment: Environment, roles: Sequence[Role])
                 plan.changes[name] = list(map(masked, file.differences))
             if file.differs or file.unmanaged:
                 plan.basis[name] = _digest(*map(masked, (file.text, *sorted(file.unmanaged))))
-    for drift in observed.runtime_drift(wanted, snapshot):
+    for drift in runtime_drift.read_drift(wanted, snapshot):
         name = f"the running {drift.process} of {drift.node}"
         plan.changes.setdefault(name, []).append(masked(str(drift.difference)))
 

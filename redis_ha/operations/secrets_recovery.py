@@ -15,12 +15,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha import roles, secrets, state
-from redis_ha.cluster import acl, config_file, persist
-from redis_ha.cluster.client import Server, all_servers, connection, send, server_connection
-from redis_ha.cluster.wait import SETTLE_S, wait_healthy
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.changing.wait import SETTLE_S, wait_healthy
+from redis_ha.cluster.reading import acl, config_file
+from redis_ha.cluster.reading.client import Server, all_servers, connection, send, server_connection
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.kinds import Kind
 from redis_ha.monitor import credentials
 from redis_ha.nodes import Node, accounts, handover_switch, identity, tls
 from redis_ha.nodes.accounts import Phase, hashed
@@ -29,7 +31,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, inventory_changes, observed, plan
+from redis_ha.provision import apply, current_master, plan, records, replacement
 from redis_ha.provision.access import team
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.provision.access.users import SAVE
@@ -91,11 +93,13 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
 
     Raises:
         NotApplicable: the nodes have no files of this tool; nothing was changed.
+        RedisHaError: they have another name or other ports; nothing was changed.
         Unreachable: a node does not answer; nothing was changed.
         TimedOut: a server was not ready again after its restart; the others were left alone.
     """
     nodes = for_each(environment.server_nodes, identity.read)
     files = _own_files(environment, nodes)
+    identity.require_same_set(environment, nodes)
     team.require_agreement(environment, log)
     _keep_copy(environment.folder, log)
     if not is_adopted(environment.topology):
@@ -108,7 +112,8 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
     environment = handover_switch.decide(environment)
     apply.provision(environment, plan.available_roles(environment), on_step, log)
-    inventory_changes.save_applied(environment)
+    if not replacement.still_to_remove(environment):
+        records.finish(environment)
     wait_healthy(environment)
     logins = _logins(environment)
     kept = (logins[name][0] for name in logins if name in environment.secrets.rotating)
@@ -209,8 +214,10 @@ def _adopted_password(environment: Environment, files: _Files, role: str) -> str
     """Return the password for a role. The guard of an earlier release has none for Sentinel."""
     if GUARD_KEYS[role] in files.guard:
         return files.guard[GUARD_KEYS[role]]
-    configs = (config_file.parse_config(text) for one, text in files.servers if one == role)
-    required = (" ".join(one[("requirepass",)][-1]) for one in configs if ("requirepass",) in one)
+    configs = (config_file.parse_config(text) for server, text in files.servers if server == role)
+    required = (
+        " ".join(config[("requirepass",)][-1]) for config in configs if ("requirepass",) in config
+    )
     present = environment.secrets[role]
     if present == environment.secrets.unsaved.get(role):  # just generated
         present = ""
@@ -230,7 +237,7 @@ def _server_passwords(environment: Environment, files: _Files) -> Iterator[tuple
         # The servers refuse a stored password that a colleague has replaced. It must not return.
         is_replaced = bool(hashes) and present == stored.get(name)
         new = secrets.generate_password() if is_replaced else present
-        password = next((one for one in candidates if hashed(one) in hashes), new)
+        password = next((candidate for candidate in candidates if hashed(candidate) in hashes), new)
         yield name, password
         if lost := hashes - {hashed(password)}:
             yield f"{secrets.LOST}{name}", " ".join(sorted(lost))
@@ -243,8 +250,8 @@ def _admit_operator(environment: Environment, log: Log) -> None:
     environment = environment.accepting_expired()
     servers = all_servers(environment)
     while servers:
-        master = observed.master_in_files(environment)
-        server = min(servers, key=lambda one: (one.role == REDIS, one.node.name == master))
+        master = current_master.master_in_files(environment)
+        server = min(servers, key=lambda other: (other.role == REDIS, other.node.name == master))
         servers.remove(server)
         _admit_on(environment, server, log)
 
@@ -252,7 +259,7 @@ def _admit_operator(environment: Environment, log: Log) -> None:
 def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     """Add the password to the file of a server, and restart it if it refuses the login."""
     node = server.node
-    process = next(one for one in node.servers if one.port == server.port)
+    process = next(other for other in node.servers if other.port == server.port)
     is_locked = _is_locked(environment, server)
     if is_locked and server.role == REDIS:
         _save_settings(environment, server)
@@ -276,7 +283,7 @@ def _is_locked(environment: Environment, server: Server) -> bool:
         with server_connection(environment, server) as client:
             send(client, "ACL", "LIST")
     except RedisHaError as error:
-        return error.diagnosis.kind in ("password", "own_rights")
+        return error.diagnosis.kind in (Kind.PASSWORD, Kind.OWN_RIGHTS)
     return False
 
 
@@ -292,7 +299,9 @@ def _save_settings(environment: Environment, server: Server) -> None:
 def _add_password(node: Node, process: Process, rule: str) -> None:
     path, start = node.path(process.config), f"user {users.OPERATOR} "
     lines = persist.read_config_file(node, path).splitlines()
-    new = [f"{one} {rule}" if one.startswith(start) and rule not in one else one for one in lines]
+    new = [
+        f"{line} {rule}" if line.startswith(start) and rule not in line else line for line in lines
+    ]
     if new != lines:
         persist.replace_config(node, path, "\n".join([*new, ""]))
 

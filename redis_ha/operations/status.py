@@ -6,14 +6,16 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from redis_ha import recover
-from redis_ha.backup import history
-from redis_ha.cluster import guards, maintenance, peers, processes
-from redis_ha.cluster.kinds import DIFFERENCES
+from redis_ha.backup import history, hold
+from redis_ha.cluster.judging import guards, processes
+from redis_ha.cluster.reading import maintenance, peers
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.doctor.verdict import Verdict, read_verdict
 from redis_ha.errors import CheckFailed
+from redis_ha.kinds import DIFFERENCES, Kind
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import EXISTING, Log
+from redis_ha.verdict.model import Verdict
+from redis_ha.verdict.read import read_verdict
 
 REDIS_FIELDS = (
     *("name", "address", "role", "port", "priority", "link", "offset", "lag_bytes"),
@@ -25,10 +27,15 @@ SENTINEL_FIELDS = ("node", "port", "master", "quorum_ok")
 
 @dataclass(frozen=True)
 class EnvironmentStatus:
-    """A verdict, and the history of the nodes; `chains` is None if they keep none."""
+    """A verdict, and the history of the nodes; `chains` is None if they keep none.
+
+    Args:
+        held: the files that unfinished undos hold, in words.
+    """
 
     found: Verdict
     chains: Sequence[history.Chain] | None = None
+    held: Sequence[str] = ()
 
     @property
     def snapshot(self) -> Snapshot:
@@ -48,7 +55,7 @@ class EnvironmentStatus:
     def as_json(self, environment: Environment) -> dict[str, Any]:
         """Return the record."""
         found, snapshot, warnings = self.found, self.snapshot, self.found.warnings
-        listed_apart = {"left", "changed", *DIFFERENCES}
+        listed_apart = {Kind.LEFT, Kind.CHANGED, *DIFFERENCES}
         return {
             "provider": environment.choice.name,
             "inventory": environment.topology.name,
@@ -57,13 +64,16 @@ class EnvironmentStatus:
             "problems": self.problems,
             "master": snapshot.master,
             "nodes": [_server_json(node, REDIS_FIELDS) for node in snapshot.nodes],
-            "sentinels": [_server_json(one, SENTINEL_FIELDS) for one in snapshot.sentinels],
+            "sentinels": [
+                _server_json(sentinel, SENTINEL_FIELDS) for sentinel in snapshot.sentinels
+            ],
             "strangers": [asdict(server) for server in peers.unexpected_servers(snapshot)],
             "processes": [process.as_json() for process in found.states],
-            "left": [one.statement for one in warnings if one.kind == "left"],
-            "changed": [one.statement for one in warnings if one.kind == "changed"],
-            "differences": [str(one) for one in warnings if one.kind in DIFFERENCES],
-            "warnings": [str(one) for one in warnings if one.kind not in listed_apart],
+            "left": [warning.statement for warning in warnings if warning.kind == Kind.LEFT],
+            "changed": [warning.statement for warning in warnings if warning.kind == Kind.CHANGED],
+            "differences": [str(warning) for warning in warnings if warning.kind in DIFFERENCES],
+            "warnings": [str(warning) for warning in warnings if warning.kind not in listed_apart],
+            "held": [*self.held],
             "replaced": [asdict(data) for data in found.replaced],
             **({} if self.chains is None else {"history": history.reach_as_json(self.chains)}),
         }
@@ -78,8 +88,9 @@ def read_status(environment: Environment, snapshot: Snapshot | None = None) -> E
     """Return the status; arguments and errors as for `read_verdict`."""
     found = read_verdict(environment, snapshot)
     living = environment.without(found.snapshot.stopped)
-    has_nodes = living.nodes and environment.choice.name != EXISTING
-    return EnvironmentStatus(found, history.read_available(living) if has_nodes else None)
+    if not living.nodes or environment.choice.name == EXISTING:
+        return EnvironmentStatus(found)
+    return EnvironmentStatus(found, history.read_available(living), hold.notes(living))
 
 
 def heal(environment: Environment, log: Log, *, acknowledge: bool = False) -> EnvironmentStatus:

@@ -27,7 +27,7 @@ from redis_ha.providers import (
     subnet_of,
     with_applied_roles,
 )
-from redis_ha.providers.docker_engine import WITHOUT_DOCKER
+from redis_ha.providers.docker_engine import BASE_SYSTEM, WITHOUT_DOCKER
 from redis_ha.templates import PROJECT
 
 if TYPE_CHECKING:
@@ -59,8 +59,6 @@ NO_COMPOSE = ("unknown shorthand flag", "unknown command", "is not a docker comm
 NETWORK_DOWN = "ip link set eth0 down"
 PURGE_HINT = f"`{CMD} down --purge` removes them"
 BASE_VARIABLE = "REDIS_HA_BASE_IMAGE"
-BASE_SYSTEM = "redis-ha.system"
-"""The label with the name of the base image."""
 
 
 def base_image(system: str) -> str:
@@ -128,7 +126,7 @@ class DockerProvider:
         self._wait_for_ssh([spec.name for spec in self._topology.nodes])
 
     def _start(self, log: Log) -> None:
-        images = self._images(log)
+        images = self.ensure_images(log)
         self._check_subnet()
         host_keys = {self._address(spec): self._host_key(spec)[1] for spec in self._topology.nodes}
         ssh_keys.write_known_hosts(self._folder / "known_hosts", host_keys)
@@ -187,8 +185,8 @@ class DockerProvider:
     def _address(self, spec: inventory.NodeSpec) -> str:
         return str(self._subnet[spec.host])
 
-    def _images(self, log: Log) -> dict[str, str]:
-        """Return the image of each node; some roles are installed in the image."""
+    def ensure_images(self, log: Log) -> dict[str, str]:
+        """Return the image of each node, and build missing ones. They have some roles already."""
         scripts = {
             spec.name: tuple(
                 script for role in roles.of(spec) if role.in_image for script in role.prepare

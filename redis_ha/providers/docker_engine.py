@@ -184,3 +184,7 @@ def _permission_problem(path: Path) -> Engine:
         group = GROUP if path.group() == "root" else path.group()
     fix = f"sudo usermod -aG {group} {user}, then log in again, or use sudo"
     return Engine(path, f"{user} may not open the Docker socket {path}", fix)
+
+
+BASE_SYSTEM = "redis-ha.system"
+"""The label with the name of the base image."""

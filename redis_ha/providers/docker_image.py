@@ -10,7 +10,7 @@ from redis_ha import proc, templates
 from redis_ha.archive import Entry, tar
 from redis_ha.errors import ProviderError
 from redis_ha.providers import Log, ssh_keys
-from redis_ha.providers.docker import BASE_SYSTEM
+from redis_ha.providers.docker_engine import BASE_SYSTEM
 from redis_ha.templates import PROJECT
 
 CONTEXT = PROJECT / "docker" / "node"

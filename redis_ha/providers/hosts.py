@@ -8,7 +8,7 @@ from pathlib import Path
 
 from redis_ha import inventory, state
 from redis_ha.errors import CheckFailed, ProviderError, Unreachable
-from redis_ha.inventory.hosts import Hosts, Login
+from redis_ha.inventory.hosts import Hosts, SshAddress
 from redis_ha.places import CMD
 from redis_ha.providers import Host, Log, Ssh, no_log, routes, ssh_config, ssh_login
 from redis_ha.providers.passwords import passwords
@@ -98,7 +98,7 @@ class HostsProvider:
             )
         logins = {}
         for spec in self._topology.nodes:
-            logins[spec.name] = self._machine(Login.read(spec.login or str(spec.address)))
+            logins[spec.name] = self._machine(SshAddress.read(spec.login or str(spec.address)))
             # So only SSH has to be open for this machine.
             address = str(spec.address)
             login = (spec.name, logins[spec.name], address)
@@ -109,10 +109,10 @@ class HostsProvider:
     def _key(self) -> Path | None:
         return Path(self._settings.key).expanduser() if self._settings.key else None
 
-    def _machine(self, given: Login) -> Ssh:
+    def _machine(self, given: SshAddress) -> Ssh:
         """Return the login to a node. The inventory comes before the SSH configuration."""
         settings = self._settings
-        login = Login(given.host, given.user or settings.user, given.port or settings.port)
+        login = SshAddress(given.host, given.user or settings.user, given.port or settings.port)
         config = ssh_config.lookup(login)
         if self._key:
             config = replace(config, keys=(self._key,), only_keys=True)
@@ -128,7 +128,7 @@ class HostsProvider:
         for hop in filter(None, text.split(",")):
             if hop in passed:
                 return None
-            login = Login.read(hop.removeprefix("ssh://"))
+            login = SshAddress.read(hop.removeprefix("ssh://"))
             if self._settings.user and not login.user:
                 user = ssh_config.configured_user(login.host, self._settings.user)
                 login = replace(login, user=user)

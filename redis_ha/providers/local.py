@@ -251,7 +251,9 @@ class LocalProvider:
 
     def _stop_removed(self, nodes: Sequence[NodeProcesses], log: Log) -> None:
         """Stop the processes that have left the inventory."""
-        wanted = {f"{node.name}:{one.process.name}" for node in nodes for one in node.processes}
+        wanted = {
+            f"{node.name}:{process.process.name}" for node in nodes for process in node.processes
+        }
         for name, status in self._supervisor.processes().items():
             if name not in wanted and status in ALIVE_STATES:
                 log(f"{name} is no longer in the inventory, and stops")

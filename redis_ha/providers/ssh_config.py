@@ -12,7 +12,7 @@ from pathlib import Path
 
 from redis_ha import proc
 from redis_ha.errors import ProviderError
-from redis_ha.inventory.hosts import Login
+from redis_ha.inventory.hosts import SshAddress
 
 SSH_PORT = 22
 LOOKUP_S = 30
@@ -23,7 +23,6 @@ UNSUPPORTED = (
     "BindInterface",
     "ControlPath",
     "HostbasedAuthentication",
-    "KnownHostsCommand",
     "PKCS11Provider",
 )
 """Options that can be the reason why `ssh` logs in and this tool does not."""
@@ -42,6 +41,11 @@ class HostConfig:
         agent: the socket of the agent, empty for none.
         host_key_alias: its name in the files with host keys, empty for its address.
         ca_algorithms: those with which an authority may sign its certificate.
+        host_key_algorithms: those with which it may prove its identity.
+        rsa_bits: the size of the smallest RSA key that is accepted.
+        revoked: the file with revoked keys, empty for none.
+        checks_address: no other key may be known for the address behind its name.
+        known_hosts_command: prints more known hosts; it still has the tokens for the key.
         jump: the hosts on the way, separated by commas.
         proxy_command: the shell command that connects to it, empty for none.
         unsupported: the options of `UNSUPPORTED` that are set.
@@ -62,9 +66,14 @@ class HostConfig:
     jump: str
     proxy_command: str
     unsupported: tuple[str, ...]
+    host_key_algorithms: tuple[str, ...]
+    rsa_bits: int
+    revoked: str
+    checks_address: bool
+    known_hosts_command: str
 
 
-def lookup(login: Login) -> HostConfig:
+def lookup(login: SshAddress) -> HostConfig:
     """Return the configuration of a host; the user and the port of the login come first.
 
     Raises:
@@ -81,6 +90,10 @@ def lookup(login: Login) -> HostConfig:
     tokens = _tokens(login.host, options)
     # ssh prints these in one line without quotes, and all are absolute.
     known = re.split(" (?=[/~])", f"{value('UserKnownHostsFile')} {value('GlobalKnownHostsFile')}")
+    forgets_host_keys = value("UserKnownHostsFile") in ("", os.devnull)
+    # ssh has replaced `~` by the home folder of the account.
+    if forgets_host_keys or str(_account_home() / USER_KNOWN_HOSTS[2:]) in known:
+        known.insert(0, USER_KNOWN_HOSTS)
     return HostConfig(
         login.host,
         tokens["h"],
@@ -88,15 +101,20 @@ def lookup(login: Login) -> HostConfig:
         int(tokens["p"]),
         _files(options["identityfile"], tokens),
         _files(options["certificatefile"], tokens),
-        _files([USER_KNOWN_HOSTS, *known], tokens),
-        value("UserKnownHostsFile") in ("", os.devnull),
+        _files(known, tokens),
+        forgets_host_keys,
         bool(value("IdentitiesOnly")),
         _agent(next(iter(options["identityagent"]), "SSH_AUTH_SOCK"), tokens),
         value("HostKeyAlias"),
         tuple(value("CASignatureAlgorithms").split(",")),
         value("ProxyJump"),
-        _expand(value("ProxyCommand"), tokens),
+        expand(value("ProxyCommand"), tokens),
         tuple(filter(value, UNSUPPORTED)),
+        tuple(value("HostKeyAlgorithms").split(",")),
+        int(value("RequiredRSASize") or 0),
+        os.path.expandvars(os.path.expanduser(expand(value("RevokedHostKeys"), tokens))),  # noqa: PTH111
+        bool(value("CheckHostIP")),
+        expand(value("KnownHostsCommand"), {**tokens, "%": "%%", "d": str(Path.home())}),
     )
 
 
@@ -142,13 +160,14 @@ def _tokens(name: str, options: Mapping[str, list[str]]) -> dict[str, str]:
     return {**remote, **names, **local, "l": machine, "L": machine.partition(".")[0]}
 
 
-def _expand(text: str, tokens: Mapping[str, str]) -> str:
+def expand(text: str, tokens: Mapping[str, str]) -> str:
+    """Replace the tokens that have a value."""
     return re.sub("%(.)", lambda match: tokens.get(match[1], match[0]), text)
 
 
 def _files(names: Iterable[str], tokens: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files with these names that exist."""
-    paths = (Path(os.path.expandvars(_expand(name, tokens)).strip()) for name in names)
+    paths = (Path(os.path.expandvars(expand(name, tokens)).strip()) for name in names)
     found = (
         home.joinpath(*path.parts[1:]) if path.parts[:1] == ("~",) else path
         for path in paths
@@ -160,4 +179,4 @@ def _files(names: Iterable[str], tokens: Mapping[str, str]) -> tuple[Path, ...]:
 def _agent(name: str, tokens: Mapping[str, str]) -> str:
     if name == "SSH_AUTH_SOCK":
         return os.environ.get(name, "")
-    return "" if name in OFF else os.path.expandvars(Path(_expand(name, tokens)).expanduser())
+    return "" if name in OFF else os.path.expandvars(Path(expand(name, tokens)).expanduser())

@@ -1,10 +1,16 @@
 """Check the host key of an SSH server against the files in which `ssh` would look it up."""
 
+import os
+import shlex
 import time
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from ipaddress import ip_address
+from pathlib import Path
+from tempfile import NamedTemporaryFile
 
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import (
@@ -14,11 +20,12 @@ from cryptography.hazmat.primitives.serialization import (
     SSHCertificateType,
     load_ssh_public_identity,
 )
-from paramiko import Message, PKey, SSHException
+from paramiko import Message, PKey, RSAKey, SSHException
 
 from redis_ha import proc
+from redis_ha.errors import RedisHaError
 from redis_ha.providers import Ssh
-from redis_ha.providers.ssh_config import SSH_PORT, USER_KNOWN_HOSTS
+from redis_ha.providers.ssh_config import LOOKUP_S, SSH_PORT, USER_KNOWN_HOSTS, HostConfig, expand
 from redis_ha.text import endpoint
 
 AUTHORITY, REVOKED = "@cert-authority", "@revoked"
@@ -51,25 +58,31 @@ class KnownKeys:
         self._ssh = ssh
         alias = ssh.config.host_key_alias if ssh.config else ""
         self._host = alias or ssh.address
-        self._name = self._host if alias or ssh.port == SSH_PORT else f"[{self._host}]:{ssh.port}"
-        self._entries = [*self._read(self._name)]
-        self._own = next(iter(self._with("").values()), None)
-        if self._name != self._host and ssh.config and not self._own:  # as ssh does
-            self._entries += self._read(self._host)
+        self._name = alias or self._with_port(self._host)
+        self._load(None)
 
-    def _read(self, name: str) -> Iterator[_Entry]:
+    def _with_port(self, host: str) -> str:
+        return host if self._ssh.port == SSH_PORT else f"[{host}]:{self._ssh.port}"
+
+    def _load(self, key: PKey | None) -> None:
+        self._entries = [*self._read(self._name, key)]
+        self._own = next(iter(self._with("").values()), None)
+        if self._name != self._host and self._ssh.config and not self._own:  # as ssh does
+            self._entries += self._read(self._host, key)
+
+    def _read(self, name: str, key: PKey | None) -> Iterator[_Entry]:
         ssh = self._ssh
-        for file in (ssh.known_hosts, *(ssh.config.known_hosts if ssh.config else ())):
-            if ssh.config:
-                text = proc.run("ssh-keygen", "-F", name, "-f", str(file), check=False).stdout
-                lines = [line.split() for line in text.splitlines() if not line.startswith("#")]
-            else:  # a provider has written it, and needs no OpenSSH
-                lines = [line.split() for line in file.read_text(encoding="utf-8").splitlines()]
-                lines = [words for words in lines if words[:1] == [name]]
-            for words in lines:
-                match words if words[0].startswith("@") else ["", *words]:
-                    case [marker, _, kind, key, *_]:
-                        yield _Entry(marker, kind, key, str(file))
+        if not ssh.config:  # a provider has written the file, and needs no OpenSSH
+            lines = map(str.split, ssh.known_hosts.read_text(encoding="utf-8").splitlines())
+            yield from _entries(
+                (line for line in lines if line[:1] == [name]), str(ssh.known_hosts)
+            )
+            return
+        for file in map(str, (ssh.known_hosts, *ssh.config.known_hosts)):
+            yield from _entries(_find(name, file), file)
+        if command := ssh.config.known_hosts_command:
+            with _temporary(_known_by_command(command, name, key)) as file:
+                yield from _entries(_find(name, file), "KnownHostsCommand")
 
     def _with(self, marker: str) -> dict[str, _Entry]:
         return {entry.key: entry for entry in self._entries if entry.marker == marker}
@@ -77,37 +90,66 @@ class KnownKeys:
     def lines(self) -> Iterator[str]:
         """Yield what is known about the host, for a machine that may lack the user's alias."""
         ssh = self._ssh
-        plain = ssh.address if ssh.port == SSH_PORT else f"[{ssh.address}]:{ssh.port}"
-        names = ",".join(dict.fromkeys((self._name, plain)))
+        names = ",".join(dict.fromkeys((self._name, self._with_port(ssh.address))))
         for entry in self._entries:
             yield f"{entry.marker} {names} {entry.kind} {entry.key}\n".lstrip()
 
     def algorithms(self, offered: Sequence[str]) -> list[str]:
-        """Return algorithms for host keys, first those for which a key is known."""
-        kinds = {entry.kind for entry in self._with("").values()}
-        known = [one for one in offered if ("ssh-rsa" if one.startswith("rsa") else one) in kinds]
-        signed = [f"{one}{CERTIFICATE}" for one in offered] if self._with(AUTHORITY) else []
-        return [*dict.fromkeys([*signed, *known, *offered])]
+        """Return the allowed algorithms for host keys, first those for which a key is known.
 
-    def check(self, key: PKey) -> None:
+        Raises:
+            HostKeyRefused: the configuration allows none of them.
+        """
+        kinds = {entry.kind for entry in self._with("").values()}
+        known = [key for key in offered if ("ssh-rsa" if key.startswith("rsa") else key) in kinds]
+        signed = [f"{key}{CERTIFICATE}" for key in offered] if self._with(AUTHORITY) else []
+        ordered, config = dict.fromkeys([*signed, *known, *offered]), self._ssh.config
+        if allowed := [key for key in ordered if not config or key in config.host_key_algorithms]:
+            return allowed
+        raise HostKeyRefused(f"`HostKeyAlgorithms` for {self._name} has none that redis-ha can use")
+
+    def check(self, key: PKey, algorithm: str, address: str) -> None:
         """Check that the key is known, or has the certificate of a known authority.
+
+        Args:
+            algorithm: the one that the host has selected.
+            address: the one behind the name of the host, if this machine connects to it directly.
 
         Raises:
             HostKeyRefused: it is not; the message has its fingerprint and the way on.
         """
+        if (config := self._ssh.config) and config.known_hosts_command:
+            self._load(key)
         text, signer, own = key.get_base64(), self._signer(key), self._with("")
         subject = f"host key {key.fingerprint} of {self._name}"
         if revoked := [
             entry for name, entry in self._with(REVOKED).items() if name in (text, signer)
         ]:
             raise HostKeyRefused(f"{subject} is revoked in {revoked[0].file}")
-        if text in own or signer in self._with(AUTHORITY):
+        if config and (reason := _restriction(config, key, algorithm)):
+            raise HostKeyRefused(f"{subject} {reason}")
+        if signer in self._with(AUTHORITY):
+            return
+        if text in own:
+            self._check_address(key, address)
             return
         if other := self._own:
             remove = f"`ssh-keygen -R {self._name} -f {other.file}` removes the old one"
             fix = f"; {remove} if this is right" if self._ssh.config else ""
             raise HostKeyRefused(f"{subject} does not match the known one{fix}")
         raise HostKeyRefused(f"{subject} not found in known_hosts{self._how_to_save(key)}")
+
+    def _check_address(self, key: PKey, address: str) -> None:
+        is_wanted = address and self._ssh.config and self._ssh.config.checks_address
+        if not is_wanted or ip_address(address).is_loopback:  # as ssh does
+            return
+        name = self._with_port(address)
+        known = {entry.key: entry for entry in self._read(name, key) if not entry.marker}
+        if known and key.get_base64() not in known:
+            raise HostKeyRefused(
+                f"host key {key.fingerprint} of {self._name} differs from that of {name} in "
+                f"{next(iter(known.values())).file} (`CheckHostIP`)"
+            )
 
     def _signer(self, key: PKey) -> str | None:
         """Return the authority of a key's certificate, None without a valid one for this host."""
@@ -143,6 +185,66 @@ class KnownKeys:
             f"; if `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` shows the same on the "
             f"machine, `{' '.join(_manual_login(self._ssh))}` saves it"
         )
+
+
+def _find(name: str, file: str) -> list[list[str]]:
+    """Return the words of the lines for a host; its name may be hashed or match a pattern."""
+    text = proc.run("ssh-keygen", "-F", name, "-f", file, check=False).stdout
+    return [line.split() for line in text.splitlines() if not line.startswith("#")]
+
+
+def _entries(lines: Iterable[list[str]], file: str) -> Iterator[_Entry]:
+    for words in lines:
+        match words if words[0].startswith("@") else ["", *words]:
+            case [marker, _, kind, key, *_]:
+                yield _Entry(marker, kind, key, file)
+
+
+@contextmanager
+def _temporary(text: str) -> Iterator[str]:
+    with NamedTemporaryFile("w", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        yield file.name
+
+
+def _known_by_command(command: str, name: str, key: PKey | None) -> str:
+    """Run `KnownHostsCommand`: before the key exchange without a key, and then with it."""
+    facts = (key.get_name(), key.get_base64(), key.fingerprint) if key else ("NONE",) * 3
+    tokens = {"H": name, "I": "HOSTNAME" if key else "ORDER", "%": "%"}
+    tokens |= zip("tKf", facts, strict=True)
+    try:
+        words = [expand(os.path.expandvars(word), tokens) for word in shlex.split(command)]
+        return proc.run(*words, timeout_s=LOOKUP_S).stdout
+    except (RedisHaError, ValueError) as error:
+        raise HostKeyRefused(f"`KnownHostsCommand` for {name} fails: {error}") from None
+
+
+def _restriction(config: HostConfig, key: PKey, algorithm: str) -> str | None:
+    """Return why the configuration refuses a key, even a known one."""
+    if algorithm not in config.host_key_algorithms:  # Paramiko always offers certificates
+        return f"uses {algorithm}, which `HostKeyAlgorithms` does not allow"
+    if isinstance(key, RSAKey) and key.get_bits() < config.rsa_bits:
+        return f"has {key.get_bits()} bits, and `RequiredRSASize` is {config.rsa_bits}"
+    if not config.revoked:
+        return None
+    try:
+        is_revoked = _is_revoked(Path(config.revoked), key)
+    except (OSError, RedisHaError) as error:  # ssh then refuses every key
+        return f"cannot be compared with `RevokedHostKeys`: {error}"
+    return f"is revoked in {config.revoked}" if is_revoked else None
+
+
+def _is_revoked(file: Path, key: PKey) -> bool:
+    """Say whether a key, its certificate or its authority is in a list of keys or in a KRL."""
+    blob = key.public_blob
+    kind, data = (blob.key_type, blob.key_blob) if blob else (key.get_name(), key.asbytes())
+    with _temporary(f"{kind} {b64encode(data).decode()}\n") as public, _temporary("") as krl:
+        is_krl = file.read_bytes().startswith(b"SSHKRL")
+        if not is_krl:
+            proc.run("ssh-keygen", "-q", "-k", "-f", krl, str(file))
+        query = ("ssh-keygen", "-Q", "-f", str(file) if is_krl else krl, public)
+        return not proc.run(*query, check=False).ok
 
 
 def known_hosts_of(logins: Iterable[Ssh]) -> str:

@@ -20,7 +20,7 @@ from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.providers import Ssh
 from redis_ha.providers.ssh_authentication import authenticate
 from redis_ha.providers.ssh_config import HostConfig
-from redis_ha.providers.ssh_host_keys import HostKeyRefused, KnownKeys
+from redis_ha.providers.ssh_host_keys import CERTIFICATE, HostKeyRefused, KnownKeys
 from redis_ha.text import last_line
 
 CONNECT_TIMEOUT_S = 5
@@ -137,7 +137,8 @@ class Session:
             options = transport.get_security_options()
             options.key_types = known.algorithms(options.key_types)
             transport.start_client(timeout=LOGIN_TIMEOUT_S)
-            known.check(transport.get_remote_server_key())
+            address = "" if command or ssh.jump else transport.getpeername()[0]
+            known.check(transport.get_remote_server_key(), str(transport.host_key_type), address)
             authenticate(transport, ssh)
             on_error.pop_all()
         self._transport = transport
@@ -250,7 +251,9 @@ def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
     except SudoUnusable as error:
         raise Unreachable(error, node=name) from error
     except (SSHException, EOFError, OSError) as error:
-        ignored = " and ".join(f"`{one}`" for one in ssh.config.unsupported) if ssh.config else ""
+        ignored = (
+            " and ".join(f"`{option}`" for option in ssh.config.unsupported) if ssh.config else ""
+        )
         fix = f"redis-ha ignores {ignored} in the SSH configuration" if ignored else ""
         raise Unreachable(f"no SSH to {ssh.place}: {_cause(error)}", node=name, fix=fix) from error
 
@@ -292,7 +295,22 @@ def _config_options(ssh: Ssh, config: HostConfig) -> list[str]:
         *([f"HostKeyAlias={config.host_key_alias}"] if config.host_key_alias else []),
         *([f"ProxyCommand={config.proxy_command}"] if config.proxy_command else []),
     ]
-    return [*map(_literal, options)]
+    return [*map(_literal, options), *_host_key_options(ssh, config)]
+
+
+def _host_key_options(ssh: Ssh, config: HostConfig) -> list[str]:
+    """Return the options that restrict which host keys are accepted."""
+    kinds = [name.removesuffix(CERTIFICATE) for name in config.host_key_algorithms]
+    values = {
+        "GlobalKnownHostsFile": os.devnull,  # those of the configuration are named already
+        "HostKeyAlgorithms": ",".join(KnownKeys(ssh).algorithms(kinds)),
+        "CASignatureAlgorithms": ",".join(config.ca_algorithms),
+        "RequiredRSASize": config.rsa_bits,
+        "RevokedHostKeys": config.revoked and _literal(f'"{config.revoked}"'),
+        "CheckHostIP": "yes" if config.checks_address else "no",
+        "KnownHostsCommand": config.known_hosts_command,
+    }
+    return [f"{name}={value}" for name, value in values.items() if value]
 
 
 def _literal(text: str) -> str:

@@ -16,7 +16,7 @@ from redis_ha.errors import CommandFailed, ProviderError, RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.networks import Vagrant
 from redis_ha.places import ROOT_CMD
-from redis_ha.providers.vagrant_box import BoxImage
+from redis_ha.providers.vagrant_box import OWN_SYSTEM, BoxImage
 from redis_ha.templates import PROJECT
 from redis_ha.text import last_line
 
@@ -139,7 +139,9 @@ class Kvm:
 
 
 def find_kvm(kernels: Sequence[Path]) -> Kvm:
-    """Return whether KVM works; test it once after each boot of this machine.
+    """Return whether KVM works. A success is saved until this machine boots again.
+
+    A failure is not saved: its cause may be a missing QEMU, or a busy machine.
 
     Args:
         kernels: kernels for the test, which uses the first readable one.
@@ -153,11 +155,12 @@ def find_kvm(kernels: Sequence[Path]) -> Kvm:
     file = state.STATE / "kvm.json"
     boot = BOOT_ID.read_text(encoding="utf-8").strip()
     saved = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
-    if saved.pop("boot", None) == boot:
+    if saved.pop("boot", None) == boot and saved["works"]:
         return Kvm(**saved)
     result = probe_kvm(kernel)
-    state.STATE.mkdir(mode=0o700, exist_ok=True)
-    state.write_private(file, json.dumps({"boot": boot, **asdict(result)}))
+    if result.works:
+        state.STATE.mkdir(mode=0o700, exist_ok=True)
+        state.write_private(file, json.dumps({"boot": boot, **asdict(result)}))
     return result
 
 
@@ -181,16 +184,8 @@ def probe_kvm(kernel: Path) -> Kvm:
 
 GUESTS = {"debian-13": "debian", "enterprise-linux-9": "redhat"}
 """Vagrant's names of the systems. Without them it would detect the system of each machine."""
-PROCESSORS = {
-    "kvm": {"driver": "kvm"},
-    "qemu": {
-        "driver": "qemu",
-        "cpu_mode": "custom",
-        "cpu_model": "qemu64",
-        "cpu_fallback": "allow",
-    },
-}
-"""The settings of vagrant-libvirt for hardware virtualisation and for software emulation."""
+EMULATED_MODELS = {"debian-13": "qemu64", "enterprise-linux-9": "Nehalem"}
+"""The emulated processor of each system. Enterprise Linux 9 does not boot below x86-64-v2."""
 
 
 def machine_address(subnet: IPv4Network, spec: NodeSpec) -> str:
@@ -229,8 +224,8 @@ def describe_machines(
         "box_checksum": box.checksum,
         "guest": GUESTS[settings.system],
         "network": _network_options(settings.bridge, subnet, prefix),
-        "libvirt": PROCESSORS[driver],
-        "cpu_features": _cpu_features(driver, box),
+        "libvirt": _processor(driver, settings.system),
+        "cpu_features": _cpu_features(driver, settings.system, box),
         "machines": [
             {
                 "name": spec.name,
@@ -243,12 +238,21 @@ def describe_machines(
     }
 
 
-def _cpu_features(driver: str, box: BoxImage) -> list[dict[str, str]]:
+def _processor(driver: str, system: str) -> dict[str, str]:
+    """Return the settings of vagrant-libvirt for KVM, or for software emulation."""
+    if driver == "kvm":
+        return {"driver": driver}
+    model = EMULATED_MODELS[system]
+    return {"driver": driver, "cpu_mode": "custom", "cpu_model": model, "cpu_fallback": "allow"}
+
+
+def _cpu_features(driver: str, system: str, box: BoxImage) -> list[dict[str, str]]:
     """An emulated cmpxchg16b can make a kernel panic, but HAProxy does not start without it.
 
-    The kernel of our builds avoids that instruction, so only other boxes lose it.
+    The kernel of our builds avoids that instruction, and it is part of x86-64-v2. So only other
+    boxes of Debian lose it.
     """
-    if driver == "kvm" or box.is_own_build:
+    if driver == "kvm" or box.is_own_build or system != OWN_SYSTEM:
         return []
     return [{"name": "cx16", "policy": "disable"}]
 
@@ -256,11 +260,9 @@ def _cpu_features(driver: str, box: BoxImage) -> list[dict[str, str]]:
 def _network_options(bridge: str, subnet: IPv4Network, prefix: str) -> dict[str, Any]:
     netmask = {"netmask": str(subnet.netmask)}
     if bridge:
-        # VirtualBox reads `bridge`, libvirt `dev`
-        return {
-            "kind": "public_network",
-            "options": {**netmask, "bridge": bridge, "dev": bridge, "type": "bridge"},
-        }
+        # VirtualBox reads `bridge`. It would pass a plain `type` on to the guest.
+        libvirt = {"dev": bridge, "libvirt__type": "bridge"}
+        return {"kind": "public_network", "options": {**netmask, "bridge": bridge, **libvirt}}
     return {
         "kind": "private_network",
         "options": {

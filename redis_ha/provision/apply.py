@@ -13,44 +13,40 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from redis_ha.cluster import (
-    health,
-    persist,
-    processes,
-    query,
-    restart,
-    sentinel,
-    wait,
-)
+from redis_ha.cluster.changing import periods, persist, restart, wait
+from redis_ha.cluster.changing.wait import wait_healthy
+from redis_ha.cluster.judging import health, processes
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
-from redis_ha.cluster.wait import wait_healthy
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.nodes import Node, handover_switch, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import Log, no_log
+from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
     capacity,
-    data,
+    config_check,
+    current_master,
     first_master,
     guard,
     inventory_changes,
     live_settings,
     machines,
-    observed,
+    moved,
     plan,
+    records,
     repair,
     replacement,
-    stages,
-    trial,
+    rollout,
+    stored_data,
 )
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.access import certificates, firewall, team, tls, users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
-from redis_ha.provision.scripts import OnStep, ScriptRun, Step
+from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.role import Role
 from redis_ha.wait import now_s
@@ -74,6 +70,7 @@ def provision(
     data_from: str | None = None,
     changes_tls: bool = True,
     is_planned: bool = False,
+    is_agreed: bool = False,
 ) -> Snapshot | None:
     """Apply the inventory to the nodes of these roles.
 
@@ -91,6 +88,7 @@ def provision(
         data_from: the node whose data to keep if the newest data cannot be determined.
         changes_tls: change a running set to TLS or back, if all roles are selected.
         is_planned: the run makes a saved plan, or applies one.
+        is_agreed: the caller compares the inventory with the records of the nodes, and records it.
 
     Returns:
         The state of the cluster, None if something has changed since it was read.
@@ -121,12 +119,13 @@ def provision(
     uses_state = run.has_servers or bool(environment.secrets.unsaved) or environment.tls.is_used
     if uses_state:
         _require_own(run)
-    # A reviewer has seen in the saved plan what changes.
-    team.require_agreement(
-        environment, log, _logged(log) if is_planned else confirm, is_check=is_check
-    )
+    if not is_agreed:  # a reviewer has seen in the saved plan what changes
+        team.require_agreement(
+            environment, log, _logged(log) if is_planned or is_check else confirm
+        )
     is_complete = {*plan.available_roles(environment)} <= {*roles}
-    _apply_firewall(run, is_planned=is_planned)
+    _warn_about_memory(run)
+    has_old_ports = _apply_firewall(run, is_planned=is_planned)
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
         tls.confirm_clients(run.environment, snapshot, _logged(log) if is_check else confirm_tls)
@@ -135,10 +134,13 @@ def provision(
     if uses_state and not is_check:
         identity.publish(environment)
     _make_change(run, change)
-    if run.has_servers and not is_check:
-        _admit_servers(run, change)
+    _admit_servers(run, change)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
+    if not is_check:
+        _clean_up(run, has_old_ports=has_old_ports, is_planned=is_planned)
+    if not is_agreed:
+        _record(run)
     return None if run.has_changed else snapshot
 
 
@@ -153,6 +155,7 @@ def _check_request(
             plan.confirm_impact(environment, role, confirm)
     tls.require_support(environment)
     machines.require_checked(environment)
+    identity.require_no_other_set(environment)
     replacement.require_known_machines(environment, never_confirm)
 
 
@@ -164,12 +167,39 @@ def _require_own(run: ScriptRun) -> None:
         identity.join(run.environment)
 
 
-def _apply_firewall(run: ScriptRun, *, is_planned: bool) -> None:
-    """Change the firewall before any server is asked: its old rules may lock this machine out."""
-    if firewall.concerns(run.roles, run.environment):
-        firewall.apply(
-            run.environment, run.on_step, run.log, is_check=run.is_check, is_planned=is_planned
-        )
+def _warn_about_memory(run: ScriptRun) -> None:
+    for warning in machines.memory_warnings(run.environment) if run.has_servers else ():
+        run.log(f"warning: {warning}")
+
+
+def _apply_firewall(run: ScriptRun, *, is_planned: bool) -> bool:
+    """Change the firewall before any server is asked: its old rules may lock this machine out.
+
+    Returns:
+        Whether it also closes ports that have left the inventory.
+    """
+    return firewall.concerns(run.roles, run.environment) and firewall.apply(
+        run.environment, run.on_step, run.log, is_check=run.is_check, is_planned=is_planned
+    )
+
+
+def _clean_up(run: ScriptRun, *, has_old_ports: bool, is_planned: bool) -> None:
+    """Set what restarted Sentinels have lost, and release the ports that servers have left."""
+    if run.has_servers:
+        periods.shorten(run.environment)
+    if has_old_ports:
+        _apply_firewall(run, is_planned=is_planned)
+
+
+def _record(run: ScriptRun) -> None:
+    """Record the inventory of existing machines as applied, unless `up` has to remove some."""
+    is_shared = isinstance(run.environment.provider, ExistingMachines)
+    if run.is_check or not (is_shared and run.has_servers):
+        return
+    if names := ", ".join(replacement.still_to_remove(run.environment)):
+        run.log(f"no longer in the inventory: {names}; `{CMD} up` stops their servers")
+    else:
+        records.finish(run.environment)
 
 
 def _read_cluster(run: ScriptRun, snapshot: Snapshot | None) -> Snapshot:
@@ -192,6 +222,8 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     versions = processes.installed_versions(environment, snapshot)
     processes.require_supported_versions(environment, versions)
     certificates.check(environment)
+    stored_data.close_gaps(run, snapshot)
+    moved.stop_servers(run, snapshot)
     # A failover may have started while packages were installed.
     snapshot = wait.snapshot_after_failover(environment, None if run.has_changed else snapshot)
     snapshot = _prepare_tls(run, snapshot)
@@ -228,8 +260,8 @@ def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
 
 def _refuse_harm(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
     """Refuse files with which a server would not start, lose data or lock out a program."""
-    trial.test_configs(run, files)
-    data.check_renames(files)
+    config_check.test_configs(run, files)
+    stored_data.check_renames(files)
     if run.has_servers:
         users.check(run.environment, snapshot, files)
         for_each(run.environment.redis_nodes, partial(guard.require_rights, run.environment))
@@ -238,10 +270,12 @@ def _refuse_harm(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_
 
 def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     """Prepare the data, change running servers, and then install files and restart."""
+    if run.has_servers and not run.is_check:
+        records.begin(run.environment)
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
     capacity.rewrite_files(run, change.snapshot, files)
-    data.follow_renames(run, files)
+    stored_data.follow_renames(run, files)
     snapshot = first_master.prepare(run, change.snapshot, change.choice)
     snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
     files = _persist_settings(run, snapshot, files, master)
@@ -249,11 +283,13 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
         snapshot, files = users.change(run, snapshot, files, master)
     files = live_settings.apply_live_changes(run, snapshot, files, master)
     files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
-    stages.install(run, snapshot, files, master)
+    rollout.install(run, snapshot, files, master)
 
 
 def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
     """Wait until the guards have a master, and remove what an earlier guard has left."""
+    if run.is_check or not run.has_servers:
+        return
     if not health.all_servers_up(change.snapshot) and first_master.wait_for_guards(
         run, change.choice
     ):
@@ -305,7 +341,7 @@ def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
     """Provision those of the roles whose files differ, as one step in a change of TLS."""
     snapshot = query.read_snapshot(run.environment)
     part = replace(run, roles=roles)
-    master = observed.current_master(run.environment, snapshot)
+    master = current_master.find_master(run.environment, snapshot)
     files = for_each(part.nodes, lambda node: _read_files(part, node, master))
     changed = {file.target.role.name for texts in files.values() for file in texts if file.differs}
     # After an interruption a guard may have its new file, and still need its restart.
@@ -326,6 +362,7 @@ def provision_required(
     """Provision the required roles, and return the state of the cluster when it is healthy.
 
     The Sentinels then forget unexpected servers that no longer run. One that runs is left alone.
+    The caller begins with `team.require_agreement`, and records the inventory as applied.
 
     Args:
         data_from, in_place, may_evict: as in `provision`.
@@ -343,8 +380,8 @@ def provision_required(
         may_evict=may_evict,
         data_from=data_from,
         changes_tls=False,  # `provision_optional` does that
+        is_agreed=True,
     )
-    sentinel.shorten_info_period(environment)
     return restart.reset_sentinels(environment, wait_healthy(environment, snapshot=snapshot), log)
 
 
@@ -366,14 +403,23 @@ def provision_optional(
     tls.confirm_clients(environment, snapshot, confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            provision(environment, [role], on_step, log, snapshot=snapshot, confirm=confirm)
+            provision(
+                environment,
+                [role],
+                on_step,
+                log,
+                snapshot=snapshot,
+                confirm=confirm,
+                is_agreed=True,
+            )
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:
             failures[role.name] = f"{error}; `{CMD} provision.{role.name}` tries again"
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
-        _finish_changes(ScriptRun(environment, available, on_step, log))
+        _finish_changes(run := ScriptRun(environment, available, on_step, log))
+        _record(run)
     return failures
 
 
@@ -392,7 +438,7 @@ def _persist_settings(
     def save(node: Node) -> list[NodeFile]:
         start_s = now_s()
         if persist.persist(run.environment, node, run.log):
-            run.on_step(Step(node.name, PERSIST_STEP, "changed", now_s() - start_s))
+            run.on_step(StepResult(node.name, PERSIST_STEP, "changed", now_s() - start_s))
             run.has_changed = True
         return _read_files(run, node, master)
 

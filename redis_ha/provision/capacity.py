@@ -5,15 +5,16 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from redis_ha.cluster import config_file, data_files, query
-from redis_ha.cluster.client import redis_client
-from redis_ha.cluster.redis_replies import memory_counted
+from redis_ha.cluster.changing import data_files
+from redis_ha.cluster.reading import config_file, query
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.redis_replies import memory_counted
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.places import CMD
-from redis_ha.provision import data
+from redis_ha.provision import stored_data
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
@@ -113,7 +114,7 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
             _require_unused_databases(run, snapshot, reductions.databases)
         _require_memory(run, snapshot, {node.name for node in memory})
     except NotApplicable:
-        for_each(started, lambda node: data.stop_servers(run, node))
+        for_each(started, lambda node: stored_data.stop_servers(run, node))
         raise
     return snapshot
 
@@ -157,7 +158,9 @@ def _require_unused_databases(run: ScriptRun, snapshot: Snapshot, nodes: Sequenc
     removes = f"`redis.databases = {databases}` removes database"
     if snapshot.master:
         with redis_client(environment, environment.node(snapshot.master)) as client:
-            clients = [one for one in client.client_list() if int(one.get("db", 0)) >= databases]
+            clients = [
+                entry for entry in client.client_list() if int(entry.get("db", 0)) >= databases
+            ]
         if clients:
             raise NotApplicable(
                 f"{removes} {clients[0]['db']}, which the client {clients[0]['addr']} uses",
@@ -180,7 +183,7 @@ def _rewritable(snapshot: Snapshot) -> set[str]:
 
 def _highest_database(node: Node) -> int:
     with uploaded(node, DATABASE_SCRIPT) as script:
-        return int(script.run(*data.place_flags(node), timeout_s=SCRIPT_TIMEOUT_S).stdout)
+        return int(script.run(*stored_data.place_flags(node), timeout_s=SCRIPT_TIMEOUT_S).stdout)
 
 
 def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:

@@ -8,7 +8,7 @@ from hashlib import sha1
 from typing import Any
 
 from redis_ha import roles
-from redis_ha.cluster import acl_rules, config_damage, config_file
+from redis_ha.cluster.reading import acl_rules, config_damage, config_file
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
@@ -18,6 +18,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
+from redis_ha.provision import hooks
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
@@ -155,8 +156,9 @@ class NodeFile:
         is_cut = not (self.is_adopted or text.endswith("\n"))
         added = config_file.from_inventory(self.text) - config_file.from_inventory(text)
         lacks = any(
-            one.current is None and not added & {one.key[0], " ".join(one.key[:2])}
-            for one in config_file.setting_differences(self.text, text)
+            difference.current is None
+            and not added & {difference.key[0], " ".join(difference.key[:2])}
+            for difference in config_file.setting_differences(self.text, text)
         )
         return not (self.damaged or is_cut or lacks)
 
@@ -343,17 +345,15 @@ def _role_variables(
     environment: Environment, node: Node, role: Role, current: FileTexts
 ) -> Mapping[str, object]:
     """Return the variables that the role's module adds, from its files and facts of the node."""
-    read_facts = roles.capability("provision", role.name, "facts")
-    variables = roles.capability("provision", role.name, "variables")
+    read_facts = hooks.FACTS.of(role.name)
+    variables = hooks.VARIABLES.of(role.name)
     facts = read_facts(environment, node) if read_facts else {}
     return variables(environment, node, {**current, **facts}) if variables else {}
 
 
 def _initial_config(environment: Environment, node: Node, target: TargetFile, master: str) -> str:
     role = target.role.name
-    directives = (
-        initial_sentinel_config if role == SENTINEL else roles.capability("provision", role, "told")
-    )
+    directives = initial_sentinel_config if role == SENTINEL else hooks.TOLD.of(role)
     if not directives or not target.process:
         return ""
     return str(directives(environment, node, target.process, master))

@@ -7,14 +7,16 @@ passes on an operator's choice, and checks data that have no mark.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from redis_ha.cluster import guards, health, query, wait
-from redis_ha.cluster.guards import GuardedSet
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import guards, health
+from redis_ha.cluster.judging.guards import GuardedSet
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import data, observed
+from redis_ha.provision import current_master, stored_data
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
@@ -82,7 +84,9 @@ def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
     wanted = ("(", "-name", "*.rdb", "-o", "-name", "*.aof", *paths, ")", "-size", "+0")
     find = ("find", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")
     output = node.run(*find, *wanted, "-printf", r"%C@ %p\n", sudo=True, check=False).stdout
-    return {path: float(at_s) for at_s, path in (one.split(" ", 1) for one in output.splitlines())}
+    return {
+        path: float(at_s) for at_s, path in (line.split(" ", 1) for line in output.splitlines())
+    }
 
 
 @dataclass(frozen=True)
@@ -100,7 +104,7 @@ class DataChoice:
 
     def stops_all(self, snapshot: Snapshot) -> bool:
         """Say whether all servers have to stop, because a node with other data is master."""
-        return self.is_selected and any(one.name != self.master for one in snapshot.masters)
+        return self.is_selected and any(master.name != self.master for master in snapshot.masters)
 
 
 def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
@@ -110,11 +114,11 @@ def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
         DataUnclear: data without a mark may be the newest, and `run.data_from` names no node.
     """
     environment = run.environment
-    named = observed.current_master(environment, snapshot)
+    named = current_master.find_master(environment, snapshot)
     if not run.has_servers or (snapshot.masters and not run.data_from) or _is_whole(snapshot):
         return DataChoice(named)
     results = for_each(environment.redis_nodes, lambda node: read_stored(environment, node))
-    stored = [one for one in results.values() if one.exists]
+    stored = [result for result in results.values() if result.exists]
     if run.data_from:
         return _selected(run.data_from, stored, snapshot)
     if not _is_clear(named, list(results.values())):
@@ -124,36 +128,40 @@ def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
 
 def _is_whole(snapshot: Snapshot) -> bool:
     """Say whether all other nodes copy one master."""
-    linked = [one for one in snapshot.replicas if one.link == "up" or one.is_syncing]
+    linked = [
+        replica for replica in snapshot.replicas if replica.link == "up" or replica.is_syncing
+    ]
     return snapshot.master is not None and len(linked) == len(snapshot.nodes) - 1
 
 
 def _selected(master: str, stored: Sequence[StoredData], snapshot: Snapshot) -> DataChoice:
     down = {server.name for server in snapshot.nodes if server.is_down}
-    if stored and master in down - {one.node for one in stored}:
+    if stored and master in down - {data.node for data in stored}:
         raise RedisHaError(f"{master} has no data; {_choices(stored)}")
-    snapshots = ((one.node, one.snapshot) for one in stored if one.snapshot and one.node in down)
+    snapshots = (
+        (data.node, data.snapshot) for data in stored if data.snapshot and data.node in down
+    )
     return DataChoice(master, is_selected=True, snapshots=tuple(snapshots))
 
 
 def _is_clear(named: str, stored: Sequence[StoredData]) -> bool:
     """Say whether the guards can decide. Without marks they trust the Sentinels."""
-    if any(one.snapshot for one in stored):
+    if any(data.snapshot for data in stored):
         return False
-    if not any(one.old_role and one.exists for one in stored):
+    if not any(data.old_role and data.exists for data in stored):
         return True
-    masters = [(one.node, one.exists) for one in stored if one.old_role == "master"]
+    masters = [(data.node, data.exists) for data in stored if data.old_role == "master"]
     return masters == [(named, True)]
 
 
 def _choices(stored: Sequence[StoredData]) -> str:
-    return guards.data_choices({one.node: str(one) for one in stored})
+    return guards.data_choices({data.node: str(data) for data in stored})
 
 
 def _unknown_successor(guarded: GuardedSet) -> str | None:
     """Return the next master if no Sentinel can promote it: they do not discover a held server."""
-    sentinels = [one for one in guarded.snapshot.sentinels if not one.error]
-    known = {name for one in sentinels for name in (one.master, *dict(one.replicas))}
+    sentinels = [sentinel for sentinel in guarded.snapshot.sentinels if not sentinel.error]
+    known = {name for sentinel in sentinels for name in (sentinel.master, *dict(sentinel.replicas))}
     is_unknown = sentinels and not guarded.has_master and guarded.successor not in known
     return guarded.successor if is_unknown else None
 
@@ -168,13 +176,13 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     environment = run.environment
     if choice.stops_all(snapshot):
         run.log(f"all servers stop, and start with the data of {choice.master}")
-        for_each(environment.server_nodes, lambda node: data.stop_servers(run, node))
+        for_each(environment.server_nodes, lambda node: stored_data.stop_servers(run, node))
         snapshot = query.read_snapshot(environment)
     for name, file in choice.snapshots:
         if name == choice.master:
-            data.load_snapshot(run, environment.node(name), file)
+            stored_data.load_snapshot(run, environment.node(name), file)
         else:  # its first copy would overwrite the file
-            data.save_data(run, environment.node(name))
+            stored_data.save_data(run, environment.node(name))
     select(run, environment.node(choice.master))
     return snapshot
 

@@ -3,12 +3,13 @@
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
-from redis_ha.cluster import handover_obstacles
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.judging import handover_obstacles
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import NotApplicable, ServerRefused, Unreachable
 from redis_ha.guard import mark
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.provision import hooks
 from redis_ha.roles.guard import OLD_NOTE, STATE
 from redis_ha.roles.users import DEFAULT, GUARD
 
@@ -36,18 +37,19 @@ SENTINEL_RIGHTS = (
 )
 
 
+@hooks.VARIABLES.offer
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
     """Return the servers, the preferred master first, the Sentinels, and the guard's folder."""
     del files
-    servers = sorted(environment.redis_nodes, key=lambda one: one.spec.priority)
+    servers = sorted(environment.redis_nodes, key=lambda node: node.spec.priority)
     return {
         "servers": [server.address for server in servers],
         "sentinels": [
-            f"{one.address}:{port}"
-            for one in environment.sentinel_nodes
-            for port in one.spec.sentinels
+            f"{node.address}:{port}"
+            for node in environment.sentinel_nodes
+            for port in node.spec.sentinels
         ],
         "state": node.path(STATE),
     }

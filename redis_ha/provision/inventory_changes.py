@@ -12,53 +12,33 @@ from dataclasses import dataclass
 import redis
 
 from redis_ha import state
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import send, sentinel_connection
-from redis_ha.cluster.health import all_servers_up
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging.health import all_servers_up
+from redis_ha.cluster.reading.client import send, sentinel_connection
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, RedisHaError
 from redis_ha.guard.connection import pairs
 from redis_ha.inventory import Inventory
-from redis_ha.inventory.load import applied_text, restore_inventory
-from redis_ha.nodes import Node, read_from_all, write_file
+from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.provision import records
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import SCRIPTS, LiveFiles, preview
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import ScriptRun
 
-APPLIED_ON_NODE = "/var/lib/redis-ha/inventory.json"
 RENAME_STEP = "master name"
 
 
 def save_applied(environment: Environment) -> None:
-    """Save the applied inventory on the nodes that have another one, and in the state folder."""
-    text, nodes = applied_text(environment.topology), environment.redis_nodes
-    present = read_from_all(nodes, APPLIED_ON_NODE)
-    outdated = [node for node in nodes if present.get(node.name) != text]
-    for_each(outdated, lambda node: write_file(node, APPLIED_ON_NODE, text))
-    state.write_private(environment.folder / state.APPLIED, text)
+    """Save the applied inventory on the nodes and in the state folder."""
+    records.finish(environment)
 
 
 def last_applied(environment: Environment) -> Inventory | None:
-    """Return the inventory that was applied last, None if no reachable node has one.
-
-    A machine that returns to the inventory has an old one. So the most frequent one counts, and
-    then the one of this state folder.
-    """
-    texts = list(read_from_all(environment.redis_nodes, APPLIED_ON_NODE).values())
-    own = applied_here(environment)
-    for text in sorted(texts, key=lambda text: (texts.count(text), text == own), reverse=True):
-        if inventory := restore_inventory(environment.topology, text):
-            return inventory
-    return None
-
-
-def applied_here(environment: Environment) -> str:
-    """Return the text of the inventory that this state folder has applied last, or none."""
-    file = environment.folder / state.APPLIED
-    return file.read_text(encoding="utf-8") if file.exists() else ""
+    """Return the inventory that was applied last, None if no reachable node has one."""
+    return records.read(environment).applied.restored(environment.topology)
 
 
 def confirm_new_environment(environment: Environment, confirm: Confirm) -> None:

@@ -11,19 +11,20 @@ from functools import partial
 
 import redis
 
-from redis_ha.cluster import acl, config_file, data_files, persist
-from redis_ha.cluster.client import redis_client, send, sentinel_connection
-from redis_ha.cluster.config_file import Key, SettingDiff
-from redis_ha.cluster.data_files import APPEND_ONLY
+from redis_ha.cluster.changing import data_files, persist
+from redis_ha.cluster.changing.data_files import APPEND_ONLY
+from redis_ha.cluster.reading import acl, config_file
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.reading.config_file import Key, SettingDiff
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed
+from redis_ha.provision import runtime_drift, unmanaged
 from redis_ha.provision.files import NodeFile
-from redis_ha.provision.observed import QUORUM
+from redis_ha.provision.runtime_drift import QUORUM
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.users import DEFAULT
@@ -163,7 +164,7 @@ def _switch_persistence(
 
 def _changes_persistence(file: NodeFile, settings: Mapping[str, str]) -> bool:
     outdated = config_file.setting_differences(file.text, file.current or "")
-    drift = observed.redis_drift(file.text, settings)
+    drift = runtime_drift.redis_drift(file.text, settings)
     return (APPEND_ONLY,) in (diff.key for diff in (*outdated, *drift))
 
 
@@ -191,7 +192,7 @@ def _live_change(
     )
     if file is None or file.current is None:
         return None
-    drift = observed.redis_drift(file.text, settings)
+    drift = runtime_drift.redis_drift(file.text, settings)
     values = config_file.as_config_set([(diff.key, diff.expected or ()) for diff in drift])
     outdated = config_file.differences_beside_users(file.text, file.current)
     if not values and not outdated:
@@ -279,7 +280,7 @@ def preview(
         }
     return files | for_each(
         [node for node in run.nodes if node.name in names],
-        lambda node: observed.keep_unmanaged(
+        lambda node: unmanaged.keep_unmanaged(
             files[node.name],
             provision_files.read_files(run.environment, node, master, run.roles),
             has_deleted=node.name in deleting,
@@ -342,7 +343,7 @@ def sentinel_values(
         running: its present settings.
     """
     outdated = config_file.differences_beside_users(file.text, file.current or "")
-    changes = {diff.key: diff for diff in observed.sentinel_drift(file.text, running)}
+    changes = {diff.key: diff for diff in runtime_drift.sentinel_drift(file.text, running)}
     if file.current is None or not (outdated or changes):
         return None
     for diff in outdated:

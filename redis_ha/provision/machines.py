@@ -2,14 +2,21 @@
 
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Literal
 
 from redis_ha import state
-from redis_ha.cluster.config_file import has_tls
+from redis_ha.cluster.reading.config_file import has_tls
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import CheckFailed, CommandFailed, NotApplicable, RedisHaError, Unwritable
+from redis_ha.errors import (
+    CheckFailed,
+    CommandFailed,
+    Diagnosis,
+    NotApplicable,
+    RedisHaError,
+    Unwritable,
+)
 from redis_ha.nodes import Node, identity, read_from_all, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
@@ -25,6 +32,13 @@ AUTOMATIC = "provision/hosts/automatic.sh"
 TAKE_DOWN = "provision/common/take-down.sh"
 CLOCK_S = 60
 """Packages and certificates are refused if a clock is far behind."""
+MEMORY_FILES = (
+    "/proc/meminfo",
+    "/sys/fs/cgroup/memory.max",
+    "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+)
+REWRITE_FACTOR = 2
+"""While Redis has forked, each page that clients change exists twice."""
 
 Down = Literal["stop", "purge", "purge-data"]
 """On existing machines `purge` also moves the data aside, `purge-data` deletes them."""
@@ -45,14 +59,15 @@ def check_machines(
         Why other machines cannot be used, by name. They do not keep the servers from a change.
 
     Raises:
-        RedisHaError: another tool's Redis runs on a machine; nothing was changed.
+        RedisHaError: another tool's Redis runs on a machine, or a machine lacks its address;
+            nothing was changed.
         CheckFailed: a machine with a Redis or a Sentinel cannot be used.
     """
     problems = dict(login_problems)
     nodes = [node for node in environment.nodes.values() if node.name not in problems]
     results = run_each(nodes, partial(_examine, environment))
     problems |= {name: str(result) for name, result in results.items() if result}
-    if found := [result for result in results.values() if isinstance(result, OtherRedis)]:
+    if found := [result for result in results.values() if isinstance(result, WrongMachine)]:
         raise RedisHaError("; ".join(map(str, found)))
     if not problems.keys() & {node.name for node in environment.server_nodes}:
         return problems
@@ -79,8 +94,18 @@ def require_checked(environment: Environment) -> None:
         raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
 
 
-class OtherRedis(RedisHaError):
-    """A Redis runs that this tool has not installed."""
+class WrongMachine(RedisHaError):
+    """A machine lacks its address, or has a Redis that this tool has not installed."""
+
+
+def require_usable(environment: Environment, node: Node) -> None:
+    """Check one machine.
+
+    Raises:
+        RedisHaError: it cannot be used.
+    """
+    if error := _examine(environment, node):
+        raise error
 
 
 def _examine(environment: Environment, node: Node) -> RedisHaError | None:
@@ -99,28 +124,67 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
     except Unwritable as error:  # without its advice: `up` adds one for all machines
         return CheckFailed(error.diagnosis.problem, node=node.name)
     facts = [line.split(" ", 3) for line in output.splitlines()]
-    for fact in facts:
-        match fact:
-            case ["unwritable", folder, *reason]:
-                return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
-            case ["clock", time_s]:
-                ahead_s = int(time_s) - (start_s + time.time()) / 2
-                if abs(ahead_s) > CLOCK_S:
-                    return CheckFailed(f"{node.name}: {_clock_text(ahead_s)}")
+    now_s = (start_s + time.time()) / 2
+    if problem := next(filter(None, (_problem(node, fact, now_s) for fact in facts)), None):
+        return problem
     if commands := re.findall(r"^selinux (.+)", output, re.MULTILINE):
-        problem = f"SELinux would stop its servers: run `{' && '.join(dict.fromkeys(commands))}`"
-        return CheckFailed(problem, node=node.name)
+        text = f"SELinux would stop its servers: run `{' && '.join(dict.fromkeys(commands))}`"
+        return CheckFailed(text, node=node.name)
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
-    return OtherRedis(_other_redis_text(node, found)) if found and not servers.adopted else None
+    return WrongMachine(_other_redis_text(node, found)) if found and not servers.adopted else None
+
+
+def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
+    """Return the problem in a line of the script."""
+    match fact:
+        case ["addresses", *addresses]:
+            return WrongMachine(_address_text(node, " ".join(addresses)))
+        case ["unwritable", folder, *reason]:
+            return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
+        case ["clock", time_s] if abs(int(time_s) - now_s) > CLOCK_S:
+            return CheckFailed(f"{node.name}: {_clock_text(int(time_s) - now_s)}")
+    return None
 
 
 def _needs(environment: Environment, node: Node) -> tuple[str, ...]:
-    """Return the flags for what SELinux has to allow. Adopted servers run already."""
+    """Return the flags for the address and for SELinux. Adopted servers run already."""
     if not node.servers.names or node.servers.adopted:
         return ()
-    ports = {str(process.port) for one in environment.nodes.values() for process in one.servers}
+    ports = {str(process.port) for node in environment.nodes.values() for process in node.servers}
     has_scripts = node.spec.sentinels and timeout_drop_in(environment.topology)
-    return ("--all-ports", ",".join(sorted(ports)), *(("--scripts", "yes") if has_scripts else ()))
+    scripts = ("--scripts", "yes") if has_scripts else ()
+    return ("--address", node.address, "--all-ports", ",".join(sorted(ports)), *scripts)
+
+
+def _address_text(node: Node, addresses: str) -> str:
+    return (
+        f"{node.name}: the machine does not have the address {node.address}, as behind NAT; "
+        "nothing was changed. Set `address` to one of its own that nodes and clients reach "
+        f"({addresses}), and `login` to the one for SSH"
+    )
+
+
+def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
+    """Yield the machines whose memory is too small for `maxmemory` and a rewrite."""
+    redis = environment.topology.redis
+    nodes = [node for node in environment.redis_nodes if node.is_machine]
+    sizes = run_each(nodes, _memory_bytes)
+    needed = REWRITE_FACTOR * redis.maxmemory_bytes
+    small = {name: size for name, size in sizes.items() if isinstance(size, int) and size < needed}
+    if small:
+        machines = ", ".join(f"{name} ({size >> 20} MiB)" for name, size in small.items())
+        yield Diagnosis(
+            f"`redis.maxmemory` of {redis.maxmemory} does not fit into {machines} with room for a "
+            "rewrite, so the kernel may kill Redis",
+            fix=f"set at most {min(small.values()) // REWRITE_FACTOR >> 20}mb, or add memory",
+        )
+
+
+def _memory_bytes(node: Node) -> int | None:
+    """Return the memory of a machine, or the limit of a container; None if it is unknown."""
+    text = node.run("cat", *MEMORY_FILES, check=False).stdout
+    total = [int(kib) << 10 for kib in re.findall(r"^MemTotal: +(\d+) kB", text, re.MULTILINE)]
+    return min([*total, *map(int, re.findall(r"^\d+$", text, re.MULTILINE))], default=None)
 
 
 def _clock_text(ahead_s: float) -> str:
@@ -171,7 +235,7 @@ def take_down(environment: Environment, how: Down, log: Log) -> None:
 
 
 def stop_services(nodes: Sequence[Node], how: Down, log: Log) -> None:
-    """Do the same on some machines."""
+    """Stop the services of this tool on these machines."""
 
     def run(node: Node, word: str, names: tuple[str, ...]) -> None:
         if not names:

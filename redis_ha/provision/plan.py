@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 
 from redis_ha import roles as roles_module
-from redis_ha.cluster import config_file
+from redis_ha.cluster.reading import config_file
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.nodes.environment import Environment
+from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
 from redis_ha.roles import redis, sentinel
 from redis_ha.roles.file import Then
@@ -59,9 +60,11 @@ class Task:
         def part(*, is_sentinel: bool) -> Task:
             return replace(
                 self,
-                roles=tuple(one for one in self.roles if (one is sentinel.ROLE) is is_sentinel),
-                processes=tuple(one for one in self.processes if (one in names) is is_sentinel),
-                files=tuple(one for one in self.files if (one in own) is is_sentinel),
+                roles=tuple(role for role in self.roles if (role is sentinel.ROLE) is is_sentinel),
+                processes=tuple(
+                    process for process in self.processes if (process in names) is is_sentinel
+                ),
+                files=tuple(file for file in self.files if (file in own) is is_sentinel),
             )
 
         return part(is_sentinel=True), part(is_sentinel=False)
@@ -258,7 +261,7 @@ def role_obstacle(environment: Environment, role: Role) -> str | None:
     """Return why a role is not available here, None if it is."""
     if not environment.nodes_with(role.name):
         return f"no node of `{environment.topology.name}` has the role {role.name}"
-    obstacle = roles_module.capability("provision", role.name, "obstacle")
+    obstacle = hooks.OBSTACLE.of(role.name)
     return obstacle(environment) if obstacle else None
 
 
@@ -278,7 +281,7 @@ def confirm_impact(environment: Environment, role: Role, confirm: Confirm) -> No
     Raises:
         ConfirmationNeeded: the change was not confirmed.
     """
-    consent = roles_module.capability("provision", role.name, "consent")
+    consent = hooks.CONSENT.of(role.name)
     impact = consent(environment) if consent and environment.nodes_with(role.name) else None
     if impact and not confirm(impact):
         raise ConfirmationNeeded(f"{impact}; confirm with `--yes`")

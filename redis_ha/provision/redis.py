@@ -6,6 +6,7 @@ from pathlib import PurePosixPath
 
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.provision import hooks
 from redis_ha.roles.redis import DROP_IN, NAME
 
 UNIT = "unit"
@@ -14,6 +15,7 @@ DROP_IN_HEADER = re.compile(r"^# /\S+\.d/(\S+\.conf)$", re.MULTILINE)
 """`systemctl cat` prints this line before each drop-in."""
 
 
+@hooks.FACTS.offer
 def facts(environment: Environment, node: Node) -> dict[str, str | None]:
     """Return the unit of a machine's Redis, if the hand-over adds a command to its stop."""
     if not (node.is_machine and environment.topology.sentinel.handover):
@@ -23,6 +25,7 @@ def facts(environment: Environment, node: Node) -> dict[str, str | None]:
     return {UNIT: node.run("systemctl", "cat", unit, sudo=True, check=False).stdout}
 
 
+@hooks.VARIABLES.offer
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:

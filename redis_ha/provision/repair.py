@@ -5,11 +5,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from redis_ha.cluster import config_damage, persist
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.reading import config_damage
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.provision import observed, trial
+from redis_ha.provision import config_check, current_master
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 
@@ -21,7 +22,7 @@ def disable_refused_lines(
     run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
 ) -> dict[str, list[NodeFile]]:
     """Let stopped servers test the unmanaged lines of their files; return all files afterwards."""
-    stopped = observed.stopped_servers(snapshot)
+    stopped = current_master.stopped_servers(snapshot)
 
     def repaired(node: Node) -> Iterator[NodeFile]:
         for file in files[node.name]:
@@ -49,7 +50,9 @@ def _refused_line(run: ScriptRun, node: Node, file: NodeFile) -> str | None:
         return None
     as_new = replace(file, text=file.new_text, current=None)
     try:
-        trial.test_configs(replace(run, only_on=frozenset({node.name})), {node.name: [as_new]})
+        config_check.test_configs(
+            replace(run, only_on=frozenset({node.name})), {node.name: [as_new]}
+        )
     except RedisHaError as error:
         message, masked = error.diagnosis.problem, run.environment.secrets.masked
         lines = (line for line in file.unmanaged if masked(f"'{line}'") in message)

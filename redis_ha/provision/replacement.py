@@ -10,8 +10,9 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, ip_address
 
 from redis_ha import state
-from redis_ha.cluster import living, peers, query, restart, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import living, restart, wait
+from redis_ha.cluster.reading import peers, query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
@@ -21,7 +22,7 @@ from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of
-from redis_ha.provision import inventory_changes, machines
+from redis_ha.provision import inventory_changes, machines, records
 from redis_ha.provision.plan import Confirm
 
 
@@ -47,12 +48,13 @@ def require_known_machines(environment: Environment, confirm: Confirm) -> None:
         NotApplicable: one of them still answers; nothing was changed.
         ConfirmationNeeded: it was not confirmed; nothing was changed.
     """
-    applied = restore_inventory(environment.topology, inventory_changes.applied_here(environment))
+    applied = restore_inventory(environment.topology, records.applied_here(environment))
     if not applied or not isinstance(environment.provider, ExistingMachines):
         return
-    old = [str(spec.address) for spec in applied.redis_nodes]
+    old = [*map(records.place, applied.redis_nodes)]
+    is_kept = any(records.place(spec) in old for spec in environment.topology.nodes)
     # If the new machines have a record, a colleague has moved the set to them.
-    if any(map(environment.node_at, old)) or inventory_changes.last_applied(environment):
+    if is_kept or inventory_changes.last_applied(environment):
         return
     problem = f"the inventory has none of the machines with the data ({', '.join(old)})"
     with _opened(environment, applied) as previous:
@@ -83,7 +85,7 @@ def begin(environment: Environment, log: Log) -> Removal:
     """
     if not _may_have_lost_nodes(environment):
         return Removal()
-    applied = inventory_changes.last_applied(environment) or environment.topology
+    applied = _recorded(environment)
     nodes = tuple(_existing_nodes(environment, applied))
     if nodes == environment.topology.nodes:
         return Removal()
@@ -98,11 +100,31 @@ def begin(environment: Environment, log: Log) -> Removal:
         return _take_out(environment, previous, removed, log)
 
 
+def still_to_remove(environment: Environment) -> list[str]:
+    """Return the names of the recorded machines with servers that are not in the inventory."""
+    places = {*map(records.place, environment.topology.nodes)}
+    specs = records.servers(_recorded(environment)).values()
+    return sorted({spec.name for spec in specs if records.place(spec) not in places})
+
+
+def _recorded(environment: Environment) -> Inventory:
+    """Return the applied inventory, with the machines of changes that have not ended."""
+    topology, recorded = environment.topology, records.read(environment)
+    specs: dict[str, NodeSpec] = {}
+    for spec in recorded.nodes(topology):
+        name = f"{spec.name}-{len(specs)}" if spec.name in specs else spec.name
+        specs[name] = replace(spec, name=name)
+    first = next(recorded.inventories(topology), topology)
+    return replace(first, nodes=tuple(specs.values()) or topology.nodes)
+
+
 def _may_have_lost_nodes(environment: Environment) -> bool:
     provider = environment.provider
     if not isinstance(provider, NodeLister):
         return isinstance(provider, ExistingMachines)
-    has_other_nodes = any(not environment.node_at(one.address) for one in provider.existing_nodes())
+    has_other_nodes = any(
+        not environment.node_at(node.address) for node in provider.existing_nodes()
+    )
     return bool(change_of(provider).leaving) or has_other_nodes
 
 
@@ -143,9 +165,13 @@ def _take_out(
     needed: Sequence[Node] = ()
     if leaving:
         snapshot = query.read_snapshot(previous, requires_password=False)
-        needed = running if _must_wait(environment, snapshot, leaving) else ()
+        if _must_wait(environment, snapshot, leaving):
+            down = {server.name for server in snapshot.nodes if server.is_down}
+            needed = [node for node in running if node.name not in down]
         _require_new_names(environment, needed)
         _move_master(previous, snapshot, leaving, log)
+    if removed:
+        records.begin(environment, running)
     for node in silent:
         log(f"{_label(node)} and cannot be stopped: {_fence(environment, node)}")
     _stop([node for node in running if node not in needed], log)
@@ -213,7 +239,9 @@ def _must_wait(environment: Environment, snapshot: Snapshot, leaving: Collection
 
     Other providers forget the login of a removed node when they start the new one.
     """
-    in_sync = {one.name for one in snapshot.nodes if one.is_in_sync or one.name == snapshot.master}
+    in_sync = {
+        node.name for node in snapshot.nodes if node.is_in_sync or node.name == snapshot.master
+    }
     replicas = max(1, environment.topology.redis.min_replicas_to_write)
     is_existing = isinstance(environment.provider, ExistingMachines)
     return is_existing and len(in_sync.difference(leaving)) <= replicas

@@ -1,32 +1,34 @@
 """Run the provision scripts on the nodes."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from redis_ha import interrupt, roles
+from redis_ha import interrupt
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import Node, Script, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
+from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
-from redis_ha.provision.plan import Stage, Task
+from redis_ha.provision.hooks import Payload
+from redis_ha.provision.plan import Stage, Task, optional_roles, role_obstacle
 from redis_ha.roles.process import Program
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
 from redis_ha.templates import scripts
 from redis_ha.wait import now_s
 
-SCRIPT_TIMEOUT_S = 600
+SCRIPT_TIMEOUT_S = 1800
+"""An emulated machine needs more than ten minutes for the packages of a web node."""
 KERNEL = "provision/common/kernel.sh"
 REPLACED = "provision/common/replaced.sh"
-Payload = Mapping[str, bytes]
-"""Files that a script needs besides the files of its roles, by path."""
 
 
 @dataclass(frozen=True)
-class Step:
+class StepResult:
     """The result of one provisioning step: `changed`, `ok` or `failed`, and `due` in a check.
 
     For a process that was killed because it did not stop in time, a step with the result `killed`
@@ -43,7 +45,7 @@ class Step:
         return {**asdict(self), "seconds": round(self.seconds, 3)}
 
 
-OnStep = Callable[[Step], None]
+OnStep = Callable[[StepResult], None]
 """Takes each step when it has ended, in the thread of its node."""
 
 
@@ -65,7 +67,7 @@ def run_script(
     def report(name: str, result: str) -> None:
         nonlocal last_s
         names.setdefault(result, []).append(name)
-        on_step(Step(node.name, name, result, now_s() - last_s))
+        on_step(StepResult(node.name, name, result, now_s() - last_s))
         last_s = now_s()
 
     def read(line: str) -> None:
@@ -150,7 +152,7 @@ class ScriptRun:
         nodes = [self.environment.nodes[name] for name in stage.nodes]
         payloads: dict[str, Mapping[str, Payload]] = {}
         for role in dict.fromkeys(role for task in stage.tasks for role in task.roles):
-            make = roles.capability("provision", role.name, "payloads")
+            make = hooks.PAYLOADS.of(role.name)
             payloads[role.name] = (
                 make(self.environment, nodes, self.log, is_check=self.is_check) if make else {}
             )
@@ -164,7 +166,7 @@ class ScriptRun:
             self.has_changed = True
             self.log(f"{node.name}: {name} changed ({now_s() - start_s:.1f} s)")
         result = "due" if self.is_check else "changed"
-        self.on_step(Step(node.name, name, result, now_s() - start_s))
+        self.on_step(StepResult(node.name, name, result, now_s() - start_s))
 
     def _prepare(self, node: Node) -> None:
         own_roles = [role for role in self.roles if role.is_on(node.spec)]
@@ -174,13 +176,40 @@ class ScriptRun:
                 with uploaded(node, KERNEL, is_resumable=True) as kernel:
                     unit = ("--unit", node.processes.named(REDIS).unit)
                     self._run_script(node, "machine", kernel, unit, _new_settings)
-        if names := tuple(dict.fromkeys(name for role in own_roles for name in role.prepare)):
+        if names := _preparing_scripts(own_roles):
             with uploaded(node, KERNEL, scripts(*names), is_resumable=True) as kernel:
-                for name in names:
-                    role, script = name.split("/")[1], replace(kernel, name=name)
-                    self._run_script(node, role, script, node.provision_flags(), _new_packages)
+                changed = self._run_preparing(node, kernel, names)
                 if node.processes.of(REDIS) and self._has_own_kernel(node) and not adopted:
                     self._run_script(node, "machine", kernel, (), _new_settings)
+            if "packages" in changed:
+                self._prepare_later_roles(node)
+
+    def _prepare_later_roles(self, node: Node) -> None:
+        """Install all packages of a new node now: later, that would compete with its services.
+
+        These roles are optional. Their own runs try again after a failure, and report it.
+        """
+        later_roles = (
+            role
+            for role in optional_roles(self.environment)
+            if role not in self.roles
+            and role.is_on(node.spec)
+            and not role_obstacle(self.environment, role)
+        )
+        if names := _preparing_scripts(later_roles):
+            with (
+                suppress(CommandFailed),
+                uploaded(node, names[0], scripts(*names), is_resumable=True) as script,
+            ):
+                self._run_preparing(node, script, names)
+
+    def _run_preparing(self, node: Node, upload: Script, names: Sequence[str]) -> list[str]:
+        """Run these scripts of an upload, and return the steps that changed something."""
+        changed = []
+        for name in names:
+            role, script = name.split("/")[1], replace(upload, name=name)
+            changed += self._run_script(node, role, script, node.provision_flags(), _new_packages)
+        return changed
 
     def _has_own_kernel(self, node: Node) -> bool:
         """Say whether a node is no container that this tool has created."""
@@ -205,11 +234,11 @@ class ScriptRun:
                 *node.service_flags(),
             )
             names = ", ".join(role.name for role in task.roles)
-            has_changed = self._run_script(node, names, script, flags, task.describe)
-        if not has_changed:
+            changed = self._run_script(node, names, script, flags, task.describe)
+        if not changed:
             return
         for role in task.roles:
-            if settle := roles.capability("provision", role.name, "settle"):
+            if settle := hooks.SETTLE.of(role.name):
                 with interrupt.resumable():
                     settle(self.environment, node)
 
@@ -226,8 +255,8 @@ class ScriptRun:
         script: Script,
         flags: tuple[str, ...],
         describe: Callable[[list[str]], str],
-    ) -> bool:
-        """Run a script, and log its changes in one line; say whether there are any."""
+    ) -> list[str]:
+        """Run a script, log its changes in one line, and return them."""
         start_s = now_s()
         if self.is_check:
             changed = run_script(node, script, ("--check", *flags), self.on_step)
@@ -237,7 +266,11 @@ class ScriptRun:
         self.has_changed = self.has_changed or bool(changed)
         if not self.is_check and (text := describe(changed)):
             self.log(f"{node.name} {role}: {text} ({now_s() - start_s:.1f} s)")
-        return bool(changed)
+        return changed
+
+
+def _preparing_scripts(of_roles: Iterable[Role]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(name for role in of_roles for name in role.prepare))
 
 
 def _new_settings(changed: list[str]) -> str:

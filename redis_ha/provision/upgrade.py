@@ -2,7 +2,8 @@
 
 from dataclasses import dataclass
 
-from redis_ha.cluster import persist, query, restart
+from redis_ha.cluster.changing import persist, restart
+from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node, uploaded

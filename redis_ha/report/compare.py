@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from redis_ha import archive
 from redis_ha.drill import evidence, record
 from redis_ha.drill.analysis import analyze
-from redis_ha.drill.evidence import SEVERITY, Evidence, Verdict, middle, worst
+from redis_ha.drill.evidence import SEVERITY, CheckResult, Evidence, middle, worst
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Drill, FigureValue, Round
 from redis_ha.errors import RedisHaError
@@ -260,7 +260,7 @@ class DrillSeries:
     @property
     def is_valid(self) -> bool:
         """Say whether all drills that count are valid, and all verdicts are as recorded."""
-        return self.today.verdict is Verdict.VALID and not self.differing
+        return self.today.verdict is CheckResult.VALID and not self.differing
 
 
 def read_series(source: Path) -> DrillSeries:
@@ -288,7 +288,7 @@ def _check_round(recorded: Round, folder: Path) -> Round:
     except TooLarge:
         raise
     except RedisHaError as error:
-        return Round(verdict=Verdict.UNKNOWN, problems=(str(error),))
+        return Round(verdict=CheckResult.UNKNOWN, problems=(str(error),))
 
 
 def _read_evidence(recorded: Round, folder: Path) -> Evidence:

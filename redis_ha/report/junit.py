@@ -51,7 +51,7 @@ def _suite(drill: Drill, title: str) -> Element:
 
 
 def _round_text(result: Round) -> str:
-    lost = f"{result.writes.lost:,} of {result.writes.acknowledged:,} acknowledged writes lost"
+    lost = f"{result.writes.lost:,} of {result.writes.acknowledged:,} confirmed writes lost"
     return "; ".join(
         [
             lost + phrases.unknown_text(result.writes.unknown),

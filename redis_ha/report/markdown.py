@@ -9,7 +9,8 @@ from redis_ha.report import model, phrases
 from redis_ha.report.model import MatrixCell
 
 SPECIAL = re.compile(r"([\\`*_{}\[\]()#!|~@])")
-WRITES = phrases.WRITES[1:-1]
+WRITES = {"confirmed": "acknowledged", **{name: name for name in phrases.WRITES[2:-1]}}
+"""The fields of `Writes` by their headings."""
 ROUND = (
     *("round", "verdict", "master", *phrases.STEPS.values()),
     *("recovery", "predicted", "outlier", *WRITES, "problems"),
@@ -19,11 +20,13 @@ ROUND = (
 def render(drills: Sequence[Drill]) -> str:
     """Return the report."""
     summary = model.Summary(tuple(drills))
+    unconfirmed = phrases.unconfirmed_text(summary.judged)
     parts = [
         "# redis-ha drills",
         f"**{_sign(summary.verdict)}** · {_text(summary.sentence)}",
         f"{phrases.count_of(summary.rounds, 'round')}, {phrases.number_of(summary.acknowledged)} "
-        f"acknowledged writes, **{phrases.number_of(summary.lost)} lost**.",
+        f"confirmed writes, **{phrases.number_of(summary.lost)} lost**."
+        + (f" Without `WAIT`: {unconfirmed}." if unconfirmed else ""),
         " · ".join(f"{_text(name)} {_text(value)}" for name, value in summary.facts),
         _matrix(drills),
         *_client_comparison(drills),
@@ -110,7 +113,7 @@ def _round(number: int, result: Round) -> list[str]:
         phrases.round_text(result),
         phrases.seconds(result.predicted_s),
         _text(outlier or ""),
-        *(phrases.number_of(getattr(result.writes, name)) for name in WRITES),
+        *(phrases.number_of(getattr(result.writes, name)) for name in WRITES.values()),
         _text("; ".join(result.problems)),
     ]
 

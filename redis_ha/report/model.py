@@ -5,9 +5,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from redis_ha.drill.evidence import Verdict, middle, worst
-from redis_ha.drill.record import ClientFigures, Drill, FigureValue
+from redis_ha.drill.evidence import CheckResult, worst
+from redis_ha.drill.record import Drill, FigureValue
 from redis_ha.report import phrases
+from redis_ha.report.figures import Figures
 
 
 @dataclass(frozen=True)
@@ -99,47 +100,6 @@ def usual_settings(drills: Sequence[Drill]) -> dict[str, FigureValue]:
         for name, value in drill.all_settings.items():
             values[name][value] += 1
     return {name: counter.most_common(1)[0][0] for name, counter in values.items()}
-
-
-@dataclass(frozen=True)
-class Figures:
-    """The results of one kind of client over all rounds."""
-
-    kind: str
-    rounds: tuple[ClientFigures, ...]
-
-    def median(self, name: str) -> float | None:
-        """Return the median of a time; None if no round has it."""
-        return middle(self._times_s(name))
-
-    def longest(self, name: str) -> float | None:
-        """Return the maximum of a time; None if no round has it."""
-        return max(self._times_s(name), default=None)
-
-    def total(self, name: str) -> int:
-        """Return the sum of a number."""
-        return sum(getattr(result, name) for result in self.rounds)
-
-    @property
-    def errors(self) -> int:
-        """Return the number of writes that were refused, not answered or not confirmed."""
-        return self.total("failed") + self.total("indeterminate")
-
-    def refusals(self, code: str) -> int | None:
-        """Return the number of writes that got this error; None if a record did not count them."""
-        counts = [
-            result.refusals.get(code, 0) for result in self.rounds if result.refusals is not None
-        ]
-        return sum(counts) if len(counts) == len(self.rounds) else None
-
-    @property
-    def unrecovered(self) -> int:
-        """Return the number of rounds in which the client never wrote again."""
-        return sum(result.first_write_s is None for result in self.rounds)
-
-    def _times_s(self, name: str) -> list[float]:
-        times_s = (getattr(result, name) for result in self.rounds)
-        return [time_s for time_s in times_s if time_s is not None]
 
 
 def client_figures(drill: Drill) -> list[Figures]:
@@ -280,7 +240,9 @@ def typical_round(drill: Drill) -> int:
 
     def rank(number: int) -> tuple[bool, float]:
         result = drill.rounds[number - 1]
-        return result.verdict is Verdict.VALID, abs((result.rto_s or 0) - (drill.recovery_s or 0))
+        return result.verdict is CheckResult.VALID, abs(
+            (result.rto_s or 0) - (drill.recovery_s or 0)
+        )
 
     return min(range(1, len(drill.rounds) + 1), key=rank)
 
@@ -296,7 +258,7 @@ class Summary:
         return [drill for drill in self.drills if drill.is_judged]
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> CheckResult:
         """Return the worst verdict that counts; `unknown` without any."""
         return worst([drill.verdict for drill in self.judged])
 

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from redis_ha.drill.checks import SplitBrain, StaleReads, Writes
     from redis_ha.drill.expected import SwitchoverResult
     from redis_ha.drill.record import Drill, FigureValue, Round
-    from redis_ha.report.model import Figures
+    from redis_ha.report.figures import Figures
 
 PHASES = {
     "sdown_s": "s-down",
@@ -26,8 +26,9 @@ PHASES = {
 }
 STEPS = {key: name for key, name in PHASES.items() if key != "first_write_s"}
 """The phases before the first write."""
-WRITES = ("attempted", "acknowledged", "failed", "indeterminate", "lost", "recovered", "unknown")
-"""The results of writes."""
+WRITES = ("attempted", "confirmed", "failed", "indeterminate", "lost", "recovered", "unknown")
+"""The headings for the writes of clients with WAIT, in the order of `Writes`."""
+WITHOUT_WAIT = ("unconfirmed", "role", "naive")
 TYPO3_KINDS = ("typo3-page", "typo3-now", "typo3-visitor", "typo3-backend", "typo3-editor")
 CLIENTS = ("sentinel", "unconfirmed", "role", "naive", "php-session", "php-lock", *TYPO3_KINDS)
 """Kinds of client in the order of tables; third-party clients follow."""
@@ -128,11 +129,25 @@ def unknown_text(number: int) -> str:
 
 
 def lost_text(writes: Writes | Drill) -> str:
-    """Return how many acknowledged writes are lost."""
+    """Return how many writes of the clients with WAIT are lost."""
     return (
-        f"{writes.lost} of {writes.acknowledged} acknowledged writes lost"
+        f"{writes.lost} of {writes.acknowledged} confirmed writes lost"
         f"{unknown_text(writes.unknown)}"
     )
+
+
+def unconfirmed_text(drills: Sequence[Drill]) -> str:
+    """Return how many writes of the drill's own clients without WAIT are lost."""
+    clients = [
+        figures
+        for drill in drills
+        for result in drill.rounds
+        for kind, figures in result.clients.items()
+        if kind in WITHOUT_WAIT
+    ]
+    lost = sum(client.lost for client in clients)
+    written = sum(client.acknowledged for client in clients)
+    return f"{lost:,} of {written:,} unconfirmed writes lost" if clients else ""
 
 
 def recovery_text(drill: Drill) -> str:

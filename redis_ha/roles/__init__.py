@@ -1,16 +1,19 @@
 """The registry of roles. A role is what a node is for, such as Redis or the proxy.
 
-The built-in roles are modules of this package. REDIS_HA_ROLES names a folder with more roles, laid
-out like the project: `roles/NAME.py`, `files/NAME/`, `provision/NAME/`. Optional functions of a
-role are in a module of its name in the folder of a layer, such as `services/NAME.py`.
+A role has a module in each layer in which it offers something. There are three places for them:
+
+- the core's roles: `roles/NAME.py`, `provision/NAME.py`
+- the optional services: `optional/NAME/role.py`, `optional/NAME/provision.py`
+- the folder in REDIS_HA_ROLES, which is laid out like the core
 """
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from functools import cache
 from importlib import import_module, util
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Generic, TypeVar
 
 from redis_ha import templates
 from redis_ha.errors import RedisHaError
@@ -18,7 +21,12 @@ from redis_ha.roles.role import Role, Spec
 
 OLD_LAYERS = {"doctor": ("checkers/configuration",)}
 """Former names of layers, which folders of REDIS_HA_ROLES may still have."""
-BUILT_IN = ("redis", "sentinel", "guard", "commander", "proxy", "web", "typo3")
+CORE = ("redis", "sentinel", "guard")
+OPTIONAL = COMMANDER, PROXY, WEB, TYPO3 = ("commander", "proxy", "web", "typo3")
+BUILT_IN = (*CORE, *OPTIONAL)
+MODULE_NAMES = {"roles": "role", "services": "service"}
+"""The modules of an optional service that do not have the name of their layer."""
+Offer = TypeVar("Offer")
 
 
 def registry() -> dict[str, Role]:
@@ -75,16 +83,33 @@ def module(layer: str, role: str) -> ModuleType | None:
     return _module(layer, role, templates.extra_folder())
 
 
-def capability(layer: str, role: str, name: str) -> Any:
-    """Return a function or value from a role's module in a layer, None if it has none."""
-    return getattr(module(layer, role), name, None)
+@dataclass(frozen=True)
+class Hook(Generic[Offer]):
+    """A function or a value that a role may offer under this name, in its module of this layer."""
+
+    layer: str
+    name: str
+
+    def of(self, role: str) -> Offer | None:
+        """Return the offer of a role, None if it has none."""
+        return getattr(module(self.layer, role), self.name, None)
+
+    def required_of(self, role: str) -> Offer:
+        """Return the offer of a built-in role that has one."""
+        offer: Offer = getattr(module(self.layer, role), self.name)
+        return offer
+
+    def offer(self, value: Offer) -> Offer:
+        """Mark a function or a value as an offer, so that mypy checks its type."""
+        return value
 
 
 @cache
 def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
-    if role in BUILT_IN:
-        name = f"redis_ha.{layer}.{role}"
-        return import_module(name) if util.find_spec(name) else None
+    if role in OPTIONAL:
+        return _built_in(f"redis_ha.optional.{role}.{MODULE_NAMES.get(layer, layer)}")
+    if role in CORE:
+        return _built_in(f"redis_ha.{layer}.{role}") if layer in ("roles", "provision") else None
     if not folder:
         return None
     for folder_name in (layer, *OLD_LAYERS.get(layer, ())):
@@ -95,3 +120,7 @@ def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
             compat.install()
             return templates.load_extra_role(f"redis_ha.more.{layer}.{role}", path)
     return None
+
+
+def _built_in(name: str) -> ModuleType | None:
+    return import_module(name) if util.find_spec(name) else None

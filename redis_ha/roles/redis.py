@@ -161,8 +161,8 @@ class Redis:
     min_replicas_max_lag: Annotated[int, Field(ge=1, le=3600)] = 1
     """Such a replica must have sent a message within this time, in seconds."""
     appendfsync: Literal["everysec", "always"] | None = None
-    """When Redis syncs writes to disk. With `always` a power cut loses no confirmed write, and each
-    write waits for the disk. Without the key it is `everysec`; an adopted server keeps its own."""
+    """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
+    key it is `everysec`; an adopted server keeps its own."""
     restart_grace_s: Natural = 600
     """Has no effect: the guards compare the data, however long a node was down."""
     purposes: Annotated[tuple[Purpose, ...], *Unique] = ()
@@ -253,6 +253,10 @@ DAMAGED_DATA = (
     ),
 )
 """Damages of the append-only file and its base file."""
+TRANSACTIONS = File(
+    "redis/transactions.py", "/usr/local/lib/redis-ha/transactions.py", only_machines=True
+)
+"""The program with which mend-aof.sh removes an unfinished transaction."""
 
 
 def address_script(role: str) -> File:
@@ -326,6 +330,7 @@ ROLE = Role(
     files=(
         configuration("redis/redis.conf.j2"),
         configuration("adopted/redis.conf.j2", is_adopted),
+        TRANSACTIONS,
         File(
             "redis/mend-aof.sh",
             "/usr/local/lib/redis-ha/mend-aof.sh",

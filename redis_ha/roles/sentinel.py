@@ -82,6 +82,16 @@ REBOOT_NAMES = (REBOOT, "sentinel primary-reboot-down-after-period")
 REBOOT_MS = 2000
 """A Sentinel pings once a second, and may notice the restart just after a ping. With 1000 it would
 treat a master as down that has already loaded its data."""
+INFO_MS = 2000
+"""The interval of INFO from Sentinels to servers; Sentinel's default is 10 s."""
+PING_MS = 1000
+"""Sentinel's own interval of PING. It uses `down-after-milliseconds` if that is shorter."""
+QUICK_PING_MS = 400
+"""The same with the hand-over. A leader promotes no replica whose last INFO is older than five
+of these, and it sends INFO once a second. That leaves a second for the reply.
+
+The period of the questions to other Sentinels stays: a Sentinel forgets their answers after five
+of those, and the one that completes the quorum asks at once anyway."""
 
 
 @table
@@ -133,6 +143,11 @@ class Sentinel:
     def down_after_s(self) -> float:
         return self.down_after_ms / 1000
 
+    @property
+    def ping_ms(self) -> int:
+        """Return the interval of PING that redis-ha sets."""
+        return QUICK_PING_MS if self.handover else PING_MS
+
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the Sentinels of a node. All but the first have the port in their names."""
@@ -162,12 +177,19 @@ def _process(port: int, *, is_first: bool) -> Process:
 
 
 DROP_IN = "sentinel/10-redis-ha.conf"
+PERIODS_SCRIPT = "sentinel/info-period.sh"
 
 
 def _drop_in(unit: str, _topology: Any) -> str:
     """Return the drop-in of a unit; only a template has the port in the name of its file."""
     text = read_source(DROP_IN)
     return text if unit.endswith("@") else text.replace("sentinel-%i.conf", "sentinel.conf")
+
+
+def _periods_script(topology: Any) -> str:
+    """Return the script that sets the periods of a new Sentinel process."""
+    line = f"PING_MS={topology.sentinel.ping_ms}"
+    return read_source(PERIODS_SCRIPT).replace(f"PING_MS={PING_MS}", line)
 
 
 def contradictions(topology: Any) -> Iterator[Contradiction]:
@@ -199,10 +221,11 @@ ROLE = Role(
         redis.configuration("adopted/sentinel.conf.j2", is_adopted),
         redis.address_script(NAME),
         File(
-            "sentinel/info-period.sh",
+            PERIODS_SCRIPT,
             "/usr/local/lib/redis-ha/info-period.sh",
             mode=0o755,
             only_machines=True,
+            made=_periods_script,
             needed=is_own,
         ),
         *(

@@ -6,7 +6,7 @@ import pytest
 from invoke.context import Context
 from invoke.tasks import Task
 
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes import environment as nodes_environment
 from redis_ha.nodes.environment import Environment

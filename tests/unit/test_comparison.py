@@ -7,6 +7,11 @@ from tests.comparison import verdict
 from tests.comparison.rows import NOT_COMPARED, ROWS
 from tests.comparison.verdict import NEVER, Comparison, Result, Terms
 
+
+def losing(*unconfirmed_s: float) -> Result:
+    return Result(3, changes=len(unconfirmed_s), unconfirmed_s=unconfirmed_s)
+
+
 STRANDED = Result(3, is_stranded=True)
 CASES = {
     "slower within the margin": (Terms(), Result(4.5), Result(3), None),
@@ -14,6 +19,12 @@ CASES = {
     "slower where Sentinel loses writes": (Terms(), Result(20), Result(3, lost=1), None),
     "slower while a node is absent": (Terms(may_wait=True), Result(20), Result(3), None),
     "over the limit": (Terms(limit_s=6), Result(6.1), Result(3, lost=1), "the limit is 6 s"),
+    "faster as demanded": (Terms(gain_s=0.5), Result(3), Result(3.5), None),
+    "not faster": (Terms(gain_s=0.5), Result(3.1), Result(3.5), "with Sentinel alone for 3.5 s"),
+    "a failover is given up": (Terms(gain_s=0.5), Result(3, given_up=1), Result(4), "good replica"),
+    "a few more unconfirmed writes": (Terms(), losing(2.5), losing(1, 2), None),
+    "more unconfirmed writes": (Terms(), losing(0, 2.6, 3), losing(2), "writes of 2.6 s are lost"),
+    "unconfirmed writes where Sentinel keeps its master": (Terms(), losing(2), Result(3), None),
     "no recovery": (Terms(may_wait=True), Result(NEVER), Result(3, lost=1), "does not recover"),
     "a loss": (Terms(), Result(3, lost=2), Result(3, lost=9), "2 confirmed writes are lost"),
     "a loss by force": (Terms(may_lose=True), Result(3, lost=2), Result(3, lost=9), None),
@@ -29,17 +40,25 @@ def test_verdict(terms: Terms, guarded: Result, plain: Result, problem: str | No
     assert [problem in line for line in found] == ([True] if problem else [])
 
 
+def test_shared_runner_fails_at_a_multiple_of_the_limits() -> None:
+    rows = [
+        Comparison("fault", Terms(limit_s=4), Result(pause_s), Result(3)) for pause_s in (20, 23)
+    ]
+    assert [len([*verdict.delays(row, slack=5)]) for row in rows] == [0, 2]
+
+
 def test_median_hides_no_harm() -> None:
     rounds = [Result(1), Result(9, 2, frozenset({"closed"}), is_stranded=True), Result(2, 1)]
     assert verdict.combined(rounds) == Result(2, 3, frozenset({"closed"}), is_stranded=True)
+    assert verdict.combined([losing(1), Result(3), losing(2)]) == losing(1, 2)
     assert verdict.combined([Result(1), Result(NEVER), Result(2)]).pause_s == NEVER
 
 
 def test_table_has_a_line_for_each_set() -> None:
     plain = Result(NEVER, 40, frozenset({"closed", "READONLY"}), is_stranded=True)
-    assert verdict.table([Comparison("`kill`", Terms(), Result(0.12), plain)]).splitlines()[2:] == [
-        "| `kill` | guards | 0.1 | 0 | none | yes |",
-        "| | plain | no end | 40 | `READONLY`, closed | no |",
+    assert verdict.table([Comparison("`kill`", Terms(), losing(1.24), plain)]).splitlines()[2:] == [
+        "| `kill` | guards | 3.0 | 0 | 1.2 | 1 | none | yes |",
+        "| | plain | no end | 40 | 0.0 | 0 | `READONLY`, closed | no |",
     ]
 
 

@@ -10,7 +10,7 @@ from invoke.exceptions import Exit
 
 from redis_ha.cli import doctor, logs, memory, provision, status
 from redis_ha.cli import environment as cli_environment
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
 from tests.unit import builders, queries
 

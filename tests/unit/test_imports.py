@@ -1,9 +1,12 @@
 """Imports change no other library, and slow packages are imported only if a command needs them."""
 
+import re
 import subprocess
 import sys
 
 import pytest
+
+from redis_ha.templates import PROJECT
 
 
 def run_python(code: str) -> str:
@@ -24,7 +27,7 @@ def test_the_mocks_of_invoke_work_beside_the_tasks() -> None:
     assert run_python(code) == "ok"
 
 
-STATUS = "redis_ha.recover, redis_ha.doctor.differences, redis_ha.provision.observed"
+STATUS = "redis_ha.recover, redis_ha.verdict.differences, redis_ha.provision.runtime_drift"
 """What `status` imports for the nodes of every provider."""
 
 
@@ -42,3 +45,13 @@ STATUS = "redis_ha.recover, redis_ha.doctor.differences, redis_ha.provision.obse
 def test_status_imports_no_library_of_other_providers(modules: str, libraries: set[str]) -> None:
     code = f"import {STATUS}, {modules}; print({libraries} & {{*sys.modules}})"
     assert run_python(code) == "set()"
+
+
+IMPORT_OF_A_TEST = re.compile(r"^ *(?:from|import) tests\b[\w. ]*\btest_\w+", re.MULTILINE)
+
+
+def test_no_test_imports_another() -> None:
+    """Put what two test files share into a module of its own, or into `conftest.py`."""
+    assert IMPORT_OF_A_TEST.search("from tests.unit.test_wait import clock")
+    files = (PROJECT / "tests").rglob("*.py")
+    assert [path for path in files if IMPORT_OF_A_TEST.search(path.read_text())] == []

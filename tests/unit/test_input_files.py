@@ -125,7 +125,7 @@ def test_inventory_has_limits(tmp_path):
 def test_list_of_errors_ends_after_ten(tmp_path):
     keys = "".join(f"{'k' * 500}{number} = 1\n" for number in range(25))
     message = load(tmp_path, f'extends = "default"\n[backup]\n{keys}')
-    assert (message.count("unknown key"), message.endswith("; and 15 more")) == (10, True)
+    assert (message.count("unknown key"), message.endswith(": and 15 more")) == (10, True)
     assert "k" * 100 not in message
 
 

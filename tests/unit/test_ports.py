@@ -11,8 +11,8 @@ from redis_ha import inventory, ports, roles
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.commander.role import Commander
 from redis_ha.ports import Result, Route
-from redis_ha.roles.commander import Commander
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role
 from redis_ha.templates import PROJECT
@@ -77,7 +77,7 @@ def test_additional_role_declares_its_connections(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("REDIS_HA_ROLES", str(PROJECT / "tests" / "roles"))
-    path = PROJECT / "tests" / "suites" / "made-up-role.toml"
+    path = PROJECT / "tests" / "suites" / "inventories" / "made-up-role.toml"
     assert "visitors > web1:8099 greetings" in lines(environment(tmp_path, name=str(path)))
 
 

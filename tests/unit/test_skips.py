@@ -70,6 +70,17 @@ def test_skip_without_a_marker_fails_in_ci(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines(["skipped without a marker *::test_silent"])
 
 
+@pytest.mark.parametrize(("ci", "errors"), [("true", 1), ("", 0)])
+def test_a_scheduled_workflow_fails_if_it_lacks_what_a_test_needs(
+    ci: str, errors: int, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CI", ci)
+    pytester.makeconftest(CONFTEST.replace('"local"', '"local", is_night=True'))
+    result = run(pytester, TESTS)
+    result.assert_outcomes(passed=1, skipped=2 - errors, errors=errors)
+    result.stdout.fnmatch_lines(["*this machine has no printer"])
+
+
 def test_skipped_module_fails_in_ci(pytester: pytest.Pytester) -> None:
     result = run(pytester, "import pytest\npytest.skip('no', allow_module_level=True)")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
@@ -90,7 +101,7 @@ import pytest
 @pytest.mark.night
 def test_speed(): assert False
 
-def test_data_and_speed(time_limit): time_limit(2.0, 1.0)
+def test_data_and_speed(time_limit): time_limit(6.0, 1.0)
 """
 
 

@@ -8,7 +8,11 @@ const Redis = require("ioredis");
 // and disconnects the client if a majority names another master. The option failoverDetector does not
 // help: a message of Sentinel during a reconnect closes the connection for good (ioredis 5.6.0).
 const INTERVAL_MS = 1000;
-Object.assign(Redis.defaultOptions, { connectTimeout: 2000, disconnectTimeout: 500 });
+Object.assign(Redis.defaultOptions, {
+  connectTimeout: 1000,
+  disconnectTimeout: 100,
+  sentinelCommandTimeout: 500, // then it asks the next Sentinel: this one may hang, or be lost
+});
 
 function connectSentinel(options, { host, port }) {
   const { sentinelUsername: username, sentinelPassword: password, sentinelTLS: tls } = options;

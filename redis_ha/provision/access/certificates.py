@@ -9,10 +9,10 @@ from functools import partial
 
 import redis
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.certificates import served_certificates
-from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.config_file import has_tls
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.certificates import served_certificates
+from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.config_file import has_tls
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
@@ -27,7 +27,7 @@ from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import proxy
+from redis_ha.roles import PROXY
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.redis import ACCOUNT, CONFIG
 from redis_ha.roles.redis import NAME as REDIS
@@ -149,8 +149,7 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
 def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
     """Return the installation on a node, with the running processes that use TLS already."""
     configs = {
-        process.name: node.path(process.config)
-        for process in node.processes.of(SENTINEL, proxy.NAME)
+        process.name: node.path(process.config) for process in node.processes.of(SENTINEL, PROXY)
     }
     texts = node.read(node.path(NODE_CA), node.path(NODE_CERTIFICATE), *configs.values())
     names = [name for name, path in configs.items() if NODE_CA in (texts[path] or "")]
@@ -182,7 +181,10 @@ def reload(environment: Environment, node: Node) -> None:
     if not node.processes.of(REDIS):
         return
     path = node.path(CONFIG.format(process=REDIS))
-    if not has_tls(node.read(path)[path] or "") or not node.units.is_active(REDIS):
+    text = node.read(path)[path] or ""
+    # A Redis that gets another port restarts, and reads the files then.
+    has_port = str(environment.redis_port(node)) in identity.PORT_LINE.findall(text)
+    if not (has_tls(text) and has_port and node.units.is_active(REDIS)):
         return
     pair, trusted = node.path(NODE_CERTIFICATE), node.path(NODE_CA)
     with redis_client(environment, node) as client:

@@ -6,7 +6,7 @@ the new ones through a new SSH connection. Nodes are changed one at a time.
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
@@ -15,11 +15,11 @@ from redis_ha import ports
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, Script, uploaded, write_file
+from redis_ha.nodes import Node, Script, identity, read_from_all, uploaded, write_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import NO_FIREWALL, ExistingMachines, Log
-from redis_ha.provision.access import team
-from redis_ha.provision.scripts import OnStep, Step
+from redis_ha.provision import records
+from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.connection import Outside
 from redis_ha.roles.role import Role
 from redis_ha.templates import read_source, render, scripts
@@ -31,6 +31,10 @@ RULES = ("/etc/redis-ha/firewall.nft", "/etc/redis-ha/firewall.xml")
 """The installed rules: those for nftables, or those for firewalld."""
 INSTALLED = re.compile(r'(?:flags interval\s+elements = \{ |<source address=")([^"}]*[^"} ])')
 """The allowed networks in both kinds of rules."""
+CLOSED = re.compile(r'(?:inet_service\s+elements = \{ |<port port=")([\d, ]+)')
+"""The closed ports in both kinds of rules."""
+LISTENING = re.compile(r"^ *\d+: \w+:(\w+) \S+ 0A ", re.MULTILINE)
+"""The port of a listening socket in /proc/net/tcp, in hexadecimal digits."""
 OPERATORS = "/etc/redis-ha/firewall-operators"
 """The operators who have applied the inventory, in lines of the form `ADDRESS NAME`."""
 FILES = ("firewall.sh", "redis-firewall.service")
@@ -86,12 +90,15 @@ def concerns(selected: Iterable[Role], environment: Environment) -> bool:
 
 def apply(
     environment: Environment, on_step: OnStep, log: Log, *, is_check: bool, is_planned: bool = False
-) -> None:
+) -> bool:
     """Apply `access.allow_from` to all nodes, one at a time; without this key remove the firewall.
 
     Args:
         is_planned: the address of this machine alone is no reason for a change, because a saved
             plan has to be the same on every machine.
+
+    Returns:
+        Whether it also closes ports that have left the inventory, because servers still have them.
 
     Raises:
         NotApplicable: local nodes have no firewall.
@@ -100,7 +107,12 @@ def apply(
     machines = [node for node in environment.nodes.values() if node.is_machine]
     if environment.topology.table(Access).allow_from and len(machines) < len(environment.nodes):
         raise NotApplicable(NO_FIREWALL)
-    found = for_each(machines, lambda node: _examine(environment, node, is_planned=is_planned))
+    known = _read_operators(environment, machines)
+    found = for_each(
+        machines, lambda node: _examine(environment, node, known[node.name], is_planned=is_planned)
+    )
+    if not is_check and any(wanted.result == "due" for wanted in found.values()):
+        records.begin_firewall(environment)
     for node in machines:
         wanted, start_s = found[node.name], now_s()
         result = wanted.result
@@ -112,7 +124,8 @@ def apply(
                 _change(node, wanted.rules)
                 result = "changed"
         if result:
-            on_step(Step(node.name, STEP, result, now_s() - start_s))
+            on_step(StepResult(node.name, STEP, result, now_s() - start_s))
+    return any(wanted.has_old_ports for wanted in found.values())
 
 
 @dataclass(frozen=True)
@@ -127,44 +140,78 @@ class _Wanted:
     rules: Rules | None
     result: str
     new_operators: str = ""
+    has_old_ports: bool = False
 
 
-def _examine(environment: Environment, node: Node, *, is_planned: bool) -> _Wanted:
-    if not rules_for(environment, node):
-        is_installed = any(text is not None for text in node.read(*RULES).values())
-        return _Wanted(None, "due" if is_installed else "")
+def _examine(
+    environment: Environment, node: Node, recorded: Mapping[str, str], *, is_planned: bool
+) -> _Wanted:
+    old_ports = _old_ports(environment, node)
+    if not (present := rules_for(environment, node, recorded.values(), old_ports)):
+        return _Wanted(None, "due" if _installed(node) is not None else "")
+    is_shared = isinstance(environment.provider, ExistingMachines)
+    if is_planned and is_shared and _result(node, present) == "ok":
+        return _Wanted(present, "ok", has_old_ports=bool(old_ports))
+    operators = {**recorded, records.operator(environment): _own_address(node)}
+    rules = rules_for(environment, node, operators.values(), old_ports)
+    lines = "".join(f"{address} {name}\n" for name, address in operators.items())
+    is_new = is_shared and lines != node.read(OPERATORS)[OPERATORS]
+    return _Wanted(rules, _result(node, rules), lines if is_new else "", bool(old_ports))
+
+
+def _installed(node: Node) -> str | None:
+    """Return the text of the rules of a node, None if it has none."""
+    texts = [text for text in node.read(*RULES).values() if text is not None]
+    return " ".join(texts) if texts else None
+
+
+def _old_ports(environment: Environment, node: Node) -> set[int]:
+    """Return the ports that have left the inventory, and that a server has or may open again."""
+    if not environment.topology.table(Access).allow_from:
+        return set()
+    wanted = ports.closed_ports(environment, node)
+    numbers = " ".join(CLOSED.findall(_installed(node) or "")).replace(",", " ")
+    old = {*map(int, numbers.split())}.difference(wanted)
+    if old:
+        sockets = node.run("cat", "/proc/net/tcp", "/proc/net/tcp6", check=False).stdout
+        old &= {int(port, 16) for port in LISTENING.findall(sockets)}
+    return old.union(identity.read(node).ports.values()).difference(wanted)
+
+
+def _read_operators(environment: Environment, nodes: Sequence[Node]) -> dict[str, dict[str, str]]:
+    """Return the operators of each node. A new node gets those of the others."""
     # Only existing machines have more than one operator.
     is_shared = isinstance(environment.provider, ExistingMachines)
-    recorded = _read_operators(node) if is_shared else {}
-    present = rules_for(environment, node, recorded.values())
-    if is_planned and is_shared and _result(node, present) == "ok":
-        return _Wanted(present, "ok")
-    operators = {**recorded, team.operator(environment): _own_address(node)}
-    rules = rules_for(environment, node, operators.values())
-    lines = "".join(f"{address} {name}\n" for name, address in operators.items())
-    return _Wanted(
-        rules, _result(node, rules), lines if is_shared and operators != recorded else ""
-    )
+    has_firewall = bool(environment.topology.table(Access).allow_from)
+    texts = read_from_all(nodes, OPERATORS) if is_shared and has_firewall else {}
+    of_all = "\n".join(texts.values())
+    return {node.name: _parse_operators(texts.get(node.name) or of_all) for node in nodes}
 
 
-def _read_operators(node: Node) -> dict[str, str]:
+def _parse_operators(text: str) -> dict[str, str]:
     """Return the address of each operator by name; a damaged line is left out."""
     operators = {}
-    for line in (node.read(OPERATORS)[OPERATORS] or "").splitlines():
+    for line in text.splitlines():
         address, _, name = line.partition(" ")
         with suppress(ValueError):
             operators[name] = str(ip_address(address))
     return operators
 
 
-def rules_for(environment: Environment, node: Node, operators: Iterable[str] = ()) -> Rules | None:
+def rules_for(
+    environment: Environment,
+    node: Node,
+    operators: Iterable[str] = (),
+    old_ports: Iterable[int] = (),
+) -> Rules | None:
     """Return the rules for a node, None for no firewall. No machine is contacted.
 
     Args:
         operators: the addresses of their machines.
+        old_ports: more ports to close.
     """
     allowed = environment.topology.table(Access).allow_from
-    closed = ports.closed_ports(environment, node) if allowed else []
+    closed = sorted({*ports.closed_ports(environment, node), *old_ports}) if allowed else []
     if not closed:
         return None
     nodes = (other.address for other in environment.whole.nodes.values())
@@ -176,11 +223,13 @@ def _describe(node: Node, rules: Rules | None) -> str:
     """Return what new rules allow, and which networks of the installed ones they shut out."""
     if rules is None:
         return "the firewall is removed"
-    installed = " ".join(filter(None, node.read(*RULES).values()))
+    installed = _installed(node) or ""
     names = (name for entry in INSTALLED.findall(installed) for name in entry.split(", "))
     with suppress(ValueError):  # the file is damaged
         networks = {*map(ip_network, names)}
-        if lost := [one for one in _without_parts(networks) if not _is_part(one, rules.allowed)]:
+        if lost := [
+            network for network in _without_parts(networks) if not _is_part(network, rules.allowed)
+        ]:
             return f"{rules}; no longer allowed: {', '.join(map(_short, lost))}"
     return str(rules)
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from cryptography import x509
 
-from redis_ha.cluster.certificates import served_certificates
+from redis_ha.cluster.reading.certificates import served_certificates
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, RedisHaError
 from redis_ha.nodes import Node, uploaded

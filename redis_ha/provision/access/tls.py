@@ -17,10 +17,11 @@ from functools import partial
 import redis
 
 from redis_ha import proc, roles
-from redis_ha.cluster import persist, query, wait
-from redis_ha.cluster.client import client_address, is_client, redis_client, send
-from redis_ha.cluster.config_file import TLS_DEFAULTS
-from redis_ha.cluster.health import silent_servers
+from redis_ha.cluster.changing import persist, wait
+from redis_ha.cluster.judging.health import silent_servers
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import client_address, is_client, redis_client, send
+from redis_ha.cluster.reading.config_file import TLS_DEFAULTS
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, NotStarted, RedisHaError
@@ -29,13 +30,13 @@ from redis_ha.nodes import LOOPBACK, Node, identity
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase, save_phase
+from redis_ha.provision import current_master
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed
 from redis_ha.provision.access import certificates
 from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import guard, proxy, typo3, web
+from redis_ha.roles import PROXY, TYPO3, WEB, guard
 from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
@@ -44,7 +45,7 @@ from redis_ha.wait import now_s, pause_until
 STEP = "TLS"
 APART_S = 1.0
 """The least time between the restarts of two Sentinels: clients find one of them."""
-BOTH_KINDS = (guard.NAME, proxy.NAME, web.NAME, typo3.NAME)
+BOTH_KINDS = (guard.NAME, PROXY, WEB, TYPO3)
 """The roles whose programs can use both kinds of connections."""
 TRIAL = ("--port", "0", "--tls-port", "1", "--save", "")
 """The options of a server that ends at once, because it has no certificate or no TLS."""
@@ -107,10 +108,10 @@ def save_changed(environment: Environment, snapshot: Snapshot) -> None:
 
 def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     """Start the servers that an interrupted change needs; return the state afterwards."""
-    environment, stopped = run.environment, observed.stopped_servers(snapshot)
+    environment, stopped = run.environment, current_master.stopped_servers(snapshot)
     if not (environment.tls.is_changing and run.has_servers and stopped and _answering(snapshot)):
         return snapshot
-    master = observed.current_master(environment, snapshot)
+    master = current_master.find_master(environment, snapshot)
     try:
         for node in environment.server_nodes:
             for process in node.servers:
@@ -126,7 +127,7 @@ def _start(run: ScriptRun, node: Node, process: Process, master: str) -> None:
     role = roles.registry()[process.role]
     kinds = (run.environment.with_tls(phase) for phase in (TlsPhase.PLAIN, TlsPhase.TLS))
     files = (
-        one for kind in kinds for one in provision_files.read_files(kind, node, master, [role])
+        file for kind in kinds for file in provision_files.read_files(kind, node, master, [role])
     )
     if any(file.is_config_of(process.port or 0) and file.is_whole for file in files):
         run.step(node, process.name, partial(node.units.start, process.name))
@@ -225,7 +226,7 @@ def _require_all(environment: Environment, snapshot: Snapshot) -> None:
 def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
     environment = run.environment
     snapshot = query.read_snapshot(environment)
-    master = observed.current_master(environment, snapshot)
+    master = current_master.find_master(environment, snapshot)
     for node in sorted(environment.redis_nodes, key=lambda node: node.name == master):
         run.step(node, STEP, partial(_change_redis, environment, node, phase))
     for node in environment.sentinel_nodes:

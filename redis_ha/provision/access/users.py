@@ -17,15 +17,15 @@ from shlex import split
 
 import redis
 
-from redis_ha.cluster import acl, config_file, query
-from redis_ha.cluster.client import (
+from redis_ha.cluster.reading import acl, config_file, query
+from redis_ha.cluster.reading.client import (
     Server,
     redis_client,
     send,
     sentinel_connection,
     server_connection,
 )
-from redis_ha.cluster.sentinel import sentinel_client
+from redis_ha.cluster.reading.sentinel import sentinel_client
 from redis_ha.cluster.state import UNREACHABLE, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
@@ -35,7 +35,7 @@ from redis_ha.nodes.accounts import Account, Phase, save_phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed
+from redis_ha.provision import unmanaged
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.provision.scripts import ScriptRun
@@ -110,7 +110,9 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
 def _is_new(environment: Environment) -> bool:
     """Say whether no Redis and no Sentinel has been configured yet."""
     configs = for_each(environment.server_nodes, provision_files.read_configs).values()
-    return not any(config_file.MANAGED in (text or "") for one in configs for text in one.values())
+    return not any(
+        config_file.MANAGED in (text or "") for config in configs for text in config.values()
+    )
 
 
 def _enter(run: ScriptRun, phase: Phase) -> None:
@@ -158,7 +160,7 @@ def change(
     if phase is not Phase.USERS and not run.is_check:
         identity.publish(environment)
         _change_logins(run, snapshot, planned)
-        names = [one.name for one in snapshot.nodes if one.is_down or phase is Phase.REMOVING]
+        names = [node.name for node in snapshot.nodes if node.is_down or phase is Phase.REMOVING]
         _change_guards(run, map(environment.node, names), master)
     return _read_again(run, snapshot, files, master)
 
@@ -304,15 +306,22 @@ def _set_users(run: ScriptRun, server: RunningServer, commands: Commands) -> Non
         server.node.journaled("provision", STEP),
         server_connection(run.environment, server) as client,
     ):
-        for command in (*commands, SAVE[server.role]):
+        for command in (*_with_lockout(server, commands), SAVE[server.role]):
             try:
                 send(client, *command)
             except redis.ResponseError as error:
                 reason = run.environment.secrets.masked(str(error))
                 name = " ".join(command[:3])
                 raise RedisHaError(f"refuses {name}: {reason}", server=server.name) from None
-        if server.role == REDIS and any(command[2:5] == DEFAULT_OFF for command in commands):
-            send(client, "CLIENT", "KILL", "USER", users.DEFAULT)  # `off` refuses only new logins
+
+
+def _with_lockout(server: RunningServer, commands: Commands) -> Iterator[tuple[str, ...]]:
+    """Yield the commands. `default` loses its connections before it is off with all rights."""
+    for command in commands:
+        if server.role == REDIS and command[2:5] == DEFAULT_OFF:
+            yield "ACL", "SETUSER", users.DEFAULT, "off"
+            yield "CLIENT", "KILL", "USER", users.DEFAULT  # `off` refuses only new logins
+        yield command
 
 
 def _read_again(
@@ -327,7 +336,7 @@ def _read_again(
     def read(node: Node) -> list[provision_files.NodeFile]:
         new = provision_files.read_files(run.environment, node, master, run.roles)
         if not run.is_check:
-            return observed.keep_unmanaged(files[node.name], new, has_deleted=True)
+            return unmanaged.keep_unmanaged(files[node.name], new, has_deleted=True)
         return [
             old if old.target.file.is_rewritten and node.name in running else file
             for old, file in zip(files[node.name], new, strict=True)

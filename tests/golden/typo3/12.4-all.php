@@ -16,16 +16,10 @@
  * Each cache has its own database, because a cache flush empties the whole database.
  */
 
-(static function (): void {
+$cachesInRedis = (static function (): array {
     if (getenv('TYPO3_WITHOUT_REDIS')) {
-        return; // for the steps that remove Redis
+        return []; // for the steps that remove Redis
     }
-    // TYPO3 reports success for a flush that has not reached Redis.
-    $isFlush = PHP_SAPI === 'cli' && preg_grep('/^cache:flush/', $_SERVER['argv'] ?? []);
-    $failFlush = static function (string $cause): never {
-        fwrite(STDERR, "The caches in Redis are not flushed: $cause\n");
-        exit(1);
-    };
     $file = '/etc/redis-ha/typo3/redis-password';
     $password = is_readable($file) ? trim((string)file_get_contents($file)) : false;
     $server = [
@@ -50,23 +44,12 @@
     ];
     if ($password === false) {
         error_log("TYPO3 works without Redis: its password cannot be read in $file");
-        if ($isFlush) {
-            register_shutdown_function($failFlush, "this account cannot read $file");
-        }
         foreach (array_keys($caches) as $name) {
             // Not the database: its cache tables are missing if the site was set up with Redis.
             $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
             $configurations[$name]['options'] = [];
         }
-        return;
-    }
-    try {
-        $isReachable = !$isFlush || @(new \Redis())->connect($server['hostname'], $server['port'], 1);
-    } catch (\RedisException) {
-        $isReachable = false;
-    }
-    if (!$isReachable) {
-        register_shutdown_function($failFlush, "{$server['hostname']} takes no connection");
+        return array_keys($caches);
     }
     foreach ($caches as $name => $own) {
         $configurations[$name]['backend'] = \B13\GracefulCache\Backend\RedisCacheBackend::class;
@@ -90,4 +73,99 @@
         'ttl' => 30,
         'connectionTimeout' => 1,
     ];
+
+    return array_keys($caches);
 })();
+
+// TYPO3 reports success for a flush that has not reached Redis. This frontend notices such a flush.
+if (class_exists(\TYPO3\CMS\Core\Cache\Frontend\VariableFrontend::class) && !class_exists(RedisAwareFrontend::class, false)) {
+    final class RedisAwareFrontend extends \TYPO3\CMS\Core\Cache\Frontend\VariableFrontend
+    {
+        private static bool $isReported = false;
+
+        public static function useFor(string $name): void
+        {
+            $cache = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'][$name];
+            if (ltrim($cache['frontend'] ?? parent::class, '\\') === parent::class) {
+                $cache['frontend'] = self::class;
+            }
+        }
+
+        public function __construct($identifier, $backend)
+        {
+            parent::__construct($identifier, $backend);
+            if (PHP_SAPI !== 'cli' && is_file($this->reminder()) && $this->obstacle() === null) {
+                parent::flush();
+                @unlink($this->reminder());
+            }
+        }
+
+        public function remove($entryIdentifier): bool
+        {
+            $this->invalidateOthers();
+            return parent::remove($entryIdentifier);
+        }
+
+        public function flush(): void
+        {
+            $this->invalidateOthers();
+            parent::flush();
+        }
+
+        public function flushByTag($tag): void
+        {
+            $this->invalidateOthers();
+            parent::flushByTag($tag);
+        }
+
+        public function flushByTags(array $tags): void
+        {
+            $this->invalidateOthers();
+            parent::flushByTags($tags);
+        }
+
+        /** Invalidate the entries that only other processes use: those in files, or those in Redis. */
+        private function invalidateOthers(): void
+        {
+            $obstacle = $this->obstacle();
+            if ($obstacle === null) {
+                $folder = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/cache/data/$this->identifier";
+                array_map(static fn(string $file): bool => @unlink($file), glob("$folder/*") ?: []);
+            } else {
+                @touch($this->reminder());
+                self::report("The caches in Redis are not flushed: $obstacle. Repair that, then run cache:flush");
+            }
+        }
+
+        /** Return why this cache does not reach Redis, null if it does. */
+        private function obstacle(): ?string
+        {
+            if ($this->backend instanceof \TYPO3\CMS\Core\Cache\Backend\FileBackend) {
+                return 'this account works with files, see ' . __FILE__;
+            }
+            // TYPO3's own backend has no method for this.
+            return (fn() => $this->connected ?? true)->call($this->backend) ? null : 'Redis takes no connection';
+        }
+
+        /** Return the file that makes the next web request with Redis flush this cache. */
+        private function reminder(): string
+        {
+            return \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-missed-flush-$this->identifier";
+        }
+
+        private static function report(string $message): void
+        {
+            if (PHP_SAPI !== 'cli') {
+                error_log($message);
+            } elseif (!self::$isReported) {
+                self::$isReported = true;
+                fwrite(STDERR, "$message\n");
+                // The command finishes its work, and all other shutdown functions run first.
+                register_shutdown_function(register_shutdown_function(...), static fn() => exit(1));
+            }
+        }
+    }
+}
+if (class_exists(RedisAwareFrontend::class, false)) {
+    array_map(RedisAwareFrontend::useFor(...), $cachesInRedis);
+}

@@ -15,9 +15,9 @@
  *     /etc/redis-ha/typo3/redis-password     of Redis
  */
 
-(static function (): void {
+$cachesInRedis = (static function (): array {
     if (getenv('TYPO3_WITHOUT_REDIS')) {
-        return; // a command line while Redis is taken out: it sees the site as it will be
+        return []; // a command line while Redis is taken out: it sees the site as it will be
     }
     $databases = [
         'sessions' => 4,
@@ -25,12 +25,7 @@
         'pages' => 7,
         'news' => 14,
     ];
-    // TYPO3 reports success for a flush that has not reached Redis.
-    $isFlush = PHP_SAPI === 'cli' && preg_grep('/^cache:flush/', $_SERVER['argv'] ?? []);
-    $failFlush = static function (string $cause): never {
-        fwrite(STDERR, "The caches in Redis are not flushed: $cause\n");
-        exit(1);
-    };
+    $caches = array_diff(array_keys($databases), ['sessions', 'locks']);
     $autoloader = dirname(__DIR__) . '/ext/redis_sentinel/autoload.php'; // for classic mode
     if (!class_exists(\RedisHa\Typo3Sentinel\Setup::class) && is_file($autoloader)) {
         require $autoloader;
@@ -42,17 +37,14 @@
     if (in_array(null, $passwords, true) || !class_exists(\RedisHa\Typo3Sentinel\Setup::class)) {
         $cause = 'the extension redis_sentinel is missing, or this account cannot read a password: see ' . __FILE__;
         error_log("TYPO3 works without Redis: $cause");
-        if ($isFlush) {
-            register_shutdown_function($failFlush, $cause);
-        }
-        foreach (array_diff(array_keys($databases), ['sessions', 'locks']) as $name) {
+        foreach ($caches as $name) {
             // The tables of these caches may be missing. Files need none.
             $cache = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'][$name];
             $cache['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
             $cache['options'] = [];
             unset($cache);
         }
-        return;
+        return $caches;
     }
     \RedisHa\Typo3Sentinel\Setup::apply(
         [
@@ -65,4 +57,101 @@
         oneWebServer: true, // false if several web servers share the site
         prefix: 'shop_',
     );
+
+    return $caches;
 })();
+
+// TYPO3 reports success for a flush that has not reached Redis. This frontend notices such a flush.
+if (class_exists(\TYPO3\CMS\Core\Cache\Frontend\VariableFrontend::class) && !class_exists(RedisAwareFrontend::class, false)) {
+    final class RedisAwareFrontend extends \TYPO3\CMS\Core\Cache\Frontend\VariableFrontend
+    {
+        private static bool $isReported = false;
+
+        public static function useFor(string $name): void
+        {
+            $cache = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'][$name];
+            if (ltrim($cache['frontend'] ?? parent::class, '\\') === parent::class) {
+                $cache['frontend'] = self::class;
+            }
+        }
+
+        public function __construct($identifier, $backend)
+        {
+            parent::__construct($identifier, $backend);
+            if (PHP_SAPI !== 'cli' && is_file($this->reminder()) && $this->obstacle() === null) {
+                parent::flush();
+                @unlink($this->reminder());
+            }
+        }
+
+        public function remove($entryIdentifier): bool
+        {
+            $this->invalidateOthers();
+            return parent::remove($entryIdentifier);
+        }
+
+        public function flush(): void
+        {
+            $this->invalidateOthers();
+            parent::flush();
+        }
+
+        public function flushByTag($tag): void
+        {
+            $this->invalidateOthers();
+            parent::flushByTag($tag);
+        }
+
+        public function flushByTags(array $tags): void
+        {
+            $this->invalidateOthers();
+            parent::flushByTags($tags);
+        }
+
+        /** Invalidate the entries that only other processes use: those in files, or those in Redis. */
+        private function invalidateOthers(): void
+        {
+            $obstacle = $this->obstacle();
+            if ($obstacle === null) {
+                $folder = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/cache/data/$this->identifier";
+                array_map(static fn(string $file): bool => @unlink($file), glob("$folder/*") ?: []);
+            } elseif (class_exists(\RedisHa\Typo3Sentinel\Generations::class)) {
+                \RedisHa\Typo3Sentinel\Generations::instance()->end($this->identifier);
+            } else {
+                @touch($this->reminder());
+                self::report("The caches in Redis are not flushed: $obstacle. Repair that, then run cache:flush");
+            }
+        }
+
+        /** Return why this cache does not reach Redis, null if it does. */
+        private function obstacle(): ?string
+        {
+            if ($this->backend instanceof \TYPO3\CMS\Core\Cache\Backend\FileBackend) {
+                return 'this account works with files, see ' . __FILE__;
+            }
+            // TYPO3's own backend has no method for this.
+            return (fn() => $this->connected ?? true)->call($this->backend) ? null : 'Redis takes no connection';
+        }
+
+        /** Return the file that makes the next web request with Redis flush this cache. */
+        private function reminder(): string
+        {
+            return \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-missed-flush-$this->identifier";
+        }
+
+        private static function report(string $message): void
+        {
+            if (PHP_SAPI !== 'cli') {
+                error_log($message);
+            } elseif (!self::$isReported) {
+                self::$isReported = true;
+                fwrite(STDERR, "$message\n");
+                // The command finishes its work, and all other shutdown functions run first.
+                register_shutdown_function(register_shutdown_function(...), static fn() => exit(1));
+            }
+        }
+    }
+}
+if (class_exists(RedisAwareFrontend::class, false)) {
+    array_map(RedisAwareFrontend::useFor(...), $cachesInRedis);
+}

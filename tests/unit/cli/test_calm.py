@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from redis_ha.cli import drill_tables, provision, status
-from redis_ha.cluster.processes import ProcessState
+from redis_ha.cluster.judging.processes import ProcessState
 from redis_ha.drill.record import parse_drill
 from redis_ha.operations.drift import Drift, FileDrift
 from tests.drills import drill, one_round
@@ -22,10 +22,11 @@ def test_a_failover_has_tables_only_on_request(
 
 
 def test_problems_and_losses_of_other_clients_are_never_hidden() -> None:
-    clients = {"sentinel": {}, "naive": {"lost": 7}}
+    clients = {"sentinel": {}, "naive": {"lost": 7, "acknowledged": 90}, "ioredis": {"lost": 2}}
     result = one_round(Random(1), problems=["two masters"], clients=clients)
-    _, problem, losses = drill_tables.drill_notes(parse_drill(drill([result])))
-    assert (problem, losses.rpartition(": ")[2]) == ("two masters", "naive 7")
+    _, problem, unconfirmed, losses = drill_tables.drill_notes(parse_drill(drill([result])))
+    assert (problem, losses.rpartition(": ")[2]) == ("two masters", "ioredis 2")
+    assert unconfirmed.startswith("without WAIT: 7 of 90 unconfirmed writes lost")
 
 
 def test_diff_shows_only_files_that_differ() -> None:

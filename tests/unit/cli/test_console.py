@@ -1,4 +1,4 @@
-"""redis_ha/cli/output.py: colours and line breaks on a terminal."""
+"""Colours and line breaks on a terminal."""
 
 import os
 import pty

@@ -14,26 +14,26 @@ LINES = {
     "a failover": (
         drill_round(),
         "redis1 -> redis2: writes again after 3.30 s (predicted 3.30 s), "
-        "0 of 900 acknowledged writes lost: valid",
+        "0 of 900 confirmed writes lost: valid",
     ),
     "a split vote": (
         drill_round(rto_s=23.75, late_phase="elected", elections=2),
         "redis1 -> redis2: writes again after 23.75 s (predicted 3.30 s; outlier: "
-        "elected, 2 elections), 0 of 900 acknowledged writes lost: valid",
+        "elected, 2 elections), 0 of 900 confirmed writes lost: valid",
     ),
     "no recovery": (
         drill_round(rto_s=None, new_master="redis1", problems=("no failover",)),
-        "redis1: no recovery (predicted 3.30 s), 0 of 900 acknowledged writes lost: "
+        "redis1: no recovery (predicted 3.30 s), 0 of 900 confirmed writes lost: "
         "invalid (no failover)",
     ),
     "two masters in the end": (
         drill_round(rto_s=None, new_master=None, writes=replace(WRITES, unknown=20)),
-        "redis1 -> no single master: no recovery (predicted 3.30 s), 0 of 900 acknowledged writes "
+        "redis1 -> no single master: no recovery (predicted 3.30 s), 0 of 900 confirmed writes "
         "lost, 20 unknown: unknown",
     ),
     "nothing happened": (
         drill_round(rto_s=0.0, new_master="redis1", predicted_s=None, band_s=None),
-        "redis1: writes never stopped, 0 of 900 acknowledged writes lost: valid",
+        "redis1: writes never stopped, 0 of 900 confirmed writes lost: valid",
     ),
 }
 

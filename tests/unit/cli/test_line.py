@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha import roles
+from redis_ha.cli.parser import OTHER_TOOLS
 from redis_ha.errors import RedisHaError
 from tests.unit.cli.lines import read
 
@@ -42,6 +43,9 @@ from tests.unit.cli.lines import read
         ("drill switchover", "drill --faults switchover"),
         ("switchover status", "switchover status"),
         ("provision --check sentinel", "provision --check sentinel"),
+        ("up -h", "up --help"),
+        ("up -y", "up --yes"),
+        ("logs.redis -f", "logs.redis --follow"),
         ("", ""),
     ],
 )
@@ -56,6 +60,19 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
         (
             "restore a.rdb b.rdb",
             "`restore` takes one FILE, and `b.rdb` is no task; `./inv` shows all",
+        ),
+        ("start", "no task `start` (did you mean `up`?); `./inv` shows all"),
+        ("destroy", "no task `destroy` (did you mean `down --purge`?); `./inv` shows all"),
+        ("up site", "no task `site` (did you mean `up --inventory site`?); `./inv` shows all"),
+        (
+            "up --dry-run",
+            "`up` has no option `--dry-run` (did you mean `provision --check`?); "
+            "`./inv help up` shows all",
+        ),
+        ("up -f", "`up` has no option `-f`; `./inv help up` shows all"),
+        (
+            "connect SET a b",
+            "`a` is no task; a command goes after `--`: `./inv connect -- COMMAND`",
         ),
         ("zzz", "no task `zzz`; `./inv` shows all"),
         ("status redis1", "no task `redis1`; `./inv` shows all"),
@@ -95,3 +112,8 @@ def test_wrong_line_is_refused_with_suggestion(typed: str, message: str) -> None
     with pytest.raises(RedisHaError) as error:
         read(typed)
     assert str(error.value) == message
+
+
+@pytest.mark.parametrize("line", OTHER_TOOLS.values())
+def test_hint_for_a_word_of_another_tool_is_a_valid_line(line: str) -> None:
+    assert read(line.partition(" -- ")[0])

@@ -1,10 +1,10 @@
-"""redis_ha/cli/web.py: the node whose page is opened."""
+"""The node whose page is opened."""
 
 from pathlib import Path
 
 import pytest
 
-from redis_ha.cli import web
+from redis_ha.cli import pages
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
 from tests.unit.builders import folders
@@ -27,7 +27,7 @@ def web_environment(tmp_path: Path, *running: str) -> Environment:
 
 
 def select(environment: Environment, node: str) -> str:
-    return web.first_node(environment, "web", "site", node, ("nginx", "php")).name
+    return pages.first_node(environment, "web", "site", node, ("nginx", "php")).name
 
 
 def test_first_or_named_node_is_selected(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""redis_ha/cli/options.py: help texts, choices and numbers."""
+"""Help texts, choices and numbers."""
 
 import inspect
 

@@ -1,4 +1,4 @@
-"""redis_ha/cli/permission.py: commands that disturb clients on existing machines."""
+"""Commands that disturb clients on existing machines."""
 
 import inspect
 from pathlib import Path

@@ -6,14 +6,14 @@ import pytest
 from rich.console import Console
 
 from redis_ha.cli import output
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.scripts import StepResult
 
 STEPS = [
-    Step("redis1", "packages", "ok", 0.1),
-    Step("redis2", "packages", "changed", 2.0),
-    Step("redis1", "redis.conf", "failed", 0.1),
-    Step("redis1", "redis", "due", 0.1),
-    Step("redis1", "redis", "changed", 0.2),
+    StepResult("redis1", "packages", "ok", 0.1),
+    StepResult("redis2", "packages", "changed", 2.0),
+    StepResult("redis1", "redis.conf", "failed", 0.1),
+    StepResult("redis1", "redis", "due", 0.1),
+    StepResult("redis1", "redis", "changed", 0.2),
 ]
 
 
@@ -48,7 +48,7 @@ def test_only_killed_processes_are_named_if_steps_are_not_listed(
 ) -> None:
     with output.Steps() as steps:
         for result in ("ok", "changed", "killed"):
-            steps.add(Step("redis1", "redis", result, 0.1))
+            steps.add(StepResult("redis1", "redis", result, 0.1))
     assert capsys.readouterr().err == "  redis1: redis did not stop within 30 s: killed\n"
     assert [step["result"] for step in steps.as_json()] == ["ok", "changed", "killed"]
 
@@ -63,5 +63,5 @@ def test_only_killed_processes_are_named_if_steps_are_not_listed(
 def test_step_is_shown_in_one_line(
     result: str, line: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    output.Steps(listed=True).add(Step("redis1", "redis", result, 1.5))
+    output.Steps(listed=True).add(StepResult("redis1", "redis", result, 1.5))
     assert capsys.readouterr().err.strip() == line

@@ -9,11 +9,11 @@ from rich.table import Table
 
 from redis_ha.cli import doctor, drill_tables, memory, ports, report, status
 from redis_ha.cli.drill import benchmark_table, check_table, delay_table
-from redis_ha.cluster.processes import ProcessState
+from redis_ha.cluster.judging.processes import ProcessState
 from redis_ha.cluster.state import Snapshot
-from redis_ha.doctor.finding import Finding, Requirement, Severity
 from redis_ha.drill.record import Drill
 from redis_ha.faults import FAULTS
+from redis_ha.finding import Finding, Requirement, Severity
 from redis_ha.memory.model import Growth, Memory
 from redis_ha.memory.scan import Key, PurposeMemory
 from redis_ha.operations import benchmark, checks

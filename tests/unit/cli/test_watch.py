@@ -11,12 +11,12 @@ import pytest
 from rich.console import Console
 
 from redis_ha.cli import status
-from redis_ha.cluster import health
+from redis_ha.cluster.judging import health
 from redis_ha.cluster.state import Snapshot
-from redis_ha.doctor.verdict import Verdict
 from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.status import EnvironmentStatus
+from redis_ha.verdict.model import Verdict
 from tests.unit.builders import after_failover, changed, folders, snapshot
 
 ANSI = re.compile(r"\x1b\[[\d;]*m")
@@ -24,7 +24,7 @@ AT = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
 
 
 def status_of(state: Snapshot) -> EnvironmentStatus:
-    return EnvironmentStatus(Verdict(state, health.diagnose(state), successor="redis2"))
+    return EnvironmentStatus(Verdict(state, health.diagnose(state), successors=("redis2",)))
 
 
 def old_master() -> Snapshot:

@@ -27,7 +27,7 @@ def caption(drill: Drill) -> str:
     (done,) = drill.rounds
     writes = f"{_number(done.writes.lost)} of {_number(done.writes.acknowledged)} confirmed writes"
     return (
-        f"The master was killed under load. Writes continued after {_seconds(done.rto_s)} s, and "
+        f"The master was killed under load. Writes continued after {_seconds(done.rto_s)} s, and\n"
         f"{writes} were lost.\n"
     )
 
@@ -35,7 +35,7 @@ def caption(drill: Drill) -> str:
 def results(row: Iterable[Drill]) -> str:
     """Return a row for each drill."""
     head = ("drill", "verdict", "recovery", "predicted", "lost with `WAIT`", *OTHERS)
-    return _table(head, "llrrrrrr", [_result(drill) for drill in row])
+    return table(head, "llrrrrrr", [_result(drill) for drill in row])
 
 
 def libraries(row: Iterable[Drill]) -> str:
@@ -47,7 +47,7 @@ def libraries(row: Iterable[Drill]) -> str:
         for kind in LIBRARIES
     ]
     head = ("fault", "client", "longest pause", "writes with errors", "lost writes")
-    return _table(head, "llrrr", rows)
+    return table(head, "llrrr", rows)
 
 
 def _client(done: Round, kind: str) -> tuple[str, ...]:
@@ -85,7 +85,8 @@ def _number(value: int) -> str:
     return f"{value:,}"
 
 
-def _table(head: Iterable[str], sides: str, rows: Iterable[Iterable[str]]) -> str:
+def table(head: Iterable[str], sides: str, rows: Iterable[Iterable[str]]) -> str:
+    """Return a table in Markdown. `sides` aligns each column: `l` or `r`."""
     rule = ["---:" if side == "r" else "---" for side in sides]
     lines = [_line(head), f"|{'|'.join(rule)}|", *(_line(row) for row in rows)]
     return "".join(f"{line}\n" for line in lines)

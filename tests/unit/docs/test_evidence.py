@@ -11,7 +11,7 @@ import pytest
 from redis_ha import archive, report
 from redis_ha.drill import evidence
 from redis_ha.drill.clients import CONFIRMED
-from redis_ha.drill.evidence import Evidence, Verdict
+from redis_ha.drill.evidence import CheckResult, Evidence
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Drill
 from redis_ha.report import compare, load
@@ -52,7 +52,7 @@ def outcomes(drill: Drill) -> list[tuple[object, ...]]:
 
 def test_reference_run_has_machine_faults_and_a_drill_that_loses_writes() -> None:
     assert {"kill", "hang", "power", "partition"} <= {result.fault for result in DRILLS}
-    lossy = [result for result in DRILLS if result.verdict is Verdict.INVALID]
+    lossy = [result for result in DRILLS if result.verdict is CheckResult.INVALID]
     assert lossy
     assert all(result.comparison for result in lossy)
 

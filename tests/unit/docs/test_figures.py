@@ -1,16 +1,18 @@
 """Tables of the documentation have the figures of the program."""
 
+from dataclasses import replace
+
 import pytest
 
 from redis_ha import version
-from redis_ha.cluster.failover_time import FailoverInputs
+from redis_ha.cluster.judging.failover_time import FailoverInputs
 from redis_ha.drill import expected
 from redis_ha.inventory import load
-from redis_ha.services import web
+from redis_ha.optional.web import service as web_service
 from tests.unit.docs.pages import page
 
 DEFAULT = load("default")
-WAITS = web.web_timeouts(DEFAULT)
+WAITS = web_service.web_timeouts(DEFAULT)
 
 
 def figures(name: str, first: str) -> list[float]:
@@ -34,9 +36,11 @@ def test_predictions_of_the_shipped_settings() -> None:
                 is_silent=is_silent,
                 sentinels_left=3,
                 min_replicas=1,
+                ping_period_s=replace(DEFAULT.sentinel, handover=handover).ping_ms / 1000,
+                guard_announces=handover,
             )
         ).first_write_s
-        for is_silent in (False, True)
+        for is_silent, handover in ((True, True), (True, False), (False, False))
     ]
     assert figures("docs/drills.md", "failure") == pytest.approx(predicted, abs=0.005)
 

@@ -184,8 +184,9 @@ def judged(document: Page) -> str:
 
 def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
     shown = judged(page("docs/monitoring.md"))
-    files = ("rules.py", "server_rules.py", "web.py")
-    text = "\n".join((PROJECT / "redis_ha" / "doctor" / name).read_text() for name in files)
+    patterns = ("doctor/*rules.py", "optional/*/doctor.py")
+    files = (file for pattern in patterns for file in (PROJECT / "redis_ha").glob(pattern))
+    text = "\n".join(file.read_text() for file in files)
     named = re.findall(r'\bFinding\(\s*"([A-Za-z._-]+)', text)
     assert len(named) > 10
     assert [name for name in named if name not in shown] == []
@@ -205,8 +206,8 @@ def test_every_page_is_listed() -> None:
     ]
 
 
-def test_monitoring_page_has_every_metric_and_alert() -> None:
+def test_manual_has_every_metric_and_alert() -> None:
     document, rules = page("docs/monitoring.md"), (PROJECT / "files/monitor/alerts.yml").read_text()
-    assert document.names("metric") == list(METRICS)
+    assert page("docs/metrics.md").names("metric") == list(METRICS)
     alerts = re.findall(r"alert: (\w+).*?severity: (\w+)", rules, re.DOTALL)
     assert [(row[0].strip("`"), row[1]) for row in document.rows("alert")] == alerts

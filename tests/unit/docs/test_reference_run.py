@@ -6,7 +6,8 @@ import re
 import pytest
 
 from redis_ha.templates import PROJECT
-from tests.unit.docs import reference_run
+from tests.comparison import verdict
+from tests.unit.docs import comparison, reference_run
 from tests.unit.docs.pages import page
 
 RUN = reference_run.drills()
@@ -15,6 +16,7 @@ SHOWN = {
     ("README.md", "reference run"): reference_run.caption(KILL),
     ("docs/results.md", "reference run"): reference_run.results(RUN),
     ("docs/results.md", "client libraries"): reference_run.libraries(RUN),
+    ("docs/results.md", "comparison"): comparison.summary(comparison.MEASURED.read_text("utf-8")),
 }
 
 
@@ -33,3 +35,12 @@ def test_recorded_run_has_the_conditions_that_the_pages_name() -> None:
     assert {(len(drill.rounds), drill.environment["cores"]) for drill in RUN} == {(1, 2)}
     assert {done.load_share for drill in RUN for done in drill.rounds} == {0.1}
     assert {drill.settings["down_after_ms"] for drill in RUN} == {2000}
+
+
+def test_new_comparison_has_one_row_for_each_fault() -> None:
+    guarded = verdict.Result(0.1, changes=3, unconfirmed_s=(0.2,))
+    plain = verdict.Result(3.1, lost=40, is_stranded=True, changes=4)
+    measured = verdict.table([verdict.Comparison("`kill`", verdict.Terms(), guarded, plain)])
+    _, _, row, _, sentence = comparison.summary(measured).splitlines()
+    assert row == "| `kill` | 0.1 | 3.1 | 0 | 40 | 0.2 | 0.0 | 3 | 4 |"
+    assert sentence.endswith("except these: `kill` (plain).")

@@ -12,10 +12,9 @@ from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
-from redis_ha.templates import PROJECT
+from tests.released import capabilities
 from tests.unit.docs.pages import Page, page
 
-CAPABILITY = re.compile(r'capability\("([\w/]+)", [^,]+, "(\w+)"\)')
 ROLES = page("docs/roles.md")
 
 
@@ -31,8 +30,9 @@ def offered(written: Page) -> set[tuple[str, str]]:
 
 
 def test_the_page_has_every_optional_function() -> None:
-    files = (PROJECT / "redis_ha").rglob("*.py")
-    asked = {found for file in files for found in CAPABILITY.findall(file.read_text("utf-8"))}
+    hooks = (hook.split(": ") for hook in capabilities())
+    # Only the built-in services take part in drills, and print settings.
+    asked = {(layer, name) for layer, name in hooks if layer not in ("drill", "settings")}
     assert len(asked) > 5
     assert offered(ROLES) == asked
 

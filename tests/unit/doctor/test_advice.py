@@ -8,8 +8,7 @@ import pytest
 from redis_ha.doctor import rules, run, server_rules
 from redis_ha.text import MIB
 from tests.unit.builders import redis_view, snapshot
-from tests.unit.doctor.test_findings import DOWN, environment, file_of  # noqa: F401 - a fixture
-from tests.unit.doctor.test_rules import cluster
+from tests.unit.doctor.clusters import DOWN, cluster, file_of
 
 
 def test_different_values_get_one_advice() -> None:
@@ -20,7 +19,7 @@ def test_different_values_get_one_advice() -> None:
     assert not any("600000" in finding.better for finding in rules.check_settings(settings))
 
 
-def test_hostname_on_own_nodes_needs_no_refused_setting(environment) -> None:  # noqa: F811
+def test_hostname_on_own_nodes_needs_no_refused_setting(environment) -> None:
     file: Path = file_of(environment, "redis2", "redis")
     file.write_text(f"{file.read_text()}replica-announce-ip db2\n")
     findings = {one.setting: one.better for one in run.examine_settings(environment, DOWN)}
@@ -47,7 +46,7 @@ def test_buffers_of_the_replication(backlog: int, memory: int, limits: str, sett
     assert [one.setting for one in server_rules.check_running(snapshot([node]))] == settings
 
 
-def test_backlog_on_own_nodes_needs_no_refused_setting(environment) -> None:  # noqa: F811
+def test_backlog_on_own_nodes_needs_no_refused_setting(environment) -> None:
     node = redis_view("redis1", info={"repl_backlog_size": 16384, "maxmemory": 256 * MIB})
     findings = {
         one.setting: one.better for one in run.examine_settings(environment, snapshot([node]))

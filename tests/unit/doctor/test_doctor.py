@@ -1,15 +1,15 @@
-"""redis_ha/doctor/run.py: checks of programs and servers, with a PATH of the test."""
+"""Checks of programs and servers, with a PATH of the test."""
 
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor import run as doctor
-from redis_ha.doctor.finding import Requirement
 from redis_ha.errors import ProviderError, WrongPassword
+from redis_ha.finding import Requirement
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Choice, local
 from redis_ha.version import Version

@@ -6,11 +6,11 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.doctor.eviction import policy_findings
-from redis_ha.doctor.finding import Severity
 from redis_ha.doctor.server_rules import redis_settings
+from redis_ha.finding import Severity
 from redis_ha.memory.rules import check_memory
-from tests.unit.doctor.test_rules import cluster
-from tests.unit.memory.test_model import memory
+from tests.unit.doctor.clusters import cluster
+from tests.unit.memory.samples import memory
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""redis_ha/doctor/run.py: findings about the inventory and the nodes."""
+"""Findings about the inventory and the nodes."""
 
 from pathlib import Path
 
@@ -6,34 +6,18 @@ import pytest
 
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor import run as doctor
-from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.errors import ProviderError
+from redis_ha.finding import Finding, Severity
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.web import service as web_service
 from redis_ha.provision import files
-from redis_ha.services import web
 from tests.unit.builders import (
-    NAMES,
     folders,
     make_folders,
     redis_view,
     snapshot,
 )
-
-DOWN = snapshot([redis_view(name, "down") for name in NAMES])
-"""All nodes run, but no Redis."""
-
-
-@pytest.fixture
-def environment(tmp_path: Path) -> Environment:
-    """Return nodes with the rendered files."""
-    running = folders(tmp_path)
-    make_folders(running)
-    for name in NAMES:
-        node = running.node(name)
-        context = files.context_for(running, node, "redis1")
-        for process, text in files.server_configs(context).items():
-            Path(node.path(f"/etc/redis/{process}.conf")).write_text(text)
-    return running
+from tests.unit.doctor.clusters import DOWN, file_of
 
 
 def findings(
@@ -43,10 +27,6 @@ def findings(
         (finding.setting, finding.now, finding.where)
         for finding in doctor.examine_settings(environment, snapshot)
     }
-
-
-def file_of(environment: Environment, node: str, process: str) -> Path:
-    return Path(environment.node(node).path(f"/etc/redis/{process}.conf"))
 
 
 BUDGET = ("client.retry_budget_ms", "not known", "inventory, nodes")
@@ -97,7 +77,7 @@ def test_nearly_reached_limit_is_reported(
 def test_findings_of_roles_are_reported(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(web, "found_on", lambda node: 5)
+    monkeypatch.setattr(web_service, "found_on", lambda node: 5)
     assert ("default_socket_timeout", "5 (web1)", "nodes") in findings(environment)
 
 
@@ -114,5 +94,5 @@ def test_unreadable_nodes_are_reported(
 def test_finding_has_the_fields_of_a_diagnosis() -> None:
     finding = Finding("port", Severity.WRONG, "0", "6379", "no server has it", node="web1")
     diagnosis = finding.of("pages").diagnosis
-    assert (diagnosis.kind, diagnosis.node, diagnosis.fix) == ("port", "web1", "6379")
+    assert (diagnosis.node, diagnosis.fix) == ("web1", "6379")
     assert diagnosis.problem == "pages: port: 0; no server has it"

@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha import inventory, ports
 from redis_ha.doctor import firewall
-from redis_ha.doctor.finding import Requirement
+from redis_ha.finding import Requirement
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.ssh import SshNode
 from redis_ha.ports import Result, Route

@@ -1,4 +1,4 @@
-"""redis_ha/doctor/host.py: checks for virtual machines, with fake programs."""
+"""Checks for virtual machines, with fake programs."""
 
 import os
 from ipaddress import IPv4Network
@@ -9,8 +9,8 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.doctor import host
-from redis_ha.doctor.finding import Requirement
 from redis_ha.doctor.host import available_mb, hostmanager_check
+from redis_ha.finding import Requirement
 from redis_ha.inventory.networks import Vagrant
 from redis_ha.providers import vagrant, vagrant_box, vagrant_host
 from redis_ha.providers.vagrant_host import CHOICE_VARIABLE

@@ -1,81 +1,28 @@
-"""redis_ha/doctor/rules.py: settings that a rule reports, and similar ones that it accepts."""
+"""Settings that a rule reports, and similar ones that it accepts."""
 
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from redis_ha import inventory
-from redis_ha.doctor.finding import Severity
 from redis_ha.doctor.rules import RULES, check_settings
-from redis_ha.doctor.settings import RedisSettings, SentinelSettings, Settings
+from redis_ha.doctor.settings import Settings
+from redis_ha.finding import Severity
 from redis_ha.inventory.model import Client
 from tests.unit.builders import changed
+from tests.unit.doctor.clusters import TOPOLOGY, client, cluster
 
 RISKY, WRONG, NOTE = Severity.RISKY, Severity.WRONG, Severity.NOTE
 
 
-def client(retry_budget_ms: int | None) -> inventory.Inventory:
-    topology = inventory.load("default")
-    return changed(topology, client=Client(retry_budget_ms))
-
-
-TOPOLOGY = client(60_000)
-
-
-def redis(number: int, **values: Any) -> RedisSettings:
-    defaults: dict[str, Any] = {
-        "priority": 25 * number,
-        "min_replicas": 1,
-        "max_lag_s": 1,
-        "maxmemory": 256 << 20,
-        "policy": "volatile-ttl",
-        "appendonly": True,
-        "has_snapshots": False,
-        "has_password": True,
-        "has_master_password": True,
-    }
-    return RedisSettings(f"redis{number}", **{**defaults, **values})
-
-
-def sentinel(node: str, **values: Any) -> SentinelSettings:
-    defaults: dict[str, Any] = {
-        "down_after_ms": 2000,
-        "failover_timeout_ms": 10_000,
-        "has_password": True,
-        "has_master_password": True,
-    }
-    return SentinelSettings(node, **{**defaults, **values})
-
-
-def cluster(nodes: int = 3, sentinels: tuple[int, ...] = (), **values: Any) -> Settings:
-    """Return the settings of a cluster.
-
-    Args:
-        nodes: the number of Redis nodes.
-        sentinels: the number of Sentinels on each node; additional nodes have no Redis. By default
-            each Redis node has one.
-        values: settings of Redis or Sentinel.
-    """
-    redis_values = {key: value for key, value in values.items() if key in vars(redis(1))}
-    sentinel_values = {key: value for key, value in values.items() if key in vars(sentinel(""))}
-    assert {*redis_values, *sentinel_values} == {*values}
-    counts = sentinels or (1,) * nodes
-    names = [f"redis{number}" if number <= nodes else f"web{number}" for number in range(1, 20)]
-    quorum = {"quorum": sum(counts) // 2 + 1, **sentinel_values}
-    return Settings(
-        TOPOLOGY,
-        tuple(redis(number, **redis_values) for number in range(1, nodes + 1)),
-        tuple(
-            sentinel(name, **quorum)
-            for name, count in zip(names, counts, strict=False)
-            for _ in range(count)
-        ),
-    )
-
-
 def budget(retry_budget_ms: int | None, **values: Any) -> Settings:
     return replace(cluster(**values), topology=client(retry_budget_ms))
+
+
+def with_handover(retry_budget_ms: int = 60_000, **values: Any) -> Settings:
+    topology = client(retry_budget_ms)
+    topology = topology.with_tables(replace(topology.sentinel, handover=True))
+    return replace(cluster(**values), topology=topology)
 
 
 def using(library: str, *options: str) -> Settings:
@@ -153,6 +100,19 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         RISKY,
         "socket_timeout 0.5 (s)",
     ),
+    "ioredis that waits for a lost Sentinel": (
+        using("ioredis", "failoverDetector", "commandTimeout"),
+        "client.options",
+        RISKY,
+        "sentinelCommandTimeout 250 (ms)",
+    ),
+    "redis-py that waits for a lost Sentinel": (
+        using("redis-py", "socket_timeout", "socket_connect_timeout"),
+        "client.options",
+        RISKY,
+        "sentinel_kwargs with both timeouts at 0.25 (s) and retry=Retry(NoBackoff(), 0)",
+    ),
+    "phpredis without options": (using("phpredis"), "client.options", RISKY, "timeout 0.25 (s)"),
     "one node": (cluster(1, sentinels=(1, 1, 1)), "nodes", RISKY, "3"),
     "no replica can be promoted": (
         with_priorities(50, 0, 0),
@@ -165,6 +125,13 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
     "four Sentinels": (cluster(sentinels=(1, 1, 1, 1)), "Sentinels", NOTE, "3 or 5"),
     "quorum above the number of Sentinels": (cluster(quorum=4), "quorum", WRONG, "2"),
     "quorum above the majority": (cluster(quorum=3), "quorum", RISKY, "2"),
+    "quorum below the majority": (cluster(5, quorum=2), "quorum", RISKY, "3"),
+    "the hand-over needs a longer down-after": (
+        with_handover(down_after_ms=1800),
+        DOWN,
+        RISKY,
+        "2000",
+    ),
     "quorum of one": (cluster(quorum=1), "quorum", RISKY, "2"),
     "two nodes with two Sentinels each": (
         cluster(2, sentinels=(2, 2), min_replicas=0),
@@ -300,11 +267,21 @@ ACCEPTED: dict[str, tuple[Settings, str]] = {
         cluster(down_after_ms=1001, min_replicas=0),
         DOWN,
     ),
-    "ioredis with both options": (
-        using("ioredis", "failoverDetector", "commandTimeout"),
+    "ioredis with all options": (
+        using(
+            "ioredis",
+            "failoverDetector",
+            "commandTimeout",
+            "connectTimeout",
+            "sentinelCommandTimeout",
+        ),
         "client.options",
     ),
-    "phpredis without options": (using("phpredis"), "client.options"),
+    "redis-py with all options": (
+        using("redis-py", "socket_timeout", "socket_connect_timeout", "sentinel_kwargs"),
+        "client.options",
+    ),
+    "phpredis with both timeouts": (using("phpredis", "timeout", "read_timeout"), "client.options"),
     "one required replica, four nodes": (
         cluster(4, sentinels=(1, 1, 1, 1), min_replicas=1),
         REPLICAS,
@@ -315,7 +292,9 @@ ACCEPTED: dict[str, tuple[Settings, str]] = {
     "one replica cannot be promoted": (with_priorities(50, 75, 0), PRIORITY),
     "two of three replicas cannot be promoted": (with_priorities(50, 75, 0, 0), PRIORITY),
     "five Sentinels": (cluster(5), "Sentinels"),
-    "quorum below the majority": (cluster(5, quorum=2), "quorum"),
+    "quorum of the majority": (cluster(5, quorum=3), "quorum"),
+    "shipped times with the hand-over": (with_handover(), DOWN),
+    "retry time that is enough with the hand-over": (with_handover(4000), BUDGET),
     "one Sentinel on a web node": (cluster(2, sentinels=(1, 1, 1)), PER_NODE),
     "two Sentinels on each of three nodes": (cluster(sentinels=(2, 2, 2), quorum=4), PER_NODE),
     "hostnames with both options": (

@@ -1,4 +1,4 @@
-"""redis_ha/doctor/server_rules.py: limits that a server has nearly reached."""
+"""Limits that a server has nearly reached."""
 
 from typing import Any
 

@@ -1,11 +1,11 @@
-"""redis_ha/doctor/settings.py: settings from rendered, rewritten and edited files."""
+"""Settings from rendered, rewritten and edited files."""
 
 import pytest
 
 from redis_ha import inventory
-from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.rules import check_settings, join_findings
 from redis_ha.doctor.settings import RedisSettings, SentinelSettings, read_settings
+from redis_ha.finding import Finding, Severity
 from redis_ha.provision import files
 
 TOPOLOGY = inventory.load("default")
@@ -77,10 +77,12 @@ FINDINGS = {
     "default": {("client.retry_budget_ms", "note")},
     "fast": {("client.retry_budget_ms", "note"), ("down-after-milliseconds", "risky")},
     "production.example": {("client.retry_budget_ms", "note")},
+    "applications.example": {("client.retry_budget_ms", "note")},
     "site": {("client.retry_budget_ms", "note")},
     "two-nodes": {
         ("client.retry_budget_ms", "note"),
         ("Sentinels", "note"),
+        ("quorum", "risky"),
         ("Sentinels per node", "risky"),
         ("proxy", "risky"),
         ("min-replicas-to-write", "risky"),

@@ -1,4 +1,4 @@
-"""redis_ha/drill/analysis.py: verdict and recovery time."""
+"""Verdict and recovery time."""
 
 from dataclasses import replace
 
@@ -6,7 +6,7 @@ import pytest
 
 from redis_ha.drill.analysis import Analysis
 from redis_ha.drill.checks import Loss, SplitBrain
-from redis_ha.drill.evidence import Injection, Verdict
+from redis_ha.drill.evidence import CheckResult, Injection
 from redis_ha.drill.expected import Expected
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Round
@@ -21,25 +21,28 @@ def with_writes(**changes: int) -> Round:
 
 
 VERDICTS = {
-    "fine": (FINE, Verdict.VALID),
-    "lost writes": (with_writes(lost=1), Verdict.INVALID),
-    "a naive client on the old master": (drill_round(overlap=SplitBrain(1, 0.001)), Verdict.VALID),
-    "problems in the end": (drill_round(problems=("redis1 is down",)), Verdict.INVALID),
-    "too few writes": (with_writes(acknowledged=9), Verdict.UNKNOWN),
-    "a loss and too few": (with_writes(acknowledged=9, lost=1), Verdict.INVALID),
+    "fine": (FINE, CheckResult.VALID),
+    "lost writes": (with_writes(lost=1), CheckResult.INVALID),
+    "a naive client on the old master": (
+        drill_round(overlap=SplitBrain(1, 0.001)),
+        CheckResult.VALID,
+    ),
+    "problems in the end": (drill_round(problems=("redis1 is down",)), CheckResult.INVALID),
+    "too few writes": (with_writes(acknowledged=9), CheckResult.UNKNOWN),
+    "a loss and too few": (with_writes(acknowledged=9, lost=1), CheckResult.INVALID),
     "a naive client's loss": (
         drill_round(
             clients={"sentinel": figures(), "naive": figures(replace(WRITES, lost=900))},
             losses=(Loss(0.1, 2.0, 900, "redis1", "naive"),),
         ),
-        Verdict.VALID,
+        CheckResult.VALID,
     ),
-    "out of the band": (drill_round(late_phase="visible"), Verdict.VALID),
+    "out of the band": (drill_round(late_phase="visible"), CheckResult.VALID),
 }
 
 
 @pytest.mark.parametrize(("round_", "verdict"), VERDICTS.values(), ids=VERDICTS)
-def test_verdict_depends_on_writes_and_problems(round_: Round, verdict: Verdict) -> None:
+def test_verdict_depends_on_writes_and_problems(round_: Round, verdict: CheckResult) -> None:
     assert round_.verdict is verdict
     (record,) = drill(round_).as_json()["rounds"]
     assert record["verdict"] == str(verdict)

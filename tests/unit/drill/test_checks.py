@@ -1,4 +1,4 @@
-"""redis_ha/drill/checks.py: gaps, lost writes, split brain and stale reads."""
+"""Gaps, lost writes, split brain and stale reads."""
 
 import pytest
 
@@ -15,7 +15,7 @@ from redis_ha.drill.checks import (
     split_brain,
     stale_reads,
 )
-from redis_ha.drill.evidence import Verdict
+from redis_ha.drill.evidence import CheckResult
 from redis_ha.drill.history import History, Operation, Outcome
 from redis_ha.drill.timeline import Event
 from tests.unit.builders import keys, operation, writes
@@ -79,26 +79,26 @@ class LossyStore:
 def test_missing_acknowledged_writes_are_counted_as_lost(lost: int) -> None:
     store = LossyStore(forgets=lost)
     result = account_for(store.write(150), store.kept)
-    assert (result.acknowledged, result.lost, result.verdict) == (150, lost, Verdict.INVALID)
+    assert (result.acknowledged, result.lost, result.verdict) == (150, lost, CheckResult.INVALID)
 
 
 def test_verdict_is_valid_without_lost_writes() -> None:
     store = LossyStore(forgets=0)
-    assert account_for(store.write(150), store.kept).verdict is Verdict.VALID
+    assert account_for(store.write(150), store.kept).verdict is CheckResult.VALID
 
 
 @pytest.mark.parametrize(
     ("acknowledged", "verdict"),
-    [(0, Verdict.UNKNOWN), (ENOUGH - 1, Verdict.UNKNOWN), (ENOUGH, Verdict.VALID)],
+    [(0, CheckResult.UNKNOWN), (ENOUGH - 1, CheckResult.UNKNOWN), (ENOUGH, CheckResult.VALID)],
 )
-def test_verdict_is_unknown_with_too_few_writes(acknowledged: int, verdict: Verdict) -> None:
+def test_verdict_is_unknown_with_too_few_writes(acknowledged: int, verdict: CheckResult) -> None:
     good = writes(acknowledged)
     assert account_for([*good, *writes(500, Outcome.FAILED, 1000)], keys(good)).verdict is verdict
 
 
 def test_verdict_is_invalid_for_loss_among_few_writes() -> None:
     good = writes(3)
-    assert account_for(good, keys(good[1:])).verdict is Verdict.INVALID
+    assert account_for(good, keys(good[1:])).verdict is CheckResult.INVALID
 
 
 def test_unacknowledged_writes_are_never_lost() -> None:
@@ -114,7 +114,7 @@ def test_unacknowledged_writes_are_never_lost() -> None:
         lost=0,
         recovered=3,
     )
-    assert result.verdict is Verdict.VALID
+    assert result.verdict is CheckResult.VALID
 
 
 def test_losses_are_grouped_by_time_node_and_client() -> None:

@@ -1,4 +1,4 @@
-"""redis_ha/drill/evidence.py: files, order of verdicts, and targets."""
+"""Files, order of verdicts, and targets."""
 
 import json
 from dataclasses import replace
@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from pydantic import ValidationError
 
-from redis_ha.drill.evidence import ClusterMember, Verdict, from_bytes, middle, to_bytes, worst
+from redis_ha.drill.evidence import CheckResult, ClusterMember, from_bytes, middle, to_bytes, worst
 from tests.unit.saved_round import INJECTION, failover_evidence, lacking
 
 
@@ -66,7 +66,7 @@ def test_evidence_has_no_passwords() -> None:
     assert from_bytes(data) == replace(evidence, before=secret, after=secret)
 
 
-V, U, X, N = Verdict.VALID, Verdict.UNKNOWN, Verdict.INVALID, Verdict.NOT_APPLICABLE
+V, U, X, N = CheckResult.VALID, CheckResult.UNKNOWN, CheckResult.INVALID, CheckResult.NOT_APPLICABLE
 
 
 @pytest.mark.parametrize(
@@ -77,12 +77,12 @@ V, U, X, N = Verdict.VALID, Verdict.UNKNOWN, Verdict.INVALID, Verdict.NOT_APPLIC
         *("what was not tried says least", "and proves nothing by itself"),
     ],
 )
-def test_the_worst_verdict_decides(verdicts: list[Verdict], decides: Verdict) -> None:
+def test_the_worst_verdict_decides(verdicts: list[CheckResult], decides: CheckResult) -> None:
     assert worst(verdicts) is decides
 
 
 def test_verdict_values_are_stable() -> None:
-    assert [str(verdict) for verdict in Verdict] == [
+    assert [str(verdict) for verdict in CheckResult] == [
         *("valid", "invalid", "unknown", "not applicable")
     ]
 

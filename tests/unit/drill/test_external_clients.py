@@ -6,13 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import tool
+from redis_ha import npm, tool
 from redis_ha.drill import external_clients, load
 from redis_ha.drill.clients import ClientSettings
 from redis_ha.drill.history import Operation, Outcome
 from redis_ha.drill.worker import ClientProcess
 from redis_ha.errors import RedisHaError
-from redis_ha.provision import commander
 from tests.unit import builders
 from tests.unit.builders import changed, program
 
@@ -80,7 +79,7 @@ def test_unknown_kind_of_client_is_refused(tmp_path: Path) -> None:
 
 
 def test_npm_package_is_installed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(commander, "NPM_CACHE", tmp_path / "cache")
+    monkeypatch.setattr(npm, "CACHE", tmp_path / "cache")
     program(tmp_path / "bin", "npm", f"""echo "$1" >>{tmp_path / "calls"}""")
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
     first, second = external_clients._client_package(), external_clients._client_package()
@@ -94,7 +93,7 @@ def test_package_lock_has_hashes_and_no_registry() -> None:
     packages = {name: package for name, package in lock["packages"].items() if name}
     assert [name for name, package in packages.items() if "resolved" in package] == []
     assert [name for name, package in packages.items() if "integrity" not in package] == []
-    pinned = commander.locked_version(external_clients.RECIPE, external_clients.NODE)
+    pinned = npm.locked_version(external_clients.RECIPE, external_clients.NODE)
     assert packages["node_modules/ioredis"]["version"] == pinned
 
 

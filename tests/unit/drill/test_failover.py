@@ -10,14 +10,14 @@ import pytest
 import redis
 
 from redis_ha import archive, faults, inventory
-from redis_ha.cluster import query
-from redis_ha.cluster.failover_time import COPY_TRIPS, TRIPS
+from redis_ha.cluster.judging.failover_time import COPY_TRIPS, TRIPS
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.drill import evidence, load, run
 from redis_ha.drill import plan as drill_plan
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.checks import Loss
-from redis_ha.drill.evidence import Verdict
+from redis_ha.drill.evidence import CheckResult
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import History, Operation, Outcome
 from redis_ha.drill.plan import DrillPlan
@@ -232,7 +232,7 @@ def test_round_has_times_since_fault_and_all_writes(tmp_path: Path, stage: Stage
     assert list(result.clients) == ["sentinel", "naive"]
     assert result.clients["naive"].first_write_s is None
     assert len(stage.removed) == 198
-    assert (result.problems, result.verdict) == ((), Verdict.VALID)
+    assert (result.problems, result.verdict) == ((), CheckResult.VALID)
     assert (result.ping_s, result.load_share) == (PING_S, SHARE)
     assert stage.queries == len(["before", "after"])
 
@@ -244,7 +244,7 @@ def test_unhealthy_cluster_after_time_limit_is_invalid(
     broken = snapshot([redis_view("redis1", "down"), *after_failover().nodes[1:]])
     stage.snapshots = [snapshot(), broken]
     result = drilled(tmp_path)
-    assert (result.converged_s, result.verdict) == (None, Verdict.INVALID)
+    assert (result.converged_s, result.verdict) == (None, CheckResult.INVALID)
     assert "redis1 is down" in result.problems
     assert stage.queries == len(["before", "after"])
 
@@ -254,7 +254,7 @@ def test_saved_evidence_gives_same_result(tmp_path: Path, stage: Stage) -> None:
     result = drilled(tmp_path)
     saved = evidence.from_bytes(archive.read_packed(tmp_path / str(result.evidence)))
     assert analyze(saved, stage.history) == result
-    assert result.verdict is Verdict.INVALID
+    assert result.verdict is CheckResult.INVALID
 
 
 def test_load_share_is_measured_or_requested(tmp_path: Path, stage: Stage) -> None:
@@ -268,7 +268,7 @@ def test_load_share_is_measured_or_requested(tmp_path: Path, stage: Stage) -> No
 
 def test_deletion_of_keys_is_retried_while_replicas_lag(tmp_path: Path, stage: Stage) -> None:
     stage.refusals = ["NOREPLICAS Not enough good replicas to write."]
-    assert drilled(tmp_path).verdict is Verdict.VALID
+    assert drilled(tmp_path).verdict is CheckResult.VALID
     assert len(stage.removed) == 198
     stage.refusals = ["READONLY You can't write against a read only replica."]
     stage.snapshots = [snapshot(), after_failover()]
@@ -292,7 +292,7 @@ def test_slow_replies_widen_expected_range(
 def test_lost_write_makes_round_invalid(tmp_path: Path, stage: Stage) -> None:
     stage.lacks = {"redis2": {"before:7", "at:103.0"}}
     result = drilled(tmp_path)
-    assert (result.writes.lost, result.verdict) == (2, Verdict.INVALID)
+    assert (result.writes.lost, result.verdict) == (2, CheckResult.INVALID)
     assert [(loss.count, loss.node) for loss in result.losses] == [(1, "redis1"), (1, "redis2")]
     assert isinstance(result.losses[0], Loss)
 
@@ -301,13 +301,13 @@ def test_lost_write_of_static_client_does_not_change_verdict(tmp_path: Path, sta
     stage.lacks = {"redis2": {"at:99.5"}}
     result = drilled(tmp_path)
     assert (result.clients["naive"].lost, result.writes.lost) == (1, 0)
-    assert (len(result.losses), result.verdict) == (1, Verdict.VALID)
+    assert (len(result.losses), result.verdict) == (1, CheckResult.VALID)
 
 
 def test_late_write_of_static_client_does_not_change_verdict(tmp_path: Path, stage: Stage) -> None:
     stage.operations.append(operation(103.5, "redis1", client="naive-1"))
     result = drilled(tmp_path)
-    assert (result.overlap and result.overlap.writes, result.verdict) == (1, Verdict.VALID)
+    assert (result.overlap and result.overlap.writes, result.verdict) == (1, CheckResult.VALID)
 
 
 def break_cluster(stage: Stage, defect: str) -> None:
@@ -342,7 +342,7 @@ def test_problem_is_reported_and_makes_round_invalid(
     break_cluster(stage, defect)
     result = drilled(tmp_path)
     assert problem in result.problems
-    assert result.verdict is Verdict.INVALID
+    assert result.verdict is CheckResult.INVALID
 
 
 def test_writes_without_enough_replicas_are_a_problem(tmp_path: Path, stage: Stage) -> None:
@@ -357,7 +357,7 @@ def test_writes_without_enough_replicas_are_a_problem(tmp_path: Path, stage: Sta
     result = drilled(tmp_path, target="replicas")
     assert result.problems == ("1 writes were acknowledged that redis1 should have refused",)
     stage.operations = [op for op in stage.operations if op.ended_s != 104.0]
-    assert drilled(tmp_path, target="replicas").verdict is Verdict.VALID
+    assert drilled(tmp_path, target="replicas").verdict is CheckResult.VALID
 
 
 @pytest.mark.parametrize(
@@ -383,7 +383,7 @@ def test_total_power_outage_explains_lost_writes(
     doubles.powered(built, loses_cache=loses_cache)
     (result,) = run.run_drill(built, DrillPlan(fault, tmp_path, "all")).rounds
     assert (result.writes.lost, result.problems) == (2, problems)
-    assert result.verdict is Verdict.INVALID
+    assert result.verdict is CheckResult.INVALID
 
 
 def test_recovery_without_failover_ends_with_last_gap(tmp_path: Path, stage: Stage) -> None:
@@ -393,7 +393,7 @@ def test_recovery_without_failover_ends_with_last_gap(tmp_path: Path, stage: Sta
     stage.operations = [op for op in stage.operations if not 101 < op.ended_s < 102.45]
     result = drilled(tmp_path, target="replica")
     assert result.rto_s == pytest.approx(2.5)
-    assert (result.predicted_s, result.verdict) == (None, Verdict.VALID)
+    assert (result.predicted_s, result.verdict) == (None, CheckResult.VALID)
 
 
 def test_recovery_of_switchover_is_longest_gap(tmp_path: Path, stage: Stage) -> None:
@@ -535,8 +535,8 @@ def test_drill_that_did_not_run_is_not_valid(tmp_path: Path, stage: Stage) -> No
     built, plan = builders.folders(tmp_path), DrillPlan("kill", tmp_path)
     skipped = run.not_run(built, plan, "no means", applicable=False)
     broken = run.not_run(built, plan, "gone", applicable=True)
-    assert (skipped.verdict, skipped.fails) == (Verdict.NOT_APPLICABLE, False)
-    assert (broken.verdict, broken.fails) == (Verdict.UNKNOWN, True)
+    assert (skipped.verdict, skipped.fails) == (CheckResult.NOT_APPLICABLE, False)
+    assert (broken.verdict, broken.fails) == (CheckResult.UNKNOWN, True)
     assert skipped.as_json()["reason"] == "no means"
 
 
@@ -550,7 +550,11 @@ def test_two_masters_keep_their_keys(
     stage.snapshots = [snapshot(), TWO_MASTERS]
     stage.lacks = {"redis2": {"before:7", "before:8"}}
     result = drilled(tmp_path)
-    assert (result.writes.lost, result.writes.unknown, result.verdict) == (0, 0, Verdict.INVALID)
+    assert (result.writes.lost, result.writes.unknown, result.verdict) == (
+        0,
+        0,
+        CheckResult.INVALID,
+    )
     assert "redis2 lacks 2 writes that redis1 has" in result.problems
     assert stage.removed == []
 
@@ -563,7 +567,7 @@ def test_error_of_unreadable_master_is_reported(tmp_path: Path, stage: Stage) ->
         "cannot tell which writes survived: redis2 is master, but its keys could not be read: "
         "redis2 is busy with a script (BUSY)"
     ) in result.problems
-    assert result.verdict is Verdict.INVALID
+    assert result.verdict is CheckResult.INVALID
 
 
 def test_the_record_names_the_servers(tmp_path: Path, stage: Stage) -> None:

@@ -1,4 +1,4 @@
-"""redis_ha/drill/history.py: operations and intervals."""
+"""Operations and intervals."""
 
 import csv
 import io

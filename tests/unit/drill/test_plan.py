@@ -1,4 +1,4 @@
-"""redis_ha/drill/plan.py: injections, series of drills, and failed drills."""
+"""Injections, series of drills, and failed drills."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import faults, recover
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.drill import run as drill_run
 from redis_ha.drill.evidence import ClusterMember
 from redis_ha.drill.plan import DrillPlan, machine_facts, series_plans
@@ -14,7 +14,7 @@ from redis_ha.drill.record import Drill
 from redis_ha.errors import InventoryError, NotApplicable, RedisHaError, TimedOut
 from redis_ha.faults import FAULTS
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.typo3 import Typo3
+from redis_ha.optional.typo3.role import Typo3
 from tests.unit import builders
 from tests.unit.faults import doubles
 

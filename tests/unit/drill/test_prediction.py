@@ -3,7 +3,7 @@ from itertools import pairwise
 
 import pytest
 
-from redis_ha.cluster.failover_time import FailoverInputs
+from redis_ha.cluster.judging.failover_time import FailoverInputs
 from redis_ha.drill.expected import predict_switchover, prediction_of
 from redis_ha.drill.timeline import Phases
 

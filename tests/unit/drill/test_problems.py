@@ -1,4 +1,4 @@
-"""redis_ha/drill/analysis.py: problems of a round."""
+"""Problems of a round."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -8,11 +8,11 @@ import pytest
 
 from redis_ha.drill import analysis
 from redis_ha.drill.analysis import Analysis
+from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.evidence import Evidence
 from redis_ha.drill.history import NO_MASTER, History, Operation, Outcome
 from redis_ha.drill.timeline import Event
 from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
-from redis_ha.services.typo3 import EditedPage
 from tests.unit.builders import NAMES, operation, snapshot
 from tests.unit.saved_round import (
     FAULT_S,

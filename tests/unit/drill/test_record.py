@@ -7,7 +7,7 @@ import pytest
 from pydantic import ValidationError
 
 from redis_ha.drill.checks import Loss
-from redis_ha.drill.evidence import Verdict
+from redis_ha.drill.evidence import CheckResult
 from redis_ha.drill.record import Drill, parse_drill
 from tests import drills
 from tests.unit import builders
@@ -19,7 +19,7 @@ def drill(*rounds: dict[str, Any], **changes: Any) -> Drill:
 
 def test_records_are_read() -> None:
     records = [parse_drill(json.loads(json.dumps(record))) for record in drills.twenty()]
-    assert [record.verdict for record in records].count(Verdict.INVALID) == 3
+    assert [record.verdict for record in records].count(CheckResult.INVALID) == 3
     assert sum(len(record.rounds) for record in records) == 55
 
 
@@ -80,9 +80,9 @@ def test_verdict_of_drill_is_worst_round() -> None:
     good = builders.drill_round()
     uncertain = builders.drill_round(writes=replace(builders.WRITES, acknowledged=9))
     for rounds, verdict in (
-        ((good, good), Verdict.VALID),
-        ((good, uncertain), Verdict.UNKNOWN),
-        ((), Verdict.UNKNOWN),
+        ((good, good), CheckResult.VALID),
+        ((good, uncertain), CheckResult.UNKNOWN),
+        ((), CheckResult.UNKNOWN),
     ):
         assert builders.drill(*rounds).verdict is verdict
 

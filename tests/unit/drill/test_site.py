@@ -1,4 +1,4 @@
-"""redis_ha/drill/site.py: visitors of any site."""
+"""Visitors of any site."""
 
 from collections.abc import Iterator
 from itertools import islice

@@ -1,4 +1,4 @@
-"""redis_ha/drill/checks.py: surviving writes, also without exactly one master."""
+"""Surviving writes, also without exactly one master."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ import pytest
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.drill import checks
 from redis_ha.drill.analysis import analyze
-from redis_ha.drill.evidence import Evidence, Verdict
+from redis_ha.drill.evidence import CheckResult, Evidence
 from redis_ha.drill.history import History
 from tests.unit.builders import NAMES, redis_view, sentinel_view, snapshot
 from tests.unit.saved_round import failover_evidence, lacking, operations
@@ -106,7 +106,7 @@ def test_losses_are_counted_on_master(
     assert evidence.authority == authority
     assert (result.writes.lost, result.writes.unknown) == (lost, unknown)
     assert sum(loss.count for loss in result.losses) == lost
-    assert result.verdict is Verdict.INVALID, "without one master a drill is not valid"
+    assert result.verdict is CheckResult.INVALID, "without one master a drill is not valid"
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
-"""redis_ha/drill/expected.py: results of switchovers."""
+"""Results of switchovers."""
 
 from dataclasses import replace
 
-from redis_ha.cluster.switchover import Switchover, Timing
+from redis_ha.cluster.changing.switchover import Switchover, Timing
 from redis_ha.drill import evidence, expected
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.history import History

@@ -1,4 +1,4 @@
-"""redis_ha/drill/timeline.py: recorded events, phases, and the progress of a round."""
+"""Recorded events, phases, and the progress of a round."""
 
 from dataclasses import astuple, replace
 from pathlib import Path

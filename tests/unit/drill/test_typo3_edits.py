@@ -1,4 +1,4 @@
-"""redis_ha/drill/run.py: edited pages are read after the drill."""
+"""Edited pages are read after the drill."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -8,12 +8,13 @@ from typing import cast
 import pytest
 
 from redis_ha.drill import run as drill_run
+from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import Workload
 from redis_ha.inventory import load
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.services.typo3 import EditedPage
+from redis_ha.optional.typo3 import drill as typo3_drill
 from tests.unit import builders
 from tests.unit.builders import operation
 
@@ -45,7 +46,7 @@ def test_edited_pages_are_read_30_s_after_last_edit(
         return {"/story-1": EditedPage(KEY.format("1.1"), None)}
 
     monkeypatch.setattr(drill_run, "pause_until", deadlines_s.append)
-    monkeypatch.setattr(drill_run.typo3, "read_edited_pages", read_pages)  # type: ignore[attr-defined]
+    monkeypatch.setattr(typo3_drill, "read_edited_pages", read_pages)
     operations = [edit(100.0, "1.1"), operation(150.0), edit(107.5, "2.2")]
     pages = drill_run.read_edits(environment, workload(*operations), lines.append)
     assert deadlines_s == [137.5]

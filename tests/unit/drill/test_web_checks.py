@@ -1,13 +1,13 @@
-"""redis_ha/drill/checks.py: edits, session locks and pages of web clients."""
+"""Edits, session locks and pages of web clients."""
 
 from dataclasses import replace
 
 import pytest
 
 from redis_ha.drill.checks import CLOCK_S, Edits, Locks, Pages, edits, locks, pages
+from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.history import Operation, Outcome
 from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
-from redis_ha.services.typo3 import EditedPage
 from tests.unit.builders import operation
 
 

@@ -1,4 +1,4 @@
-"""redis_ha/drill/web_clients.py: the load of the web node."""
+"""The load of the web node."""
 
 import json
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.drill import web_clients
+from redis_ha.drill import load, web_clients
 from redis_ha.drill.web_clients import WebLoad
 from redis_ha.errors import RedisHaError
 from tests.unit import builders
@@ -14,7 +14,7 @@ from tests.unit import builders
 
 def test_site_visitors_run_on_node_of_site(tmp_path: Path) -> None:
     built = builders.folders(tmp_path, inventory.load("site"))
-    (web_load,) = web_clients.visitor_config(built, (web_clients.PAGE, web_clients.EDITOR))
+    (web_load,) = load.visitor_config(built, (web_clients.PAGE, web_clients.EDITOR))
     assert web_load.node == "web1"
     assert web_load.kinds == (web_clients.PAGE, web_clients.EDITOR)
     assert (web_load.visitors, web_load.locks) == (0, 0)
@@ -26,7 +26,7 @@ def test_site_visitors_run_on_node_of_site(tmp_path: Path) -> None:
 
 def test_site_visitors_need_typo3_node(tmp_path: Path) -> None:
     with pytest.raises(RedisHaError, match="no node of `default` has the role `typo3`"):
-        web_clients.visitor_config(builders.folders(tmp_path), (web_clients.VISITOR,))
+        load.visitor_config(builders.folders(tmp_path), (web_clients.VISITOR,))
 
 
 def test_web_load_has_no_password() -> None:

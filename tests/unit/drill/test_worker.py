@@ -1,4 +1,4 @@
-"""redis_ha/drill/worker.py: writers, client programs and their clock."""
+"""Writers, client programs and their clock."""
 
 import io
 import os
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from redis_ha.cluster.client import connect
+from redis_ha.cluster.reading.client import connect
 from redis_ha.drill import worker
 from redis_ha.drill.clients import ClientSettings, NoMaster
 from redis_ha.drill.history import COLUMNS, History, Operation, Outcome

@@ -1,4 +1,4 @@
-"""redis_ha/faults/__init__.py: every fault injects and heals."""
+"""Every fault injects and heals."""
 
 import json
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from redis_ha import faults, inventory, journal, recover
-from redis_ha.cluster import logs
+from redis_ha.cluster.reading import logs
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
 from redis_ha.faults import FAULTS, disk, inject, loading, named
 from redis_ha.faults import target as faults_target

@@ -1,4 +1,4 @@
-"""redis_ha/faults/processes.py: the orders of a cold start."""
+"""The orders of a cold start."""
 
 from itertools import permutations
 

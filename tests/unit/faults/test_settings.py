@@ -1,4 +1,4 @@
-"""redis_ha/faults/planned.py: values of changed settings."""
+"""Values of changed settings."""
 
 from dataclasses import replace
 from itertools import pairwise

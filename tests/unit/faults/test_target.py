@@ -1,4 +1,4 @@
-"""redis_ha/faults/target.py: selection of target nodes."""
+"""Selection of target nodes."""
 
 import pytest
 

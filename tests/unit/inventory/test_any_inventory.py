@@ -92,7 +92,7 @@ def judged(text: str) -> bool:
             read = inventory.load(str(path))
         except InventoryError as error:
             message = str(error)
-            assert message.isprintable()
+            assert all(line.isprintable() and ".toml" in line for line in message.split("\n"))
             assert message.startswith(f"{path}: ")
             assert len(message) < 10000
             return False

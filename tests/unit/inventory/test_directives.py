@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster.config_file import TLS_DIRECTIVES, parse_config
+from redis_ha.cluster.reading.config_file import TLS_DIRECTIVES, parse_config
 from redis_ha.errors import InventoryError
 from redis_ha.inventory.access import USER_DIRECTIVES
 from redis_ha.provision import files
@@ -86,7 +86,7 @@ def test_directive_of_the_template_is_refused(
     ("directives", "why"),
     [
         ({"Max Clients": 1}, "the name of a directive"),
-        ({"timeout": "1\nport 1"}, "the value as in a configuration file"),
+        ({"timeout": "1\nport 1"}, "or one line of up to 500 characters"),
         ({"timeout": 1.5}, "redis.directives.timeout"),
         ({"timeout": [1]}, "redis.directives.timeout"),
     ],

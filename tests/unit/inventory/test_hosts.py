@@ -1,4 +1,4 @@
-"""redis_ha/inventory/hosts.py: addresses, logins and passwords of existing machines."""
+"""Addresses, logins and passwords of existing machines."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.errors import InventoryError
-from redis_ha.inventory.hosts import Hosts, Login, read_source, with_host_numbers
+from redis_ha.inventory.hosts import Hosts, SshAddress, read_source, with_host_numbers
 
 FINE = """
 [hosts]
@@ -81,16 +81,16 @@ def test_mistake_is_explained(old: str, new: str, message: str, tmp_path: Path) 
 
 
 LOGINS = {
-    "redis1": Login("redis1"),
-    "ops@redis1:2222": Login("redis1", "ops", 2222),
-    "fd00::11": Login("fd00::11"),
-    "ops@[fd00::11]:22": Login("fd00::11", "ops", 22),
+    "redis1": SshAddress("redis1"),
+    "ops@redis1:2222": SshAddress("redis1", "ops", 2222),
+    "fd00::11": SshAddress("fd00::11"),
+    "ops@[fd00::11]:22": SshAddress("fd00::11", "ops", 22),
 }
 
 
 @pytest.mark.parametrize(("text", "login"), LOGINS.items())
-def test_login_is_read(text: str, login: Login) -> None:
-    assert Login.read(text) == login
+def test_login_is_read(text: str, login: SshAddress) -> None:
+    assert SshAddress.read(text) == login
 
 
 def test_source_of_a_password_is_read() -> None:

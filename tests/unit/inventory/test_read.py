@@ -7,8 +7,8 @@ import pytest
 from redis_ha import inventory
 from redis_ha.errors import InventoryError
 from redis_ha.inventory import INVENTORIES
-from redis_ha.roles.commander import Commander
-from redis_ha.roles.typo3 import Typo3
+from redis_ha.optional.commander.role import Commander
+from redis_ha.optional.typo3.role import Typo3
 from redis_ha.values import Contradiction
 from tests.unit.inventory.files import FINE, written
 
@@ -18,10 +18,9 @@ def refusal(folder: Path, text: str) -> str:
     path = written(folder, text)
     with pytest.raises(InventoryError) as caught:
         inventory.load(path)
-    message = str(caught.value)
-    assert message.startswith(f"{path}: ")
-    assert "\n" not in message
-    return message.removeprefix(f"{path}: ")
+    lines = str(caught.value).splitlines()
+    assert all(line.startswith(f"{path}: ") for line in lines)
+    return "\n".join(line.removeprefix(f"{path}: ") for line in lines)
 
 
 @pytest.mark.parametrize("path", sorted(INVENTORIES.glob("*.toml")), ids=lambda path: path.stem)
@@ -46,7 +45,7 @@ def test_base_inventory_of_the_cases_is_valid(tmp_path: Path) -> None:
 
 REDIS_KEYS = (
     "appendfsync, databases, directives, maxmemory, maxmemory_policy, min_replicas_max_lag, "
-    "min_replicas_to_write, port, purposes, restart_grace_s"
+    "min_replicas_to_write, port, purposes"
 )
 TOP_KEYS = (
     "access, adopted, backup, client, commander, docker, extends, hosts, local, "
@@ -64,7 +63,8 @@ BROKEN = {
     ),
     "unknown key of a table": (
         ("[redis]", "[redis]\ncolour = 1"),
-        f"redis.colour: unknown key; allowed are {REDIS_KEYS}",
+        "redis.colour: unknown key; a directive of the server belongs in `[redis.directives]`; "
+        f"allowed are {REDIS_KEYS}",
     ),
     "unknown key of a node": (
         ("host = 12", "host = 12\nport = 1"),
@@ -217,7 +217,7 @@ ROUGHLY = {
 
 
 @pytest.mark.parametrize(("text", "parts"), ROUGHLY.values(), ids=ROUGHLY.keys())
-def test_error_is_one_line(text: str, parts: list[str], tmp_path: Path) -> None:
+def test_error_names_the_cause(text: str, parts: list[str], tmp_path: Path) -> None:
     message = refusal(tmp_path, text)
     assert [part for part in parts if part not in message] == []
 
@@ -234,7 +234,7 @@ ALL = {
             "client.colour: ",
             "local.network: ",
             "redis.directives.port: ",
-            "redis.directives.timeout",
+            "redis.directives.timeout: takes a number, a boolean, or one line",
         ],
     ),
     "two lines that are no TOML, and a value": (
@@ -245,9 +245,18 @@ ALL = {
 
 
 @pytest.mark.parametrize(("text", "parts"), ALL.values(), ids=ALL)
-def test_all_errors_of_a_file_are_reported(text: str, parts: list[str], tmp_path: Path) -> None:
-    message = refusal(tmp_path, text)
-    assert [part for part in parts if part not in message] == []
+def test_each_error_of_a_file_has_a_line(text: str, parts: list[str], tmp_path: Path) -> None:
+    lines = refusal(tmp_path, text).splitlines()
+    assert [sum(part in line for part in parts) for line in lines] == [1] * len(parts)
+
+
+@pytest.mark.parametrize(
+    ("size", "size_bytes"),
+    [("2GB", 2 << 30), ("2G", 2 * 10**9), ("512m", 512 * 10**6), ("2000000b", 2 * 10**6)],
+)
+def test_size_is_read_as_redis_reads_it(size: str, size_bytes: int, tmp_path: Path) -> None:
+    text = FINE.replace("[redis]", f'[redis]\nmaxmemory = "{size}"')
+    assert inventory.load(written(tmp_path, text)).redis.maxmemory_bytes == size_bytes
 
 
 UNSURE = {

@@ -165,7 +165,7 @@ def test_schema_has_the_table_of_an_additional_role(monkeypatch: pytest.MonkeyPa
         "description": "Where it listens.",
     }
     assert "greeter" in document["$defs"]["Node"]["properties"]["roles"]["items"]["enum"]
-    made_up = PROJECT / "tests" / "suites" / "made-up-role.toml"
+    made_up = PROJECT / "tests" / "suites" / "inventories" / "made-up-role.toml"
     data = tomllib.loads(made_up.read_text())
     assert list(Draft202012Validator(document).iter_errors(data)) == []
     assert list(Draft202012Validator(json.loads(FILE.read_text())).iter_errors(data)) != []

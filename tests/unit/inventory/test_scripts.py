@@ -1,4 +1,4 @@
-"""redis_ha/roles/sentinel.py: scripts of the operator's that an inventory names."""
+"""Scripts of the operator's that an inventory names."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -41,7 +41,6 @@ def refusal(folder: Path, text: str) -> str:
     """Return the error message without the folder of the files."""
     with pytest.raises(InventoryError) as caught:
         load(folder, text)
-    assert "\n" not in str(caught.value)
     return str(caught.value).replace(f"{folder}/", "")
 
 
@@ -178,8 +177,7 @@ def test_error_in_extends_has_file_and_key(text: str, message: str, site: Path) 
 def test_other_errors_are_reported_with_a_missing_file(site: Path) -> None:
     own = '[redis]\nport = 0\n[[nodes]]\nname = "redis1"\npriority = 1001\n'
     message = refusal(site, f'extends = "nosuch.toml"\nwithout = ["web1"]\n{own}')
-    errors = message.removeprefix("mine.toml: ").split("; ")
-    keys = [error.partition(": ")[0] for error in errors if ": " in error]
+    keys = [line.split(": ")[1] for line in message.splitlines()]
     assert keys == ["extends", "redis.port", "nodes[0].priority"]
 
 
@@ -243,7 +241,7 @@ PLACES = {
     "both files": (
         SITE.replace("databases = 4", "databases = 0"),
         f"{BASE}[sentinel]\nquorum = 0\n",
-        "base.toml: redis.databases: input should be greater than or equal to 1, not `0`; "
+        "base.toml: redis.databases: input should be greater than or equal to 1, not `0`\n"
         "mine.toml: sentinel.quorum: input should be greater than or equal to 1, not `0`",
     ),
     "a contradiction of the upper file": (

@@ -1,7 +1,7 @@
 import pytest
 import redis
 
-from redis_ha.cluster.client import connect
+from redis_ha.cluster.reading.client import connect
 from redis_ha.memory import scan
 from redis_ha.memory.scan import ThrottledConnection
 from redis_ha.wait import now_s, pause_until

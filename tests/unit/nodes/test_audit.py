@@ -11,9 +11,8 @@ import pytest
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes import Node, audit
 from redis_ha.providers import Ssh
-from tests.unit.nodes.test_ssh import node_of, ssh
+from tests.unit.nodes.doubles import node_of
 
-__all__ = ["ssh"]
 EARLY, LATE = "2020-03-01T10:00:00.000000+00:00", "2020-03-01T11:00:00.000000+00:00"
 
 

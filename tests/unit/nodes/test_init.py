@@ -6,7 +6,7 @@ from redis_ha import nodes
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Script, uploaded
 from redis_ha.proc import Result
-from tests.unit.nodes.test_systemd import RecordingNode
+from tests.unit.nodes.doubles import RecordingNode
 
 OUTPUT = """\
 mark redis-ha.0a1b {"kind": "held", "detail": "redis"}

@@ -11,40 +11,15 @@ from secrets import token_hex
 import paramiko
 import pytest
 
-from redis_ha import interrupt, inventory, nodes
+from redis_ha import interrupt, nodes
 from redis_ha.concurrency import run_each
 from redis_ha.errors import CommandFailed, Unreachable, Unwritable
 from redis_ha.nodes import ssh as nodes_ssh
 from redis_ha.nodes.ssh import SshNode
-from redis_ha.providers import Host, Ssh, ssh_keys, ssh_login
+from redis_ha.providers import Ssh, ssh_keys, ssh_login
 from tests.unit.builders import program
 from tests.unit.interrupts import interrupted_when
-from tests.unit.nodes.sshd import served
-
-AWKWARD = ("a b", "it's", '"quoted"', "$HOME", "`id`", "*", "", "back\\slash", "new\nline", "ä")
-
-
-@pytest.fixture
-def ssh(tmp_path: Path) -> Iterator[Ssh]:
-    """Run a server with a known host key and a `sudo` that reports its use."""
-    _, host_key = ssh_keys.ensure_key(tmp_path / "host")
-    ssh_keys.ensure_key(tmp_path / "login")
-    program(tmp_path / "bin", "sudo", '[ "$1" = -n ] || exit 9; shift; SUDO=yes exec "$@"')
-    environment = {
-        "PATH": f"{tmp_path / 'bin'}:/usr/bin:/bin",
-        "TMPDIR": str(tmp_path),
-        "LC_ALL": "C",
-    }
-    with served(tmp_path / "host", tmp_path / "login", environment) as port:
-        known = tmp_path / "known_hosts"
-        ssh_keys.write_known_hosts(known, {f"[127.0.0.1]:{port}": host_key})
-        yield Ssh("127.0.0.1", "ops", tmp_path / "login", known, port)
-
-
-def node_of(ssh: Ssh) -> SshNode:
-    topology = inventory.load("default")
-    spec = topology.node("redis1")
-    return SshNode(Host(spec, "10.213.7.11", ssh), ssh, topology.processes(spec))
+from tests.unit.nodes.doubles import AWKWARD, node_of
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""redis_ha/nodes/start_failure.py: what the log of each server ends with, and what mends it."""
+"""What the log of each server ends with, and what mends it."""
 
 import pytest
 

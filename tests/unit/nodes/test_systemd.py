@@ -1,5 +1,4 @@
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -12,36 +11,10 @@ from redis_ha.proc import LATE, Result
 from redis_ha.roles import sentinel
 from redis_ha.roles.process import STOPS_S
 from redis_ha.templates import PROJECT
+from tests.unit.nodes.doubles import RecordingNode
 
 TOPOLOGY = inventory.load("two-nodes")
 PROCESSES = TOPOLOGY.processes(TOPOLOGY.node("redis1"))
-
-
-class RecordingNode:
-    """Records each command. Uploads go to /upload and must be removed at the end."""
-
-    name = "redis1"
-
-    def __init__(self) -> None:
-        self.commands: list[str] = []
-        self.uploaded: set[str] = set()
-
-    def run(self, *argv: str, sudo: bool = False, check: bool = True, **_: object) -> Result:
-        del check
-        self.commands.append(" ".join((*(["sudo"] if sudo else []), *argv)))
-        return Result(argv, 0, ":: struck 7.5\n" if SIGNAL in argv[1] else "")
-
-    def path(self, absolute: str) -> str:
-        return absolute
-
-    def manual_command(self, program: str) -> str:
-        return f"sudo {program}"
-
-    @contextmanager
-    def upload(self, files: Mapping[str, bytes]) -> Iterator[str]:
-        self.uploaded = set(files)
-        yield "/upload"
-        self.commands.append("removed")
 
 
 HOLD_DOWN = "sudo bash /upload/provision/common/hold-down.sh"

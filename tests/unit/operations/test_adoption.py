@@ -5,7 +5,12 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster.config_file import PARTIAL, merge_config, restore_lines, setting_differences
+from redis_ha.cluster.reading.config_file import (
+    PARTIAL,
+    merge_config,
+    restore_lines,
+    setting_differences,
+)
 from redis_ha.errors import InventoryError
 
 INVENTORY = """\

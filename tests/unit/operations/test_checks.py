@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import query
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import CheckFailed, Diagnosis, TimedOut
 from redis_ha.nodes import Node

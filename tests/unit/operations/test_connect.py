@@ -31,6 +31,12 @@ def test_variables_are_quoted_for_a_shell(environment: Environment) -> None:
     assert not (environment.folder / connect.PASSWORDS).exists()
 
 
+def test_url_of_the_proxy_escapes_the_password(environment: Environment) -> None:
+    proxy = connect.ProxyAddress(environment.node("redis1"), "::1", 6379)
+    login = connect.ClientLogin("", "a/b@c: d", Path())
+    assert proxy.url(login) == "redis://default:a%2Fb%40c%3A%20d@[::1]:6379"
+
+
 def test_a_program_reads_the_password_from_a_private_file(environment: Environment) -> None:
     accounts.save_phase(environment.folder, accounts.Phase.USERS)
     program = ast.parse(connect.printed_form(environment, "redis-py"))

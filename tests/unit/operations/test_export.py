@@ -1,4 +1,4 @@
-"""redis_ha/operations/export.py: the files for an installation by hand."""
+"""The files for an installation by hand."""
 
 import subprocess
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""redis_ha/operations/rotation.py: which entries of ACL LOG name a client."""
+"""Which entries of ACL LOG name a client."""
 
 from types import SimpleNamespace
 

@@ -3,7 +3,7 @@
 from functools import wraps
 
 from redis_ha import inventory, state
-from redis_ha.cluster import existing
+from redis_ha.cluster.judging import existing
 from redis_ha.inventory.access import Access
 from redis_ha.operations import adoption
 from redis_ha.providers import HOSTS
@@ -76,7 +76,9 @@ def foreign(fake):
 
 def adopt(fake):
     """Adopt foreign servers; the next commands use their inventory."""
-    login = existing.Login(Secrets({"redis": PASSWORD, "sentinel": ""}), connect=fake.connect)
+    login = existing.ExistingLogin(
+        Secrets({"redis": PASSWORD, "sentinel": ""}), connect=fake.connect
+    )
     found = existing.discover([existing.Endpoint("192.0.2.11", 26379)], "", login)
     path = state.STATE / "shop.toml"
     backup = adoption.adopt(found, path, {}, fake.log, fake.open)

@@ -9,7 +9,7 @@ from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.guard import history
 from redis_ha.nodes import audit
 from redis_ha.providers import HOSTS
-from redis_ha.provision import leaving
+from redis_ha.provision import uninstall
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
 from tests.unit.procedures.sets import KEYS
@@ -28,6 +28,15 @@ def test_adoption_takes_a_backup_and_writes_what_runs(foreign):
     assert (sentinel.master_name, sentinel.down_after_ms) == ("shop", 5000)
     passwords = foreign.environment.secrets
     assert (passwords.redis, passwords.sentinel) == (sets.PASSWORD, "")
+
+
+def test_adoption_warns_of_transactions_that_a_restart_would_skip(foreign):
+    for server in map(foreign.redis, foreign.world.machines):
+        server.set("appendonly", "yes")
+        server.set_user("default", ["-flushall"])
+        server.set_user("admin", ["on", ">secret", "~*", "+@all"])
+    sets.adopt(foreign)
+    assert sum("on, with fewer rights than admin" in line for line in foreign.lines) == 1
 
 
 def test_first_provision_adds_the_guard_and_changes_no_server(foreign):
@@ -77,7 +86,7 @@ def test_refused_adoption_writes_no_inventory(foreign, change, kind, reason):
 
 
 def leave(fake):
-    leaving.leave(fake.environment, fake.log, opens_ports=True, is_check=False)
+    uninstall.leave(fake.environment, fake.log, opens_ports=True, is_check=False)
 
 
 def priorities(fake):
@@ -104,10 +113,10 @@ def test_own_servers_run_on_and_fail_over_without_redis_ha(fake):
     leave(fake)
     assert [event for event in fake.events if " stop " in event and "guard" not in event] == []
     assert priorities(fake) == [{"100"}] * 3
-    users, files, passwords = leaving.remaining(fake.environment, opens_ports=False)
+    users, files, passwords = uninstall.remaining(fake.environment, opens_ports=False)
     assert ("ACL users stay" in users, audit.LOG in files) == (True, True)
     assert passwords.startswith("the passwords stay in")
-    assert list(leaving.irreversible(fake.environment)) == []
+    assert list(uninstall.irreversible(fake.environment)) == []
     fake.machine("redis1").stop("redis")
     fake.sleep(5)
     assert fake.master.keys == KEYS
@@ -118,13 +127,13 @@ def test_leave_removes_the_history_and_names_what_stays_or_is_lost(empty):
     machine, folder = fake.machine("redis2"), f"/var/lib/redis/{history.FOLDER}"
     machine.files[f"{folder}/1/1.incr"] = b"a deleted customer"
     machine.files["/var/lib/redis/appendonlydir.replaced-1/1.aof"] = b"another one"
-    lost_history, no_return = leaving.irreversible(fake.environment)
+    lost_history, no_return = uninstall.irreversible(fake.environment)
     assert ("history is deleted" in lost_history, "no set with TLS" in no_return) == (True, True)
-    leaving.leave(fake.environment, fake.log, opens_ports=False, is_check=True)
+    uninstall.leave(fake.environment, fake.log, opens_ports=False, is_check=True)
     assert (f"redis2: removes {folder}" in fake.lines, fake.events) == (True, [])
     leave(fake)
     assert machine.below(folder) == []
-    replaced, certificates, *_ = leaving.remaining(fake.environment, opens_ports=False)
+    replaced, certificates, *_ = uninstall.remaining(fake.environment, opens_ports=False)
     assert replaced == "redis2 keeps replaced data in /var/lib/redis: appendonlydir.replaced-1"
     assert certificates.startswith("TLS stays on: renew the certificates yourself before 20")
 

@@ -7,7 +7,7 @@ from redis_ha.monitor import credentials
 from redis_ha.operations import rotation, secrets_recovery
 from redis_ha.roles.guard import ADOPTED_CONFIG
 from tests.unit.procedures import sets
-from tests.unit.procedures.test_identity import folder_of, lose_folder, recover
+from tests.unit.procedures.state_folders import folder_of, lose_folder, recover
 
 
 @pytest.mark.parametrize(

@@ -1,13 +1,15 @@
 """Backups and their restoration: where data come from, and which data stay."""
 
+import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from redis_ha import encryption
 from redis_ha.backup import rdb, restore, result, retention, source, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
-from redis_ha.cluster import switchover
+from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
 from redis_ha.operations import lifecycle
@@ -259,3 +261,31 @@ def test_new_nodes_stay_closed_if_they_cannot_load_the_backup(empty, backup):
     with pytest.raises(RedisHaError, match=r"cannot load.*rdb-version-check"):
         up_from(empty, backup)
     assert not [machine for machine in empty.world.machines.values() if machine.running]
+
+
+@pytest.mark.parametrize("event", ["redis1 upload", "redis1 load 2 keys"])
+def test_plain_up_stops_after_an_interrupted_up_from(empty, backup, event):
+    empty.after(event, interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        up_from(empty, backup)
+    with pytest.raises(RedisHaError, match=rf"up --from {backup.path}` finishes it.*`rm "):
+        lifecycle.up(empty.environment, empty.on_step, empty.log)
+    assert not [machine for machine in empty.world.machines.values() if machine.running]
+    up_from(empty, backup)
+    lifecycle.up(empty.environment, empty.on_step, empty.log)
+    assert empty.keys() == [OLDER] * 3
+
+
+def test_second_way_after_an_unfinished_up_from_starts_an_empty_set(empty, backup):
+    change_format(empty, backup)
+    with pytest.raises(RedisHaError, match="cannot load"):
+        up_from(empty, backup)
+    with pytest.raises(RedisHaError, match="has not finished") as error:
+        lifecycle.up(empty.environment, empty.on_step, empty.log)
+    Path(re.findall("`rm (.*?)`", str(error.value))[0]).unlink()
+    lifecycle.up(empty.environment, empty.on_step, empty.log)
+    assert (empty.keys(), empty.problems()) == ([{}] * 3, [])
+
+
+def interrupt():
+    raise KeyboardInterrupt

@@ -10,12 +10,9 @@ from redis_ha.provision import capacity
 from redis_ha.roles.redis import Redis
 from tests.unit.procedures.fake import redis_server, scripts
 from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.steps import change_redis, running, stop
 
 MIB = 1 << 20
-
-
-def change_redis(fake, **settings):
-    fake.change(replace(fake.topology.redis, **settings))
 
 
 @pytest.fixture
@@ -25,17 +22,8 @@ def report(monkeypatch):
     return lambda **more: monkeypatch.setattr(redis_server.Redis, "info", lambda s: info(s) | more)
 
 
-def running(fake):
-    return [name for name, machine in fake.world.machines.items() if "redis" in machine.running]
-
-
 def limits(fake):
     return {int(fake.redis(name).settings["maxmemory"]) // MIB for name in running(fake)}
-
-
-def stop(fake):
-    lifecycle.down(fake.environment)
-    fake.environment.provider.up(fake.log)
 
 
 @pytest.mark.parametrize(("databases", "refused"), [(16, True), (40, True), (41, False)])

@@ -5,9 +5,9 @@ import pytest
 from redis_ha.operations import drift, lifecycle
 from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.test_every_procedure import PROCEDURES
+from tests.unit.procedures.steps import NODES, damage, up
+from tests.unit.procedures.table import PROCEDURES
 
-NODES = ("redis1", "redis2", "redis3")
 DAMAGE = {
     "deleted": lambda _: None,
     "empty": lambda _: b"",
@@ -19,17 +19,6 @@ OF_SENTINEL = {
     "a replica twice": lambda text: text + b"sentinel known-replica mymaster 192.0.2.12 6379\n",
     "half a master": lambda text: text[: text.index(b" 192.0.2.11 6379 2")],
 }
-
-
-def up(fake):
-    lifecycle.up(fake.environment, fake.on_step, fake.log).require_complete()
-
-
-def damage(fake, names, process, change):
-    for machine in map(fake.machine, names):
-        path = machine.config_path(process)
-        if (text := change(machine.files.pop(path))) is not None:
-            machine.files[path] = text
 
 
 def cases():

@@ -4,25 +4,16 @@ import pytest
 
 from redis_ha import recover
 from redis_ha.backup import rdb
-from redis_ha.cluster import living
+from redis_ha.cluster.changing import living
 from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.journal import Change
 from redis_ha.provision import apply, plan
 from tests.unit.builders import changed
 from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.steps import lose
 
 WITHOUT = "{} does not answer: this command goes on without it"
-
-
-def lose(fake, *names):
-    for name in names:
-        machine = fake.machine(name)
-        for process in [*machine.running]:
-            machine.stop(process)
-        machine.is_reachable = False
-    fake.sleep(10)
-    fake.forget_events()
 
 
 def switch_over(fake, to=None):

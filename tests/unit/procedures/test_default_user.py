@@ -11,7 +11,7 @@ from redis_ha.nodes import LOOPBACK
 from redis_ha.wait import wait_until
 from tests.php.servers import free_port
 from tests.servers import SERVERS
-from tests.unit.procedures.test_fake_against_real import is_ready
+from tests.unit.procedures.steps import is_ready
 
 
 def turn_default_off(fake):
@@ -24,6 +24,21 @@ def test_connected_clients_of_default_are_disconnected(fake):
     assert application.is_connected
     turn_default_off(fake)
     assert not application.is_connected
+
+
+def test_default_gets_all_rights_only_when_it_has_no_connections(fake):
+    application = fake.add_application("default", fake.environment.secrets["redis"])
+    user, states = fake.master.users["default"], []
+    apply = user.apply
+
+    def noting(rule):
+        apply(rule)
+        states.append((user.may("config", "set"), user.is_on or application.is_connected))
+
+    user.apply = noting
+    turn_default_off(fake)
+    assert states[-1] == (True, False)
+    assert (True, True) not in states
 
 
 @pytest.mark.long
@@ -50,5 +65,8 @@ def test_real_server_loads_its_transactions(fake, tmp_path, monkeypatch):
         ):
             wait_until(lambda: is_ready(connect), what="the server answers", timeout_s=60)
             assert client.pipeline().incr("one").incr("two").execute() == [value, value]
+            assert not client.exists("flushed")
+            client.mset({"flushed": 1})
+            client.pipeline().flushall().mset({"one": value, "two": value}).execute()
             with redis.Redis(LOOPBACK, port) as other, pytest.raises(redis.AuthenticationError):
                 other.get("one")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from redis_ha.cluster import switchover
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.reading.client import redis_client, send
 from tests.unit.procedures.fake.world import Unknown
 from tests.unit.procedures.sets import KEYS
 

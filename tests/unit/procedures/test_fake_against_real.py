@@ -1,14 +1,13 @@
 """A fake and a real server get the same file and the same commands, and have to agree."""
 
-from contextlib import suppress
 from functools import partial
 
 import pytest
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster import acl, client, config_file
-from redis_ha.cluster.sentinel import pairs
+from redis_ha.cluster.reading import acl, client, config_file
+from redis_ha.cluster.reading.sentinel import pairs
 from redis_ha.nodes import LOOPBACK
 from redis_ha.nodes.accounts import hashed
 from redis_ha.providers import local
@@ -17,6 +16,7 @@ from tests.php.servers import free_port
 from tests.unit.procedures.fake import config, connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.world import World
+from tests.unit.procedures.steps import is_ready
 
 OLD, NEW = hashed("old"), hashed("new")
 COMMON = """\
@@ -52,6 +52,7 @@ USERS = [
 REDIS = [
     *USERS,
     "CONFIG GET *",
+    "CONFIG GET key-load-delay",
     f"ACL SETUSER default {NEW}",
     "CONFIG SET requirepass old",
     "ACL GETUSER default",
@@ -139,12 +140,6 @@ def answer(connect, own, command):
 def answers(connect, commands):
     with connect("old") as own:
         return [(command, answer(connect, own, command)) for command in commands]
-
-
-def is_ready(connect):
-    with suppress(redis.RedisError), connect("old") as connected:
-        return connected.ping()
-    return False
 
 
 @pytest.mark.parametrize("process", CASES)

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import switchover
-from redis_ha.cluster.client import OWN_NAME
+from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.reading.client import OWN_NAME
 from tests.unit.procedures.sets import KEYS
 
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import query
-from redis_ha.cluster.client import all_servers, send, server_connection
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import all_servers, send, server_connection
 from redis_ha.doctor import run as doctor
 from redis_ha.operations.status import read_status
 from redis_ha.roles import guard

@@ -5,11 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import guards, restart
+from redis_ha.cluster.changing import restart
+from redis_ha.cluster.judging import guards
 from redis_ha.errors import CheckFailed, DataUnclear, NotApplicable, RedisHaError
 from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
-from redis_ha.provision import guard, leaving
+from redis_ha.provision import guard, uninstall
 from redis_ha.roles.guard import NOTE, OLD_NOTE, STATE
 from redis_ha.templates import read_source
 from tests.unit.procedures import sets
@@ -236,7 +237,7 @@ def test_adopted_servers_need_the_rights_of_the_user_guard(role, rights):
 def test_servers_restart_as_plain_ones_after_leave(empty):
     fake = sets.adopted(empty)
     fake.restart_rolling()
-    leaving.leave(fake.environment, fake.log, opens_ports=False, is_check=False)
+    uninstall.leave(fake.environment, fake.log, opens_ports=False, is_check=False)
     for redis in map(fake.redis, NAMES):
         assert (redis.mark, redis.is_held, redis.restarted().is_held) == (None, False, False)
     fake.machine("redis3").restart("redis")

@@ -1,6 +1,5 @@
 """Servers refuse another state folder, and a lost one can be made again."""
 
-import shutil
 from contextlib import nullcontext
 from dataclasses import replace
 
@@ -8,32 +7,24 @@ import pytest
 
 from redis_ha import secrets
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes import audit, identity
-from redis_ha.operations import lifecycle, rotation, secrets_recovery
+from redis_ha.operations import lifecycle, rotation
 from redis_ha.operations.secrets_recovery import Recovery
 from redis_ha.operations.status import read_status
 from tests.unit.procedures import sets
-from tests.unit.procedures.test_lifecycle import Machines
-
-FOREIGN = (
-    r"^the servers of redis1, redis2, redis3 belong to another state folder: .*secrets.recover"
+from tests.unit.procedures.state_folders import (
+    FOREIGN,
+    OUTDATED,
+    add_user,
+    as_earlier_release,
+    folder_of,
+    lose_folder,
+    recover,
+    rotate,
+    up,
+    with_users_and_tls,
 )
-OUTDATED = r"is out of date: .* of redis1, redis2, redis3; .*secrets.export.*secrets.import"
-
-
-@sets._healthy
-def with_users_and_tls(fake):
-    fake.change(Access(tls=True))
-    fake.provision()
-
-
-def folder_of(fake):
-    return fake.environment.folder
-
-
-def lose_folder(fake):
-    shutil.rmtree(folder_of(fake))
+from tests.unit.procedures.steps import Machines
 
 
 def lose_passwords(fake):
@@ -52,22 +43,8 @@ def use_other_folder(fake):
     identity.remember(folder_of(fake), ["other"])
 
 
-def as_earlier_release(fake):
-    (folder_of(fake) / identity.FILE).unlink()
-    for machine in fake.world.machines.values():
-        machine.remove(identity.ON_NODE)
-
-
 def identities(fake):
     return {machine.text(identity.ON_NODE) for machine in fake.world.machines.values()}
-
-
-def up(fake):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log)
-
-
-def recover(fake):
-    return secrets_recovery.recover(fake.environment, fake.on_step, fake.log)
 
 
 @pytest.mark.parametrize(
@@ -105,15 +82,6 @@ def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
     (folder_of(fake) / identity.FILE).unlink()
     fake.provision()
     assert identities(fake) == {name} == {(folder_of(fake) / identity.FILE).read_text()}
-
-
-def rotate(fake):
-    rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
-
-
-def add_user(fake):
-    fake.change(Access(users=(ApplicationUser(name="shop"),)))
-    fake.provision()
 
 
 @pytest.mark.parametrize("change", [rotate, add_user])

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import state
-from redis_ha.cluster import switchover
+from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Change
@@ -14,8 +14,8 @@ from redis_ha.nodes import audit
 from redis_ha.operations import lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import inventory_changes, upgrade
-from tests.unit.procedures.fake.fake_set import FakeProvider
 from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.steps import Machines
 
 NEWER = {**KEYS, "order": "paid"}
 SWITCHOVER = ["redis2", "redis3", "promotes redis2", "redis1"]
@@ -97,22 +97,6 @@ def test_up_fails_if_a_process_stops_again(fake):
     result = up(fake)
     with pytest.raises(CheckFailed, match=r"^Redis is up, but other services are not: .*guard"):
         result.require_complete()
-
-
-class Machines(FakeProvider):
-    """Existing machines: they keep running."""
-
-    def __init__(self, fake):
-        super().__init__(fake.world.machines.values())
-        self.problems, self._events = {}, fake.events
-
-    def log_in(self):
-        self._events.append("log in")
-        names = {machine.name for machine in self._machines} - self.running()
-        self.problems = {name: f"{name}: no SSH" for name in names}
-
-    def down(self, *, purge, log):
-        pass
 
 
 @pytest.fixture

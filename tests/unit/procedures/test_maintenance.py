@@ -2,14 +2,14 @@
 
 import pytest
 
-from redis_ha.cluster import living, switchover
+from redis_ha.cluster.changing import living, switchover
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.monitor import metrics, reading
 from redis_ha.monitor.check import Check, State
 from redis_ha.operations import lifecycle, maintenance
 from redis_ha.operations.status import read_status
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.test_dead_node import lose
+from tests.unit.procedures.steps import lose
 
 
 def begin(fake, target):

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import handover, switchover
+from redis_ha.cluster.changing import handover, switchover
 from redis_ha.errors import NotApplicable
 from redis_ha.nodes import handover_switch
 from redis_ha.provision import inventory_changes

@@ -6,45 +6,23 @@ import time
 from dataclasses import replace
 
 import pytest
-from prometheus_client.parser import text_string_to_metric_families
 
 from redis_ha.backup import rdb, result
-from redis_ha.cluster import existing
+from redis_ha.cluster.judging import existing
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor import credentials, reading, source
 from redis_ha.monitor.check import Check, State
-from redis_ha.monitor.exporter import Exporter
 from redis_ha.monitor.services import Machine, write_services
 from redis_ha.operations import rotation
 from redis_ha.secrets import Secrets
 from tests.unit.procedures import sets
+from tests.unit.procedures.steps import finder, scraper
 
 MACHINE = Machine("/opt/redis ha/bin/redis-ha", "ops", "127.0.0.1:9379")
 
 
 pytestmark = pytest.mark.usefixtures("addresses")
-
-
-def finder(fake):
-    find = source.of_inventory(fake.environment)
-    return lambda: replace(find(), connect=fake.connect)
-
-
-def scraper(fake):
-    """Return a function that returns the samples by their names and labels."""
-    exporter = Exporter("shop", finder(fake), fake.log)
-
-    def scrape():
-        samples = {}
-        for family in text_string_to_metric_families(exporter.text()):
-            for sample in family.samples:
-                assert sample.labels.pop("set") == "shop"
-                words = (sample.name.removeprefix("redis_ha_"), *sample.labels.values())
-                samples[" ".join(words).strip()] = sample.value
-        return samples
-
-    return scrape
 
 
 def check(fake):
@@ -89,7 +67,9 @@ def test_refused_login_leaves_no_verdict(fake):
 
 def test_existing_servers_are_followed_without_the_given_sentinel(empty):
     fake, given = sets.foreign(empty), [existing.Endpoint("192.0.2.13", 26379)]
-    login = existing.Login(Secrets({"redis": sets.PASSWORD, "sentinel": ""}), connect=fake.connect)
+    login = existing.ExistingLogin(
+        Secrets({"redis": sets.PASSWORD, "sentinel": ""}), connect=fake.connect
+    )
     find = source.of_sentinels(existing.discover(given, "", login), given)
     assert Check.of(reading.read(find())).state is State.OK
     fake.machine("redis3").stop("sentinel")

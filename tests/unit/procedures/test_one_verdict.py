@@ -8,17 +8,17 @@ import pytest
 
 from redis_ha import recover
 from redis_ha.backup import rdb
-from redis_ha.cluster import query
-from redis_ha.cluster.kinds import DIFFERENCES, NEED_SECRETS, NEED_SSH
+from redis_ha.cluster.reading import query
 from redis_ha.doctor import run as doctor
 from redis_ha.errors import CheckFailed
 from redis_ha.guard.disk import ALARM
+from redis_ha.kinds import DIFFERENCES, Kind, Needs
 from redis_ha.operations import maintenance, status
 from redis_ha.roles.guard import REPLACED
 from tests.unit.builders import kinds
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import connection
-from tests.unit.procedures.test_monitor import finder, scraper
+from tests.unit.procedures.steps import finder, scraper
 
 NAMES = ("redis1", "redis2", "redis3")
 
@@ -86,7 +86,7 @@ STATES = {
         {"down", "start", "no_quorum"},
         False,
     ),
-    "the master's guard is stopped": (stop("guard", "redis1"), {"unguarded", "process_down"}, True),
+    "the master's guard is stopped": (stop("guard", "redis1"), {"unguarded"}, True),
     "a machine is off": (power_off, {"down"}, False),
     "a wrong masterauth": (
         set_on("redis3", "masterauth", "x"),
@@ -148,10 +148,11 @@ def test_four_commands_agree(fake, monkeypatch, cause, expected, is_ready):
     visible = {
         f"{'problem' if one in found.problems else 'warning'} {one.kind} {one.node}".strip()
         for one in found.findings
-        if one.kind not in NEED_SSH | NEED_SECRETS
+        if one.kind.needs is Needs.NOTHING
     }
     assert {name for name in samples if name.startswith(("problem", "warning"))} == visible
-    if expected.isdisjoint(NEED_SECRETS | {"server_rights"}):
+    secret = {kind for kind in Kind if kind.needs is Needs.SECRETS}
+    if expected.isdisjoint({*secret, Kind.SERVER_RIGHTS}):
         assert (samples["healthy"], samples["failover_ready"]) == (record["healthy"], is_ready)
 
     failover, *checks = doctor.verdict_checks(doctor.examine_environment(fake.environment))

@@ -56,7 +56,7 @@ def test_release_without_guards_needs_none(fake):
 def test_stopped_guard_of_an_older_release_is_a_problem(fake):
     record(fake, "")
     fake.machine("redis2").stop("guard")
-    assert ("process_down", "redis2") in kinds(findings(fake))
+    assert ("unguarded", "redis2") in kinds(findings(fake))
 
 
 def test_new_machines_have_no_release(empty):

@@ -12,7 +12,7 @@ from redis_ha.provision import replacement
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.test_dead_node import lose
+from tests.unit.procedures.steps import lose
 
 
 @pytest.fixture(autouse=True)

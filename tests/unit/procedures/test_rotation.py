@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.cluster import switchover
+from redis_ha.cluster.changing import switchover
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.operations import drift, rotation

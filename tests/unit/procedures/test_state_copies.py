@@ -10,7 +10,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes import identity
 from redis_ha.operations import rotation, secrets_export
 from tests.unit.procedures import sets
-from tests.unit.procedures.test_identity import FOREIGN, OUTDATED, add_user, folder_of, rotate, up
+from tests.unit.procedures.state_folders import FOREIGN, OUTDATED, add_user, folder_of, rotate, up
 
 VARIABLE = "REDIS_HA_USER_APP_PASSWORD"
 

@@ -4,8 +4,7 @@ import pytest
 
 from redis_ha.errors import NotApplicable
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.test_capacity import change_redis, running, stop
-from tests.unit.procedures.test_damage import NODES, damage, up
+from tests.unit.procedures.steps import NODES, change_redis, damage, running, stop, up
 
 
 def cut_at(name):

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import query, switchover
+from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed
 from tests.unit.procedures.fake.world import Refused
 
@@ -65,3 +66,19 @@ def test_clients_are_disconnected_from_the_old_master(plain):
     application = plain.add_application("app", plain.environment.secrets["user_app"])
     switchover.switch_over(plain.environment)
     assert application.client.server is plain.redis("redis2")
+
+
+@pytest.mark.parametrize("cuts", [1, 2])
+def test_replicaof_is_repeated_after_a_closed_connection(plain, cuts):
+    old, remaining = plain.master, [cuts]
+    execute = old.execute
+
+    def close_at_transaction(client, words):
+        if words == ["MULTI"] and old.paused_until_s and remaining[0]:
+            remaining[0] -= 1
+            client.close()
+        return execute(client, words)
+
+    old.execute = close_at_transaction
+    switchover.switch_over(plain.environment)
+    assert (remaining, plain.master.machine.name, plain.problems()) == ([0], "redis2", [])

@@ -23,8 +23,8 @@ from redis_ha.operations.status import read_status
 from redis_ha.provision import apply, inventory_changes, plan
 from redis_ha.provision.access import firewall
 from tests.unit.procedures import sets
-from tests.unit.procedures.test_identity import OUTDATED, as_earlier_release, with_users_and_tls
-from tests.unit.procedures.test_lifecycle import Machines
+from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
+from tests.unit.procedures.steps import Machines
 
 SHOP = (ApplicationUser(name="shop"),)
 

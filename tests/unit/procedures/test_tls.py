@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from redis_ha.cluster.certificates import served_certificates
+from redis_ha.cluster.reading.certificates import served_certificates
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory.access import ON_NODES, Access
 from redis_ha.nodes import certificates

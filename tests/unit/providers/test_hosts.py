@@ -16,20 +16,9 @@ from redis_ha.nodes.ssh import SshNode
 from redis_ha.providers import Ssh, ssh_keys
 from redis_ha.providers.hosts import HostsProvider
 from tests.unit.builders import program
+from tests.unit.nodes.doubles import SUDO
 from tests.unit.nodes.sshd import served
 
-SUDO = """
-[ "$1" = -n ] && exit 1
-[ "$1 $2" = "-S -p" ] || exit 9
-prompt=$3; shift 3
-for _ in 1 2; do
-	printf '%s' "$prompt" >&2
-	IFS= read -r answer || exit 1
-	if [ "$answer" = 'geheim ß' ]; then exec "$@"; fi
-	echo 'Sorry, try again.' >&2
-done
-exit 1"""
-"""Asks for a password, as sudo does."""
 SSH_PASSWORD = "für SSH"
 
 

@@ -1,4 +1,4 @@
-"""redis_ha/providers/passwords.py: where passwords come from."""
+"""Where passwords come from."""
 
 import io
 from pathlib import Path

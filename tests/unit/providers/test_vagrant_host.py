@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from redis_ha import inventory, state
+from redis_ha import inventory
 from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.networks import Vagrant
@@ -167,18 +167,19 @@ def test_kvm_does_not_work_if_no_kernel_boots(body: str, why: str, kernel: Path)
     assert vagrant_host.find_kvm([kernel]) == Kvm(False, f"a kernel does not boot with it: {why}")
 
 
-def test_result_for_kvm_is_saved_until_the_next_boot(
+def test_only_a_success_of_kvm_is_saved_until_the_next_boot(
     kernel: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     qemu(kernel.parent, "exit 1")
-    first = vagrant_host.find_kvm([kernel])
+    assert not vagrant_host.find_kvm([kernel]).works
     qemu(kernel.parent, f"echo '{BOOTED}'")
-    assert vagrant_host.find_kvm([kernel]) == first
+    assert vagrant_host.find_kvm([kernel]).works
+    qemu(kernel.parent, "exit 1")
+    assert vagrant_host.find_kvm([kernel]).works
     other = kernel.parent / "boot_id"
     other.write_text("another\n")
     monkeypatch.setattr(vagrant_host, "BOOT_ID", other)
-    assert vagrant_host.find_kvm([kernel]).works
-    assert (state.STATE / "kvm.json").exists()
+    assert not vagrant_host.find_kvm([kernel]).works
 
 
 def test_kvm_needs_qemu(kernel: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -253,7 +254,7 @@ def test_network_is_private_without_a_bridge() -> None:
         "netmask": "255.255.255.0",
         "bridge": "br0",
         "dev": "br0",
-        "type": "bridge",
+        "libvirt__type": "bridge",
     }
 
 
@@ -263,6 +264,11 @@ def test_emulated_processor_is_qemu64() -> None:
     assert description["libvirt"]["cpu_model"] == "qemu64"
     assert {"name": "cx16", "policy": "disable"} in description["cpu_features"]
     assert described(default())["libvirt"] == {"driver": "kvm"}
+
+
+def test_enterprise_linux_gets_an_emulated_processor_with_all_of_x86_64_v2() -> None:
+    description = described(default(system="enterprise-linux-9"), driver="qemu")
+    assert (description["libvirt"]["cpu_model"], description["cpu_features"]) == ("Nehalem", [])
 
 
 def test_emulated_processor_has_cx16_for_haproxy_only_if_the_kernel_avoids_it() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory, proc, tool
-from redis_ha.cluster import config_file
+from redis_ha.cluster.reading import config_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Host, Ssh
 from redis_ha.provision import files as provision_files

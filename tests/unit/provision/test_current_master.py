@@ -5,7 +5,7 @@ import pytest
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision.observed import current_master
+from redis_ha.provision.current_master import find_master
 from tests.unit.builders import (
     NAMES,
     folders,
@@ -35,7 +35,7 @@ def environment(tmp_path: Path) -> Environment:
 
 def test_sentinels_name_the_master(environment: Environment) -> None:
     sentinels = [sentinel_view(name, master="redis2") for name in NAMES]
-    assert current_master(environment, snapshot(sentinels=sentinels)) == "redis2"
+    assert find_master(environment, snapshot(sentinels=sentinels)) == "redis2"
 
 
 FOLLOW_2 = [
@@ -58,21 +58,21 @@ def test_running_redis_name_the_master_without_sentinels(
     nodes: list[object], master: str, environment: Environment
 ) -> None:
     state = Snapshot(tuple(nodes), tuple(SILENT), 2)  # type: ignore[arg-type]
-    assert current_master(environment, state) == master
+    assert find_master(environment, state) == master
 
 
 def test_newest_sentinel_file_names_the_master_if_nothing_runs(environment: Environment) -> None:
-    assert current_master(environment, snapshot(DOWN, SILENT)) == "redis3"
+    assert find_master(environment, snapshot(DOWN, SILENT)) == "redis3"
 
 
 def test_master_outside_the_environment_is_ignored(environment: Environment) -> None:
     for node in environment.sentinel_nodes:
         path = Path(node.path("/etc/redis/sentinel.conf"))
         path.write_text("sentinel monitor mymaster 127.0.0.1 6379 2\n")
-    assert current_master(environment, snapshot(DOWN, SILENT)) == "redis1"
+    assert find_master(environment, snapshot(DOWN, SILENT)) == "redis1"
 
 
 def test_first_node_is_master_without_data(tmp_path: Path) -> None:
     bare = folders(tmp_path)
     make_folders(bare)
-    assert current_master(bare, snapshot(DOWN, SILENT)) == "redis1"
+    assert find_master(bare, snapshot(DOWN, SILENT)) == "redis1"

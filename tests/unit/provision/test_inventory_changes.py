@@ -1,4 +1,4 @@
-"""redis_ha/provision/inventory_changes.py: another name of the master or of the inventory."""
+"""Another name of the master or of the inventory."""
 
 from dataclasses import replace
 from pathlib import Path

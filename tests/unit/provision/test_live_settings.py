@@ -1,4 +1,4 @@
-"""redis_ha/provision/live_settings.py: settings of a running Sentinel."""
+"""Settings of a running Sentinel."""
 
 from pathlib import Path
 

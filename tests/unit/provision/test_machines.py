@@ -1,4 +1,4 @@
-"""redis_ha/provision/machines.py: what keeps `up` from changing existing machines."""
+"""What keeps `up` from changing existing machines."""
 
 import time
 from collections.abc import Iterator, Mapping

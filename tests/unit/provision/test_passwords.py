@@ -8,7 +8,7 @@ from urllib.parse import parse_qs
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster.config_file import parse_config
+from redis_ha.cluster.reading.config_file import parse_config
 from redis_ha.nodes.accounts import Phase
 from redis_ha.provision import files as provision_files
 from redis_ha.roles import users
@@ -59,11 +59,13 @@ def test_proxy_sends_the_command(texts: dict[str, str]) -> None:
 
 
 def test_php_redis_decodes_the_address(tmp_path: Path) -> None:
-    from redis_ha.provision import web
+    from redis_ha.optional.web import provision as web_provision
 
     built = builders.folders(tmp_path, inventory.load("default"))
     built = built.with_secrets(Secrets(dict.fromkeys(names(), ODD)))
-    address = str(web._proxy_variables(built.planned(Phase.USERS), built.node("web1"))["save_path"])
+    address = str(
+        web_provision._proxy_variables(built.planned(Phase.USERS), built.node("web1"))["save_path"]
+    )
     assert parse_qs(address.partition("?")[2])["auth[]"] == ["app", ODD]
     assert not {*address} & {'"', "$", "#", " "}
 

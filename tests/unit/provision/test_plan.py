@@ -1,4 +1,4 @@
-"""redis_ha/provision/plan.py: the order in which nodes are changed."""
+"""The order in which nodes are changed."""
 
 from collections.abc import Collection
 

@@ -1,4 +1,4 @@
-"""redis_ha/provision/live_settings.py: missing rights of the user `default`."""
+"""Missing rights of the user `default`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster.state import MissingPermission, Snapshot
 from redis_ha.provision import live_settings, plan
-from redis_ha.provision.scripts import ScriptRun, Step
+from redis_ha.provision.scripts import ScriptRun, StepResult
 from tests.unit import builders, resp
 from tests.unit.builders import redis_view, snapshot
 
@@ -43,7 +43,7 @@ def test_default_user_gets_missing_rights_back(
             commands.append(words)
         return resp.OK
 
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     with resp.served(server) as port:
         default = inventory.load("default")
         topology = builders.changed(default, redis=builders.changed(default.redis, port=port))

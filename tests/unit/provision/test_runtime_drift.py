@@ -1,11 +1,11 @@
-"""redis_ha/provision/observed.py: settings that were changed at run time."""
+"""Settings that were changed at run time."""
 
 import pytest
 
-from redis_ha.cluster import config_file
-from redis_ha.cluster.config_file import SettingDiff
-from redis_ha.provision import observed
-from redis_ha.provision.observed import RuntimeDrift
+from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.reading.config_file import SettingDiff
+from redis_ha.provision import runtime_drift
+from redis_ha.provision.runtime_drift import RuntimeDrift
 
 REDIS = 'maxmemory 256mb\nsave ""\nreplicaof 10.0.0.1 6379\nmasterauth "a b"\n'
 RUNNING = {"maxmemory": "268435456", "save": "", "replicaof": "10.0.0.2 6379", "masterauth": "a b"}
@@ -30,7 +30,7 @@ SENTINEL_RUNNING = {"quorum": "2", "parallel-syncs": "1", "announce-ip": "10.0.0
     ids=["the same", "a size", "one for nothing", "nothing for one", "none that is rendered"],
 )
 def test_differences_of_a_running_redis(running: dict[str, str], differences: list[str]) -> None:
-    assert list(map(str, observed.redis_drift(REDIS, {**RUNNING, **running}))) == differences
+    assert list(map(str, runtime_drift.redis_drift(REDIS, {**RUNNING, **running}))) == differences
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_equal_values_in_another_format_are_no_difference(
 ) -> None:
     texts = [
         str(difference).removeprefix(f"{LIMITS} ")
-        for difference in observed.redis_drift(text, running)
+        for difference in runtime_drift.redis_drift(text, running)
     ]
     assert texts == differences
 
@@ -72,7 +72,7 @@ def test_buffer_limits_are_set_with_one_command() -> None:
 )
 def test_differences_of_a_running_sentinel(running: dict[str, str], differences: list[str]) -> None:
     assert (
-        list(map(str, observed.sentinel_drift(SENTINEL, {**SENTINEL_RUNNING, **running})))
+        list(map(str, runtime_drift.sentinel_drift(SENTINEL, {**SENTINEL_RUNNING, **running})))
         == differences
     )
 
@@ -88,7 +88,7 @@ def test_configuration_with_runtime_settings() -> None:
         drift("redis", ("save",), ""),
         drift("sentinel", ("sentinel", "quorum", "mymaster"), "3"),
     ]
-    read = observed.with_runtime_settings(texts, changed)["redis1"]
+    read = runtime_drift.with_runtime_settings(texts, changed)["redis1"]
     assert read["redis"] == f"{REDIS}maxmemory 3145728\nsave ''\n"
     assert read["sentinel"] == f"{SENTINEL}sentinel monitor mymaster 10.0.0.1 6379 3\n"
     assert texts["redis1"]["redis"] == REDIS

@@ -1,22 +1,26 @@
-"""redis_ha/provision/scripts.py: uploads, and waiting for roles."""
+"""Uploads, and waiting for roles."""
 
 from pathlib import Path
 
 import pytest
 
-from redis_ha.provision import commander, scripts
+from redis_ha import roles
+from redis_ha.optional.commander import provision as commander_provision
+from redis_ha.optional.commander.role import ROLE
+from redis_ha.provision import scripts
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task
 from redis_ha.provision.scripts import ScriptRun, as_upload
-from redis_ha.roles.commander import ROLE
 from redis_ha.roles.file import File, Then
 from tests.unit.builders import folders, make_folders
-from tests.unit.provision.test_plan import REDIS
 
 
 def node_file(file: File, text: str, *processes: str) -> NodeFile:
     return NodeFile(
-        TargetFile(REDIS, file, file.path, None), text, None, processes_to_restart=processes
+        TargetFile(roles.registry()["redis"], file, file.path, None),
+        text,
+        None,
+        processes_to_restart=processes,
     )
 
 
@@ -43,8 +47,8 @@ def test_run_waits_for_a_role_only_after_a_change(
     has_changed: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     settled: list[str] = []
-    monkeypatch.setattr(commander, "payloads", lambda *_, is_check: {})
-    monkeypatch.setattr(commander, "settle", lambda _, node: settled.append(node.name))
+    monkeypatch.setattr(commander_provision, "payloads", lambda *_, is_check: {})
+    monkeypatch.setattr(commander_provision, "settle", lambda _, node: settled.append(node.name))
     monkeypatch.setattr(scripts, "run_script", lambda *_: ["commander"] * has_changed)
     built = folders(tmp_path)
     make_folders(built)

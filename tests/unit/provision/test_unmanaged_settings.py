@@ -1,4 +1,4 @@
-"""redis_ha/provision/observed.py: settings and users that are not rendered."""
+"""Settings and users that are not rendered."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import observed
+from redis_ha.provision import unmanaged
 from redis_ha.provision.files import NodeFile
 from tests.unit import builders
 
@@ -63,14 +63,14 @@ def test_unmanaged_settings_are_listed_without_secrets(
     environment: Environment, process: str, others: list[str], names: list[str]
 ) -> None:
     file = file_of(environment, process, *others)
-    assert list(observed.unmanaged_names(file, {})) == names
+    assert list(unmanaged.unmanaged_names(file, {})) == names
     assert (file.differs, file.differences) == (False, [])
 
 
 def test_unsaved_users_are_listed(environment: Environment) -> None:
     running = {"redis": (APP, "user default on nopass ~* &* +@all", OPS)}
     file = file_of(environment, "redis", APP)
-    assert list(observed.unmanaged_names(file, running)) == [
+    assert list(unmanaged.unmanaged_names(file, running)) == [
         "user app",
         "user ops (only at run time; the next change or restart saves it)",
     ]
@@ -85,7 +85,7 @@ def test_lines_lost_by_a_rewrite_are_restored_without_a_restart(environment: Env
         for file in provision_files.read_files(environment, environment.node("redis2"), "redis1")
         if file.path == after.path
     ]
-    (file,) = observed.keep_unmanaged([before], [again])
+    (file,) = unmanaged.keep_unmanaged([before], [again])
     assert file.differs
     assert file.new_text == f"{file.text}maxclients 5000\n{OPS}\n"
     assert file.affected_processes == ()
@@ -96,7 +96,7 @@ def test_deleted_user_is_not_restored(environment: Environment, has_deleted: boo
     by_hand = "user hand on >pw ~* +@all"
     before = file_of(environment, "redis", APP, OPS, by_hand)
     after = replace(before, current=f"user default on #22 ~* &* +@all\n{OPS}\n")
-    (file,) = observed.keep_unmanaged([before], [after], has_deleted=has_deleted)
+    (file,) = unmanaged.keep_unmanaged([before], [after], has_deleted=has_deleted)
     assert file.preserved == ((OPS, by_hand) if has_deleted else (APP, OPS, by_hand))
 
 
@@ -106,7 +106,7 @@ def test_users_of_all_servers_of_a_node(environment: Environment) -> None:
         (builders.sentinel_view("redis2", users=(OPS,)), builders.sentinel_view("redis3")),
         2,
     )
-    assert observed.unmanaged_users(state, environment.node("redis2")) == {
+    assert unmanaged.unmanaged_users(state, environment.node("redis2")) == {
         "redis": (APP,),
         "sentinel": (OPS,),
     }

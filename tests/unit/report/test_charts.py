@@ -1,4 +1,3 @@
-from dataclasses import dataclass
 from itertools import combinations
 from random import Random
 
@@ -16,6 +15,7 @@ from redis_ha.report.charts import (
     round_up,
     steps_path,
 )
+from tests.unit.report.boxes import Box
 
 
 def test_scale_limits_values_to_its_ends() -> None:
@@ -52,25 +52,6 @@ def test_paths() -> None:
     assert columns_path([0], [], 9) == ""
     assert steps_path([0, 10, 20, 30], [4, None, 6]) == "M0 4H10M20 6H30"
     assert steps_path([0, 10, 20], [4, 5]) == "M0 4H10V5H20"
-
-
-@dataclass(frozen=True)
-class Box:
-    """The area of a label's text above a chart."""
-
-    left: float
-    top: float
-    right: float
-    bottom: float
-
-    @classmethod
-    def of(cls, label: Label, chart_top: float) -> "Box":
-        bottom = chart_top - label.level * LINE_HEIGHT
-        return cls(label.mark.x, bottom - LINE_HEIGHT, label.right, bottom)
-
-    def overlaps(self, other: "Box") -> bool:
-        is_beside = self.right <= other.left or other.right <= self.left
-        return not (is_beside or self.bottom <= other.top or other.bottom <= self.top)
 
 
 def labels(*positions: float) -> list[Label]:

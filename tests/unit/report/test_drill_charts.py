@@ -10,7 +10,7 @@ from redis_ha.report.charts import PAGE_WIDTH
 from redis_ha.report.drill_charts import Timeline
 from tests import drills
 from tests.drills import one_round
-from tests.unit.report.test_charts import Box
+from tests.unit.report.boxes import Box
 
 
 def drill(*times_s: float | None) -> Drill:

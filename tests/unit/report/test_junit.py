@@ -52,7 +52,7 @@ def test_report_has_a_suite_for_each_drill_and_a_case_for_each_round() -> None:
 def test_failure_has_a_reason() -> None:
     (failure,) = render(drill([LOSSY])).iter("failure")
     assert failure.get("type") == "invalid"
-    assert "12 of 2,764 acknowledged writes lost" in failure.get("message", "")
+    assert "12 of 2,764 confirmed writes lost" in failure.get("message", "")
     (failure,) = render(drill([UNKNOWN])).iter("failure")
     assert failure.get("message", "").startswith("unknown (counts as failed):")
 

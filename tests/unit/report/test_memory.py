@@ -20,7 +20,7 @@ from redis_ha.report.memory import NAME_LENGTH, Bar
 from tests import drills, memories
 from tests.drills import one_round
 from tests.memories import MIB, part
-from tests.unit.memory.test_model import memory as measured_memory
+from tests.unit.memory.samples import memory as measured_memory
 
 
 def write(folder: Path, time: str, **changes: Any) -> Path:

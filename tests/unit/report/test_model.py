@@ -9,7 +9,8 @@ from redis_ha.cli import drill_tables
 from redis_ha.cli.drill_tables import round_line
 from redis_ha.drill.record import Drill, parse_drill
 from redis_ha.report import compare, junit, markdown, model, phrases
-from redis_ha.report.model import Figures, Summary
+from redis_ha.report.figures import Figures
+from redis_ha.report.model import Summary
 from tests import drills
 from tests.drills import SETTINGS, not_applicable, one_round
 from tests.unit.builders import figures

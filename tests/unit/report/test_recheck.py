@@ -11,7 +11,7 @@ import pytest
 
 from redis_ha import archive
 from redis_ha.drill import evidence
-from redis_ha.drill.evidence import Verdict
+from redis_ha.drill.evidence import CheckResult
 from redis_ha.errors import RedisHaError
 from redis_ha.report import compare
 from tests import drills
@@ -28,7 +28,7 @@ def read_recheck(folder: Path) -> compare.Recheck:
 def test_unchanged_evidence_has_the_recorded_result(tmp_path: Path) -> None:
     recorded = keep(tmp_path)
     recheck = read_recheck(tmp_path)
-    assert recorded.verdict is Verdict.VALID
+    assert recorded.verdict is CheckResult.VALID
     assert recheck.today.as_json() == recorded.as_json()
     assert (recheck.differs, recheck.changes(0)) == (False, [])
     assert compare.read_series(tmp_path).is_valid

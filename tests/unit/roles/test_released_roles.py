@@ -15,7 +15,8 @@ from invoke.exceptions import Exit
 
 from redis_ha import inventory, ports, roles, secrets
 from redis_ha.cli import namespace, program
-from redis_ha.cluster import processes, query
+from redis_ha.cluster.judging import processes
+from redis_ha.cluster.reading import query
 from redis_ha.doctor import run as doctor
 from redis_ha.errors import InventoryError
 from redis_ha.nodes import environment as environments
@@ -166,7 +167,7 @@ def test_a_container_image_has_what_the_role_prepares(load, monkeypatch):
     monkeypatch.setattr(docker.DockerProvider, "_client", None)
     monkeypatch.setattr(docker.DockerProvider, "_base", "")
     monkeypatch.setattr(docker_image, "ensure_image", lambda *arguments: arguments[-1])
-    images = docker.DockerProvider(load("board").topology)._images(print)
+    images = docker.DockerProvider(load("board").topology).ensure_images(print)
     assert images["web1"] == ("provision/board/1-provision.sh",)
 
 

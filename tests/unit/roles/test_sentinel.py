@@ -1,4 +1,4 @@
-"""redis_ha/roles/sentinel.py: how long a restarted master may load its data."""
+"""How long a restarted master may load its data."""
 
 import pytest
 

@@ -38,7 +38,7 @@ def test_a_row_names_what_exists(row: Session) -> None:
     assert row.shares in ("", *sessions.SHARED_NODES)
     paths = re.findall(r"tests/[\w/.]+(?![\w{])", " ".join(row.commands))
     if row.inventory and "{" not in row.inventory:
-        paths.append(f"tests/suites/{row.inventory}.toml")
+        paths.append(f"tests/suites/inventories/{row.inventory}.toml")
     if not row.commands and f"def {row.name}(" not in (PROJECT / "noxfile.py").read_text():
         paths.append(f"tests/suites/test_{row.name}.py")
     assert [path for path in paths if not (PROJECT / path).exists()] == []
@@ -62,7 +62,9 @@ def test_one_name_of_a_program_is_enough(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_inventories_of_suites_share_no_docker_pool() -> None:
     """Suites run side by side. In one pool, some paths of the checkout give two the same subnet."""
     names = {run.session.inventory for run in runs_of(*TIERS) if run.provider == "docker"}
-    paths = [path for path in (PROJECT / "tests/suites").glob("*.toml") if path.stem in names]
+    paths = [
+        path for path in (PROJECT / "tests/suites/inventories").glob("*.toml") if path.stem in names
+    ]
     inventories = [*sessions.SHARED_NODES.values(), *map(str, paths)]
     pools = Counter(inventory.load(name).table(Docker).subnet for name in inventories)
     assert [pool for pool, count in pools.items() if count > 1] == []

@@ -39,10 +39,34 @@ def test_each_session_runs_either_at_night_or_in_the_week() -> None:
     assert len(workflows.jobs("nightly")) <= 22
 
 
-def test_only_jobs_with_vagrant_run_in_a_container() -> None:
-    images = {row["job"]: row["image"] for row in workflows.matrix("weekly")}
-    assert images["failover on vagrant"] == images["vagrant"] == workflows.VAGRANT_IMAGE
-    assert images["failover"] == images["failover on docker"] == ""
+def test_a_job_uses_no_program_of_the_runner() -> None:
+    steps = (step for job in jobs_in("sessions").values() for step in job["steps"])
+    assert [line for step in steps for line in step.get("run", "").splitlines()] == [
+        'jobs=$(.ci/job "$WORKFLOW")',
+        'echo "jobs=$jobs" >>"$GITHUB_OUTPUT"',
+        '.ci/job "$WORKFLOW" "$JOB"',
+    ]
+
+
+def test_only_jobs_with_vagrant_install_it() -> None:
+    tasks = {name: workflows.installers(runs) for name, runs in workflows.jobs("weekly").items()}
+    assert tasks["failover on vagrant"] == tasks["vagrant"] == ["engine.install", "vagrant.install"]
+    assert tasks["failover"] == tasks["failover on docker"] == ["engine.install"]
+
+
+@pytest.mark.parametrize(
+    ("words", "status", "text"),
+    [
+        (["checks"], 0, '["quick", "benchmark", '),
+        (["daily"], 2, "there is no workflow `daily`; choose one of checks, "),
+        (["checks", "failovr"], 2, "`checks` has no job `failovr`; choose one of quick, "),
+    ],
+)
+def test_the_jobs_are_listed_without_packages(words: list[str], status: int, text: str) -> None:
+    command = (sys.executable, "-S", "-m", "tests.runner.workflows", *words)
+    result = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, check=False)
+    assert result.returncode == status
+    assert (result.stdout + result.stderr).startswith(text)
 
 
 def test_the_week_tests_every_python_on_both_architectures() -> None:
@@ -53,14 +77,18 @@ def test_the_week_tests_every_python_on_both_architectures() -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "runner", "status"),
-    [(["--night"], "", 1), (["--night"], "github-hosted", 0), ([], "", 0)],
-    ids=["own machine", "shared runner", "by day"],
+    ("options", "runner", "measured", "status"),
+    [
+        pytest.param(["--night"], "", 2, 1, id="own machine"),
+        pytest.param(["--night"], "github-hosted", 5, 0, id="shared runner"),
+        pytest.param(["--night"], "github-hosted", 6, 1, id="shared runner, far too slow"),
+        pytest.param([], "", 6, 0, id="by day"),
+    ],
 )
-def test_a_limit_on_time_fails_only_at_night_on_an_own_machine(
-    options: list[str], runner: str, status: int, tmp_path: Path
+def test_a_limit_on_time_fails_only_at_night(
+    options: list[str], runner: str, measured: int, status: int, tmp_path: Path
 ) -> None:
-    (tmp_path / "test_slow.py").write_text("def test_it(time_limit): time_limit(2, 1)\n")
+    (tmp_path / "test_slow.py").write_text(f"def test_it(time_limit): time_limit({measured}, 1)")
     command = (sys.executable, "-m", "pytest", "-p", "tests.conftest", *options, str(tmp_path))
     variables = {
         "RUNNER_ENVIRONMENT": runner,
@@ -76,4 +104,5 @@ def test_a_limit_on_time_fails_only_at_night_on_an_own_machine(
         check=False,
     )
     assert result.returncode == status
-    assert ("over its limit: test_slow.py::test_it: 2 > 1" in result.stdout) == (status == 0)
+    is_reported = f"over its limit: test_slow.py::test_it: {measured} > 1" in result.stdout
+    assert is_reported == (status == 0)

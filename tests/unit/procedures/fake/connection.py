@@ -10,7 +10,7 @@ from cryptography import x509
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from redis_ha.cluster import client as real
+from redis_ha.cluster.reading import client as real
 from redis_ha.nodes.tls import NO_CHECK_TIME
 from tests.unit.procedures.fake import tls
 from tests.unit.procedures.fake.world import Refused

@@ -6,7 +6,9 @@ from dataclasses import replace
 from functools import cache, partial
 
 from redis_ha import inventory, state
-from redis_ha.cluster import health, query, restart
+from redis_ha.cluster.changing import restart
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.status import read_status
 from redis_ha.providers import Choice, no_log
@@ -31,6 +33,7 @@ def three_nodes():
 
 class FakeProvider:
     name = PROVIDER
+    loses_cache = False
 
     def __init__(self, machines):
         self._machines = machines
@@ -47,6 +50,14 @@ class FakeProvider:
     def up(self, log):
         for machine in self._machines:
             machine.is_reachable = True
+
+    def cut_power(self, names):
+        for machine in self._machines:
+            machine.is_reachable &= machine.name not in names
+
+    def restore_power(self, names):
+        for machine in self._machines:
+            machine.is_reachable |= machine.name in names
 
     def down(self, *, purge, log=no_log):
         for machine in self._machines:

@@ -3,7 +3,7 @@
 from tests.unit.procedures.fake import guard
 from tests.unit.procedures.fake.redis_server import Redis
 from tests.unit.procedures.fake.sentinel_server import Sentinel
-from tests.unit.procedures.fake.server import Server
+from tests.unit.procedures.fake.server import VERSION, Server
 from tests.unit.procedures.fake.world import Refused
 
 DATA = "/var/lib/redis"
@@ -22,6 +22,12 @@ class Machine:
         is_behind: its replica keeps its link, and gets no new writes.
         is_locked: a guard or a hand-over has the lock.
         has_update: there is a newer package of Redis.
+        version: that of its package of Redis.
+        paused: the processes that have got SIGSTOP. Only its units know that.
+        stubborn: the processes that a restart has to kill.
+        faults: what the scripts of drills have left: `network`, `disk`.
+        failing: the scripts that fail, by their paths below provision/.
+        unwritable: the files that its servers cannot write.
     """
 
     def __init__(self, world, name, address):
@@ -29,7 +35,9 @@ class Machine:
         self.files, self.running, self.log = {}, {}, {}
         self.has_packages, self.is_reachable = False, True
         self.is_behind = self.has_update = self.is_locked = False
-        self.guard_log = []
+        self.version, self.unwritable = VERSION, []
+        self.paused, self.stubborn, self.faults, self.failing = set(), set(), set(), set()
+        self.guard_log, self.memory_mib = [], 4096
         self.free_mib, self.written_s = 1000, world.epoch_s
 
     def record(self, *words):

@@ -11,7 +11,6 @@ from redis_ha.proc import Result
 from tests.unit.procedures.fake import guard, rdb
 from tests.unit.procedures.fake.machine import DATA
 from tests.unit.procedures.fake.scripts import SCRIPTS, Call
-from tests.unit.procedures.fake.server import VERSION
 from tests.unit.procedures.fake.world import Refused, Unknown
 
 UPLOAD = "/tmp/redis-ha.upload"
@@ -25,6 +24,12 @@ def temporary_server(content):
     return {"counts": {0: len(keys)}}
 
 
+def _succeeds_if(condition):
+    if not condition:
+        raise Refused("not found")
+    return []
+
+
 class FakeUnits:
     def __init__(self, node):
         self._node = node
@@ -36,7 +41,13 @@ class FakeUnits:
     def restart(self, unit):
         self._node.machine.restart(unit)
         self.start(unit)
-        return False
+        return unit in self._node.machine.stubborn
+
+    def is_paused(self, unit):
+        return unit in self._node.machine.paused
+
+    def resume(self, unit):
+        self._node.machine.paused.discard(unit)
 
     def is_active(self, unit):
         return unit in self._node.machine.running
@@ -77,7 +88,9 @@ class FakeNode(Node):
         match command.argv:
             case ["bash", script, *words]:
                 assert script in self._uploads, f"{script} was not uploaded"
-                if not (run := SCRIPTS.get(script.partition("/provision/")[2])):
+                if (name := script.partition("/provision/")[2]) in self.machine.failing:
+                    raise Refused("no space left")
+                if not (run := SCRIPTS.get(name)):
                     raise Unknown(f"{self.name}: {script}")
                 return run(self.machine, Call(words, self._uploads))
             case ["env", _, "python3", "-I", program, *_, path] if "temporary_server" in program:
@@ -104,7 +117,7 @@ class FakeNode(Node):
         machine = self.machine
         match [words[0].removeprefix("/usr/bin/"), *words[1:]]:
             case ["redis-server", "--version"]:
-                return [f"Redis server v={VERSION} sha=00000000:0"] if machine.has_packages else []
+                return [f"Redis server v={machine.version} sha=0:0"] if machine.has_packages else []
             case ["redis-check-rdb", path]:
                 if (keys := rdb.load(machine.files[path])) is None:
                     raise Refused("Can't handle RDB format version")
@@ -118,8 +131,20 @@ class FakeNode(Node):
                 return sorted({path.partition("/")[0] for path in paths})
             case ["find", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
                 return self._data_files(note, old_note)
-            case ["setpriv", *_, "!", "-writable"] | ["test", "-x", "/usr/bin/redis-server"]:
+            case ["setpriv", *_, "!", "-writable"]:
+                return machine.unwritable
+            case ["true"] | ["test", "-x", "/usr/bin/redis-server"]:
                 return []
+            case ["test", "-e", path]:
+                return _succeeds_if(machine.below(path))
+            case ["nft", "list", "table", *_]:
+                return _succeeds_if("network" in machine.faults)
+            case ["cat", "/proc/meminfo", *_]:
+                return [f"MemTotal:       {machine.memory_mib << 10} kB", "max"]
+            case ["cat", "/proc/net/tcp", *_]:
+                return [
+                    f"   0: 00000000:{one.port:04X} 00000000:0000 0A 0" for one in machine.servers()
+                ]
             case ["printenv", "SSH_CONNECTION"]:
                 return [f"{machine.world.operator} 40000 {self.address} 22"]
             case ["journalctl", unit]:
@@ -169,7 +194,9 @@ class FakeNode(Node):
 
     def read_marks(self):
         paths = [path for path in self.machine.files if path.startswith(MARK)]
-        return NodeMarks({path.removeprefix(MARK): self.machine.text(path) for path in paths})
+        marks = {path.removeprefix(MARK): self.machine.text(path) for path in paths}
+        uploads = (path for path in self.machine.files if path.startswith("/tmp/redis-ha."))
+        return NodeMarks(marks, dict.fromkeys(uploads, self.machine.written_s))
 
     def close(self):
         pass

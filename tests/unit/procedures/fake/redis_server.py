@@ -7,8 +7,11 @@ from tests.unit.procedures.fake import config, rdb
 from tests.unit.procedures.fake.server import Server
 from tests.unit.procedures.fake.world import Refused
 
+HIDDEN = ("key-load-delay", "loading-process-events-interval-bytes")
+"""`CONFIG GET` has these settings only by their full name."""
 NO_HISTORY = "0" * 40
 WRITE_BYTES = 50
+ONLY_KILL = "You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 
 
 class Redis(Server):
@@ -19,6 +22,8 @@ class Redis(Server):
         if self.keys is None:
             raise Refused("Can't handle RDB format version")
         self.history, self.offset, self.parent = self._new_history(), 0, (NO_HISTORY, -1)
+        self.script = None
+        """The script that keeps it busy: `reads` or `writes`."""
         self.has_synced, self.paused_until_s = False, 0
         self.mark, self.changes, self.has_backlog = rdb.mark_of(content), 0, False
 
@@ -109,6 +114,8 @@ class Redis(Server):
         self.save()
 
     def execute(self, client, words):
+        if self.script and words[0] not in ("AUTH", "SCRIPT"):
+            raise Refused(f"BUSY Redis is busy running a script. {ONLY_KILL}")
         if client.queued is None or words in (["EXEC"], ["DISCARD"]):
             return super().execute(client, words)
         if words[0] == "DEL":  # a server checks a write when it queues it
@@ -155,6 +162,14 @@ class Redis(Server):
             case ["FUNCTION", "DELETE", "redis_ha"]:
                 self.write_mark(None)
                 self.record(*words)
+            case ["SCRIPT", "KILL"]:
+                if self.script == "writes":
+                    raise Refused("UNKILLABLE Sorry the script already executed write commands")
+                self.script = None
+            case ["UNLINK", *names]:
+                found = [self.keys.pop(name) for name in names if name in self.keys]
+                self.write_mark(self.mark)
+                return len(found)
             case ["BGREWRITEAOF"]:
                 self.record(*words)
             case ["BGSAVE"]:
@@ -173,6 +188,8 @@ class Redis(Server):
             case ["ROLE"]:
                 place = str(self.port), str(self.offset)
                 return ["master", self.offset, [[one.address, *place] for one in self.replicas]]
+            case ["EXISTS", *names]:
+                return sum(name in self.keys for name in names)
             case ["WAIT", _, _]:
                 return len(self.replicas)
             case ["PUBSUB", "NUMSUB", channel]:
@@ -191,7 +208,9 @@ class Redis(Server):
         return super().answer(client, words)
 
     def _names(self, pattern):
-        return [pattern] if pattern in self.settings else fnmatch.filter(self.settings, pattern)
+        if pattern in self.settings:
+            return [pattern]
+        return [name for name in fnmatch.filter(self.settings, pattern) if name not in HIDDEN]
 
     def _reply_or_error(self, client, words):
         try:
@@ -238,7 +257,8 @@ class Redis(Server):
             "aof_enabled": int(self.settings["appendonly"] == "yes"),
             **dict.fromkeys(("aof_rewrite_in_progress", "aof_rewrite_scheduled"), 0),
             **dict.fromkeys(("aof_last_bgrewrite_status", "rdb_last_bgsave_status"), "ok"),
-            "rdb_bgsave_in_progress": 0,
+            **dict.fromkeys(("rdb_bgsave_in_progress", "aof_buffer_length"), 0),
+            "aof_last_write_status": "ok",
             "role": self.role,
             **(self._replica_info() if self.follows else {}),
             **self._master_info(),

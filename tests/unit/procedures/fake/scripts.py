@@ -45,6 +45,11 @@ def prepare(machine, call):
     yield call.step("packages", is_due=is_due)
 
 
+def prepare_proxy(machine, call):
+    machine.record("install the proxy's packages")
+    yield call.step("packages", is_due=True)
+
+
 def configure(machine, call):
     """As role.sh: a restart that is due is saved before its file changes."""
     folder, pending, installed = call.one("--files"), {}, []
@@ -186,9 +191,23 @@ def leave(machine, call):
     machine.record("leave")
 
 
+def fault(name):
+    """Return the script of a fault. The fake only knows whether the fault is there."""
+
+    def run(machine, call):
+        yield f":: {name} {'changed' if name in machine.faults else 'ok'}"
+        if call.verb in ("heal", "unmount"):
+            machine.faults.discard(name)
+
+    return run
+
+
 SCRIPTS = {
+    "faults/network.sh": fault("network"),
+    "faults/disk.sh": fault("disk"),
     "redis/1-provision.sh": prepare,
     "guard/1-provision.sh": lambda *_: (),  # its machines have Python
+    "proxy/1-provision.sh": prepare_proxy,
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
     "common/replaced.sh": lambda *_: (),  # nothing reads its copies

@@ -36,6 +36,7 @@ class Sentinel(Server):
         self.options, self.replicas, self.peers = dict(DEFAULTS), {}, {}
         self.name = self.master = self.quorum = self.down_since_s = None
         self.promoted_s, self.vote = 0, ("*", 0)
+        self.periods_ms, self.other_masters = (10_000, 1000), 0
         super().__init__(machine, process, text)
         self.options["myid"] = self.options["myid"] or f"e{self.pid:039}"
 
@@ -185,7 +186,7 @@ class Sentinel(Server):
             case ["SENTINEL", "MYID"]:
                 return self.options["myid"]
             case ["SENTINEL", "MASTERS"]:
-                return [self._master_entry()]
+                return [self._master_entry()] * (1 + self.other_masters)
             case ["SENTINEL", "CONFIG", "GET", "*"]:
                 return [word for name in GLOBAL for word in (name, self.options[name])]
             case ["SENTINEL", "CONFIG", "SET", *pairs]:
@@ -193,8 +194,8 @@ class Sentinel(Server):
             case ["SENTINEL", "FLUSHCONFIG"]:
                 if self.rewrite():
                     self.record("FLUSHCONFIG")
-            case ["SENTINEL", "DEBUG", "INFO-PERIOD", _]:
-                pass
+            case ["SENTINEL", "DEBUG", "INFO-PERIOD", info_ms, "PING-PERIOD", ping_ms]:
+                self.periods_ms = int(info_ms), int(ping_ms)
             case ["SENTINEL", "IS-MASTER-DOWN-BY-ADDR", _, _, epoch, candidate]:
                 if int(epoch) > self.vote[1]:
                     self.vote = candidate, int(epoch)

@@ -183,7 +183,7 @@ class Server:
 
     def info(self):
         return {
-            "redis_version": VERSION,
+            "redis_version": self.machine.version,
             "process_id": self.pid,
             "uptime_in_seconds": int(self.world.now_s - self.start_s),
             "server_time_usec": int(self.world.epoch_s * 1e6),

@@ -16,7 +16,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.ports import Result
 from redis_ha.proc import Result as Output
 from redis_ha.provision.access import firewall
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.scripts import StepResult
 from tests.unit import builders
 
 OPERATOR = "10.213.7.1"
@@ -31,7 +31,7 @@ class Machine:
     def __init__(self, node: Any, log: list[str], state: str) -> None:
         self.name, self.spec, self.address = node.name, node.spec, node.address
         self.ssh_address = node.address
-        self.processes = node.processes
+        self.processes, self.servers, self.path = node.processes, node.servers, node.path
         self.is_lost = self.locks_out = self.ends_connection = False
         self._log, self._state, self._port = log, state, 40000
 
@@ -90,7 +90,7 @@ def answers(monkeypatch: pytest.MonkeyPatch) -> dict[str, Result]:
 
 def apply(built: Environment, *, is_check: bool = False) -> tuple[list[str], list[str]]:
     """Apply the firewall; return its steps and progress lines."""
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     lines: list[str] = []
     firewall.apply(built, steps.append, lines.append, is_check=is_check)
     return [f"{step.node} {step.result}" for step in steps], lines
@@ -143,7 +143,9 @@ def test_networks_that_lose_their_access_are_named(tmp_path: Path, name: str) ->
     old = rules(tmp_path, "192.0.2.0/25", "198.51.100.7", "fd00::/64")
     assert old
     built, nodes = machines(tmp_path, [], "192.0.2.0/24")
-    nodes["redis1"].read = lambda *_: {name: old.files()[name]}
+    nodes["redis1"].read = lambda *paths: {
+        path: old.files()[name] if path.endswith(name) else None for path in paths
+    }
     _, (first, second, _) = apply(built, is_check=True)
     assert first.endswith("; no longer allowed: 198.51.100.7, fd00::/64")
     assert "no longer" not in second

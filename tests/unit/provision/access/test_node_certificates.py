@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster.certificates import ServedCertificate
+from redis_ha.cluster.reading.certificates import ServedCertificate
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import certificates
 from redis_ha.nodes.certificates import Store, new_authority, pem

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from redis_ha import inventory, proc
-from redis_ha.cluster import config_file
-from redis_ha.cluster.client import client_address
+from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.reading.client import client_address
 from redis_ha.errors import InventoryError, NotApplicable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment

@@ -1,4 +1,4 @@
-"""redis_ha/provision/access/users.py: which users a server gets, and when a change is refused."""
+"""Which users a server gets, and when a change is refused."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster.config_file import MANAGED
+from redis_ha.cluster.reading.config_file import MANAGED
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.accounts import Phase, read_phase, save_phase

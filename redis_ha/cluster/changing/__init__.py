@@ -1,0 +1,1 @@
+"""Change running servers: switchovers, restarts and saved settings, and wait for the result."""

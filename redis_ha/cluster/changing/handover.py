@@ -1,0 +1,101 @@
+"""The guards' hand-over from outside: ask for one, or keep a master from starting one."""
+
+import json
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+
+from redis_ha.cluster.reading import logs
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.concurrency import for_each
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.guard.disk import STAY
+from redis_ha.guard.handover import Result
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.handover_switch import is_configured
+from redis_ha.places import CMD
+from redis_ha.roles import guard
+from redis_ha.roles.adopted import Adopted
+from redis_ha.version import Version
+
+DRILLED = {
+    "Redis": ((7, 0), (7, 2), (7, 4), (8, 0), (8, 6), (8, 8)),
+    "Valkey": ((8, 1), (9, 0), (9, 1)),
+}
+"""The versions that have passed the drills of the hand-over. The guard tries it on others too."""
+LOG_LINES = 200
+
+
+def is_drilled(version: Version) -> bool:
+    """Say whether the hand-over has been tested with a version of Redis or Valkey."""
+    product, numbers = version.series
+    return numbers in DRILLED.get(product, ())
+
+
+def request(environment: Environment, master: Node, successor: str) -> Result:
+    """Let a master pass its role to the replica with this address.
+
+    Raises:
+        NotApplicable: the guard leaves that to Sentinel.
+        RedisHaError: its program cannot be run.
+    """
+    _require_installed(master)
+    owner = environment.topology.table(Adopted)
+    as_guard = ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups")
+    program = as_guard if master.is_machine else guard.LOCAL_PYTHON
+    files = map(master.path, (guard.PROGRAM, master.processes.named(guard.NAME).config))
+    reply = json.loads(master.run(*program, *files, "hand-over", successor, sudo=True).stdout)
+    if "declined" in reply:
+        raise NotApplicable(reply["declined"])
+    return Result(**reply)
+
+
+def _require_installed(node: Node) -> None:
+    """Check that the node has the hand-over: the inventory may be ahead of it."""
+    paths = (node.processes.named(guard.NAME).config, guard.PROGRAM, f"{guard.PACKAGE}/handover.py")
+    texts = node.read(*map(node.path, paths))
+    if not all(texts.values()) or not is_configured(texts[node.path(paths[0])]):
+        raise NotApplicable(f"{node.name} gets the hand-over with `{CMD} provision`")
+
+
+def declines(environment: Environment, node: Node) -> dict[str, str]:
+    """Return by time why the guard of a node has lately left crashes to the Sentinels."""
+    source = logs.LogSource(node, node.processes.named(guard.NAME))
+    try:
+        lines = logs.merge_logs([source], LOG_LINES)
+    except RedisHaError:  # the node is down
+        return {}
+    events = logs.read_events(environment, lines)
+    return {
+        event.at: event.detail.partition(": ")[2]
+        for event in events
+        if event.event == "guard-leaves"
+    }
+
+
+def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
+    """Turn the hand-over off for the present Redis processes of nodes, before all servers stop."""
+
+    def keep(node: Node) -> None:
+        with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
+            with redis_client(environment, node) as client:
+                run_id = str(client.info("server")["run_id"])
+            node.feed(run_id, "install", "-D", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
+
+    if environment.topology.sentinel.handover:
+        for_each([node for node in nodes if node in environment.redis_nodes], keep)
+
+
+@contextmanager
+def turned_off(environment: Environment, node: Node) -> Iterator[None]:
+    """Leave the failovers of a node's present Redis process to Sentinel during the block."""
+    keep_roles(environment, [node])
+    try:
+        yield
+    finally:
+        with suppress(RedisHaError):  # the guard ignores an old file
+            node.run("rm", "-f", _stay(node), sudo=True)
+
+
+def _stay(node: Node) -> str:
+    return node.path(f"{guard.STATE}/{STAY}")

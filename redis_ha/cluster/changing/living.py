@@ -1,0 +1,50 @@
+"""The part of an environment that answers, for commands that do not need every node."""
+
+from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.reading import query
+from redis_ha.errors import CheckFailed
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+
+
+def without_dead_nodes(environment: Environment, log: Log) -> Environment:
+    """Return the environment without the nodes that do not run, and log their names.
+
+    Raises:
+        RedisHaError: no node with a Redis runs, or the servers belong to another state folder.
+    """
+    dead = environment.nodes.keys() - environment.provider.running()
+    if dead >= {node.name for node in environment.redis_nodes}:
+        environment.require_up()
+    living = _without(environment, dead, log)
+    living.require_own()
+    return living
+
+
+def switch_over(living: Environment, to: str | None, log: Log) -> switchover.Switchover:
+    """Make another node master, also without the nodes that have a silent server.
+
+    Raises:
+        CheckFailed: the master or the node `to` does not answer.
+    """
+    snapshot = query.read_snapshot(living)
+    master = snapshot.named_master()
+    dead = {*living.dead, *(server.name for server in snapshot.nodes if server.is_down)}
+    if master and master in dead:
+        fix = f"the Sentinels replace a master that is down; `{CMD} status` shows how far they are"
+        raise CheckFailed("is master and does not answer", server=master, fix=fix)
+    if to and to in dead:
+        raise CheckFailed("does not answer, and cannot be made master", server=to)
+    silent = {
+        sentinel.node for sentinel in snapshot.sentinels if sentinel.error and not sentinel.refusal
+    }
+    if others := (dead | silent) - {*living.dead, master, to}:
+        return switchover.switch_over(_without(living, others, log), to)
+    return switchover.switch_over(living, to, snapshot=snapshot)
+
+
+def _without(environment: Environment, names: set[str], log: Log) -> Environment:
+    for name in sorted(names):
+        log(f"{name} does not answer: this command goes on without it")
+    return environment.without(names)

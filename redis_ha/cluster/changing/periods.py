@@ -1,0 +1,26 @@
+"""The intervals at which Sentinels query servers. No file holds them, and a restart resets them."""
+
+from functools import partial
+
+from redis_ha.cluster.reading.client import Server, all_sentinels, send, server_connection
+from redis_ha.concurrency import run_each
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles.sentinel import INFO_MS, PING_MS
+
+
+def shorten(environment: Environment) -> float:
+    """Set the periods of the Sentinels that accept them; return the longest ping period in s."""
+    results = run_each(all_sentinels(environment), partial(_set, environment)).values()
+    periods_ms = (PING_MS if isinstance(result, RedisHaError) else result for result in results)
+    return max(periods_ms, default=PING_MS) / 1000
+
+
+def _set(environment: Environment, sentinel: Server) -> int:
+    """Return its ping period. The periods hold for all its masters, so it must have only one."""
+    ping_ms = environment.topology.sentinel.ping_ms
+    with server_connection(environment, sentinel) as client:
+        if len(send(client, "SENTINEL", "MASTERS")) > 1:
+            return PING_MS
+        send(client, "SENTINEL", "DEBUG", "INFO-PERIOD", str(INFO_MS), "PING-PERIOD", str(ping_ms))
+    return ping_ms

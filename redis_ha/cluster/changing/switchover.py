@@ -1,0 +1,391 @@
+"""A planned change of master that loses no acknowledged write.
+
+After `SENTINEL FAILOVER` alone the old master still acknowledges writes for a second or more, and
+the new one never gets them. So writes are paused first (`CLIENT PAUSE … WRITE`), until the replica
+has all data. As soon as it is master, the old one becomes its replica, and the pause ends: the
+waiting writes fail, and clients repeat them on the new master. When every Sentinel names the new
+master, the old one closes the connections of its clients: some do not look for a new master before
+that.
+
+Valkey's `SENTINEL FAILOVER … COORDINATED` loses no write either, but stops writes more than twice
+as long. With `sentinel.handover` the master's guard does these steps, and waits for no Sentinel.
+"""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass, replace
+
+import redis
+
+from redis_ha.cluster.changing import handover, persist, wait
+from redis_ha.cluster.reading import client as cluster_client
+from redis_ha.cluster.reading import logs, peers
+from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.sentinel import SentinelClient, sentinel_client
+from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
+from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
+from redis_ha.guard.rules import PREFERRED
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles.guard import CANDIDATE
+from redis_ha.wait import now_s, poll, wait_until
+
+
+@contextmanager
+def prefer(environment: Environment, before: Snapshot, new: RedisState) -> Iterator[None]:
+    """Make Sentinel choose this replica; restore its priority afterwards.
+
+    Raises:
+        CheckFailed: Sentinel would choose a server that is not in the inventory.
+        TimedOut: not every Sentinel has read the priority in time.
+    """
+    others = peers.unexpected_candidates(before)
+    if first := [server.address for server in others if server.priority <= PREFERRED]:
+        raise CheckFailed(f"{first[0]} would be promoted, which is not in the inventory: stop it")
+
+    def restore() -> None:
+        _set_priority(environment, new, CANDIDATE)
+
+    with ExitStack() as stack:
+        place = (new.name, str(CANDIDATE))
+        stack.callback(environment.journal.temporary(restore, "priority", place))
+        _set_priority(environment, new, PREFERRED)
+        wait_until(
+            lambda: _priorities_known_to_sentinels(environment, before, new),
+            accept=lambda priorities: priorities == {str(PREFERRED)},
+            what=f"every Sentinel prefers {new.name}",
+            timeout_s=wait.LEARNS_S,
+        )
+        yield
+
+
+def _priorities_known_to_sentinels(
+    environment: Environment, before: Snapshot, new: RedisState
+) -> set[str]:
+    """Return the priorities that Sentinels have read from this replica."""
+    priorities = set()
+    for state in before.sentinels:
+        with _sentinel(environment, state) as sentinel:
+            priorities.add(sentinel.replica(new.address, new.port)["slave-priority"])
+    return priorities
+
+
+def _set_priority(environment: Environment, state: RedisState, priority: int) -> None:
+    with _connected(environment, state) as client:
+        send(client, "CONFIG", "SET", "replica-priority", str(priority))
+
+
+WRITE_PAUSE_S = 1.0
+"""The pause of writes while the replica catches up. It is renewed until then.
+
+A pause also stops the messages of Sentinels. If this command was killed and the pause lasted longer
+than `down-after`, they would replace a healthy master.
+"""
+PAUSE_S = 8.0
+"""The longest pause of writes after the request for a failover. Redis ends it by itself."""
+CATCH_UP_S = 2.0
+PROMOTED_S = 4.0
+ATTEMPTS = 3
+"""The attempts to send REPLICAOF to a node while Sentinel closes connections."""
+MOMENT_MS = (700, 750)
+"""The best age of a Sentinel's last INFO from the replica for a request. During a failover it sends
+INFO every second, and needs three ticks of up to 100 ms: start, choice of the replica, command."""
+MOMENT_WITHIN_S = 11.0
+"""Sentinel sends INFO every 10 s at least, and notes the reply in its next tick."""
+NAMED_WITHIN_S = 4.0
+POLL_S = 0.01
+NONE_AGREES = "no Sentinel agrees with the others on the master"
+
+
+@dataclass(frozen=True)
+class Timing:
+    """The times of a switchover, in seconds."""
+
+    at_s: float
+    """When the pause of writes began, by this machine's clock."""
+    held_s: float
+    """The longest time for which writes were paused."""
+    named_s: float | None = None
+    """When all Sentinels named the new master, after `at_s`; null if one was late."""
+    was_asked_early: bool | None = None
+    """The Sentinel sent INFO to the replica just before its promotion, and the next one a second
+    later; null after a hand-over."""
+    by_handover: bool = False
+    """The guard of the old master has collected the votes and promoted the replica."""
+    declined: str | None = None
+    """Why the guard has left it to a Sentinel despite `sentinel.handover`."""
+
+
+@dataclass(frozen=True)
+class Switchover:
+    """What a switchover did."""
+
+    old_master: str
+    """The old master."""
+    new_master: str
+    """The new master."""
+    timing: Timing
+    """The times of the switchover."""
+
+    def __str__(self) -> str:
+        timing = self.timing
+        text = (
+            f"{self.new_master} is master, it was {self.old_master}; "
+            f"writes were paused for {timing.held_s:.2f} s"
+        )
+        if timing.named_s is not None:
+            text += f"; all Sentinels named it after {timing.named_s:.2f} s"
+        if timing.was_asked_early:
+            text += "; the Sentinel had read its role just before the promotion"
+        if timing.declined:
+            text += f"; the guard did not hand over: {timing.declined}"
+        return text
+
+
+_RECORDED: ContextVar[list[Switchover] | None] = ContextVar("switchovers", default=None)
+
+
+@contextmanager
+def record_switchovers() -> Iterator[list[Switchover]]:
+    """Collect all switchovers that happen in the block."""
+    switchovers: list[Switchover] = []
+    token = _RECORDED.set(switchovers)
+    try:
+        yield switchovers
+    finally:
+        _RECORDED.reset(token)
+
+
+def switch_over(
+    environment: Environment, to: str | None = None, *, snapshot: Snapshot | None = None
+) -> Switchover:
+    """Make another node master: `to`, or the one that Sentinel prefers.
+
+    Args:
+        snapshot: the state after the last change.
+
+    Raises:
+        CheckFailed: the inventory excludes this node, the cluster is not healthy, the replica is
+            too far behind, or Sentinel refuses; nothing has changed.
+        TimedOut: a step took too long; writes are not paused any more.
+    """
+    if to and not environment.node(to).spec.priority:
+        raise CheckFailed(f"{to} has `priority = 0` in the inventory: it never becomes master")
+    before = wait.wait_settled(environment, wait.LEARNS_S, snapshot=snapshot)
+    old, new = before.masters[0], _choose_target(before, to)
+    old_node = environment.node(old.name)
+    saved = persist.read_saved(environment, before)
+    try:
+        timing = _switch(environment, before, new)
+        wait.wait_healthy(environment)  # after this, Sentinels send no more CONFIG REWRITE
+    finally:
+        persist.save_role(environment, saved)
+    cluster_client.disconnect_clients(environment, old_node)  # some may have returned
+    switchover = Switchover(old.name, new.name, timing)
+    if (recorded := _RECORDED.get()) is not None:
+        recorded.append(switchover)
+    return switchover
+
+
+def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
+    """Let the master's guard do it if it can; otherwise a Sentinel."""
+    old, declined = before.masters[0], None
+    if environment.topology.sentinel.handover:
+        start_s = now_s()
+        try:
+            return _switch_by_guard(environment, before, new)
+        except NotApplicable as reason:
+            # The guard may have declined after the promotion. A failover then completes the change.
+            declined, before = str(reason), wait.wait_settled(environment, wait.SETTLE_S)
+            if before.master == new.name:
+                return Timing(start_s, now_s() - start_s, declined=declined)
+            old, new = before.masters[0], _choose_target(before, new.name)
+    with prefer(environment, before, new):
+        timing = _switch_once(environment, before, old, new)
+        if timing.named_s is not None:  # no Sentinel sends clients back to the old master
+            cluster_client.disconnect_clients(environment, environment.node(old.name))
+    return replace(timing, declined=declined)
+
+
+def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
+    """The guard tells the Sentinels during the pause. It has the times by its node's clock."""
+    old = before.masters[0]
+    result = handover.request(environment, environment.node(old.name), new.address)
+    at_s = now_s() - result.held_s if old.clock_s is None else result.at_s - old.clock_s
+    is_named = _wait_announced(environment, before, new) is not None
+    return Timing(at_s, result.held_s, result.held_s if is_named else None, by_handover=True)
+
+
+def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
+    candidates = [
+        node for node in snapshot.replicas if node.priority > 0 and node.running_priority != 0
+    ]
+    if to is not None:
+        candidates = [node for node in candidates if node.name == to]
+        if snapshot.master == to:
+            raise CheckFailed(f"{to} is master already")
+    if not candidates:
+        if any(node.is_in_maintenance and to in (None, node.name) for node in snapshot.replicas):
+            raise CheckFailed(f"{to or 'the next master'} is in maintenance, and is never promoted")
+        raise CheckFailed(f"{to} cannot be made master" if to else "no replica can be made master")
+    old, ahead = snapshot.masters[0], logs.ahead_s
+    new = min(candidates, key=lambda node: (ahead(node, old) > 0, node.priority, node.name))
+    if ahead(new, old) > 0:
+        raise CheckFailed(
+            f"{logs.compare_clocks(new, old)}: {logs.EARLY_EXPIRY}; {logs.SYNC_CLOCKS}"
+        )
+    if not new.is_in_sync:
+        raise CheckFailed(f"{new.name} is {new.lag_bytes} bytes behind: too far for a switchover")
+    return new
+
+
+def _switch_once(
+    environment: Environment, before: Snapshot, old: RedisState, new: RedisState
+) -> Timing:
+    first = next(iter(before.agreeing()), None)  # it gets the first request for a failover
+    if first is None:
+        raise CheckFailed(NONE_AGREES)
+    with (
+        environment.journal.during("switchover", old.name, new.name),
+        _connected(environment, old) as old_client,
+        _connected(environment, new) as new_client,
+        _sentinel(environment, first) as leader,
+    ):
+        # No effect. By its count on the new master `monitor` tells this from a failover.
+        send(new_client, "CLIENT", "UNPAUSE")
+        poll(lambda: _is_moment(leader, new), timeout_s=MOMENT_WITHIN_S, interval_s=POLL_S)
+        start_s = now_s()
+        with _writes_paused(old_client, new_client, new.name):
+            request_s = now_s()
+            ask_sentinel(environment, before)
+            _wait_for_promotion(new_client, new.name)
+            was_asked_early = (
+                leader.last_info_ms(new.address, new.port) < (now_s() - request_s) * 1000
+            )
+            _replicate_from(environment, before, new)
+        paused_s = now_s() - start_s
+        named_s = _wait_announced(environment, before, new)
+        return Timing(start_s, paused_s, named_s and named_s - start_s, was_asked_early)
+
+
+def _is_moment(leader: SentinelClient, new: RedisState) -> bool:
+    """Say whether a failover that begins now promotes the replica just before the next INFO."""
+    start_s = now_s()
+    age_ms = leader.last_info_ms(new.address, new.port)
+    commands_ms = 2 * (now_s() - start_s) * 1000  # CLIENT PAUSE and SENTINEL FAILOVER come first
+    return MOMENT_MS[0] <= age_ms + commands_ms < MOMENT_MS[1]
+
+
+def _wait_announced(environment: Environment, before: Snapshot, new: RedisState) -> float | None:
+    """Wait until all Sentinels name the new master to clients; return the time, None if late."""
+
+    def is_named(state: SentinelState) -> bool:
+        with suppress(Unreachable), _sentinel(environment, state) as sentinel:
+            return poll(
+                lambda: sentinel.address() == (new.address, new.port),
+                timeout_s=NAMED_WITHIN_S,
+                interval_s=POLL_S,
+            )
+        return False
+
+    return now_s() if all(map(is_named, before.sentinels)) else None
+
+
+@contextmanager
+def _writes_paused(old_client: redis.Redis, new_client: redis.Redis, name: str) -> Iterator[None]:
+    """Pause the writes of the master; the block begins when the replica has all its data."""
+
+    def missing_bytes() -> int:
+        _pause_writes(old_client, WRITE_PAUSE_S)
+        return int(send(old_client, "ROLE")[1]) - int(send(new_client, "ROLE")[4])
+
+    try:
+        wait_until(
+            missing_bytes,
+            accept=lambda missing: missing == 0,
+            show=lambda missing: f"{missing} bytes behind",
+            what=f"{name} has everything",
+            timeout_s=CATCH_UP_S,
+            interval_s=0.005,
+        )
+        _pause_writes(old_client, PAUSE_S)
+        yield
+    finally:
+        for _ in range(2):  # Sentinel may have closed the connection; the client opens a new one
+            with suppress(redis.ConnectionError):
+                send(old_client, "CLIENT", "UNPAUSE")
+                break
+
+
+def _wait_for_promotion(client: redis.Redis, name: str) -> None:
+    def read_role() -> str:
+        try:
+            return str(send(client, "ROLE")[0])
+        except redis.ConnectionError:  # Sentinel closes all connections of a node it promotes
+            return "cut off"
+
+    wait_until(
+        read_role,
+        accept=lambda role: role == "master",
+        what=f"{name} is promoted",
+        timeout_s=PROMOTED_S,
+        interval_s=POLL_S,
+    )
+
+
+def _pause_writes(client: redis.Redis, duration_s: float) -> None:
+    send(client, "CLIENT", "PAUSE", str(int(duration_s * 1000)), "WRITE")
+
+
+def ask_sentinel(environment: Environment, snapshot: Snapshot) -> None:
+    """Start a failover (SENTINEL FAILOVER).
+
+    The request goes to the Sentinels that agree with the others, until one of them answers.
+
+    Raises:
+        CheckFailed: the Sentinel refuses, or none answers.
+    """
+    reason = NONE_AGREES
+    for state in snapshot.agreeing():
+        try:
+            with _sentinel(environment, state) as sentinel:
+                return sentinel.failover()
+        except Unreachable as error:
+            reason = str(error)
+    raise CheckFailed(reason)
+
+
+def _replicate_from(environment: Environment, before: Snapshot, new: RedisState) -> None:
+    """Make all others replicas of the new master, the old one first; Sentinel takes longer."""
+    for state in (*before.masters, *before.replicas):
+        if state.name != new.name:
+            _make_replica(environment, state, new)
+
+
+def _make_replica(environment: Environment, state: RedisState, master: RedisState) -> None:
+    """Release a server and send REPLICAOF: its guard would wait until Sentinels name the master.
+
+    Retry, for Sentinel does the same and closes every connection.
+    """
+    for attempts_left in reversed(range(ATTEMPTS)):
+        try:
+            with _connected(environment, state) as client:
+                pipeline = client.pipeline()
+                send(pipeline, "CONFIG", "SET", *state.login)
+                send(pipeline, "REPLICAOF", master.address, str(master.port))
+                pipeline.execute()
+        except Unreachable:
+            if not attempts_left:
+                raise
+        else:
+            return
+
+
+def _connected(environment: Environment, state: RedisState) -> AbstractContextManager[redis.Redis]:
+    return redis_client(environment, environment.node(state.name))
+
+
+def _sentinel(
+    environment: Environment, state: SentinelState
+) -> AbstractContextManager[SentinelClient]:
+    return sentinel_client(environment, environment.node(state.node), state.port)

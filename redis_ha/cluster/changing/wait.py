@@ -1,0 +1,168 @@
+"""Wait until the cluster has a certain state, with a deadline."""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from redis_ha.cluster.judging import guards, health, processes
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import all_sentinels
+from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
+from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.nodes.environment import Environment
+from redis_ha.wait import now_s, poll, timed_out
+
+EXTRA_S = 5.0
+"""The longest failover after down-after: Sentinels elect and promote within 2 s."""
+
+
+def failover_limit_s(environment: Environment) -> float:
+    """Return the longest duration of a failover after the loss of a master, in seconds."""
+    return environment.topology.sentinel.down_after_s + EXTRA_S
+
+
+def failover_finished(
+    environment: Environment, master: str, lost_s: float, unsure_s: float = 0.0
+) -> bool:
+    """Say whether a lost master may return: its failover is over, or has not begun and will not.
+
+    Args:
+        lost_s: the time of the loss.
+        unsure_s: how much earlier the loss may have been.
+    """
+    states = list(_failover_state(environment))
+    if not states or master not in (name for name, _ in states):
+        return True
+    age_s, down_after_s = now_s() - lost_s, environment.topology.sentinel.down_after_s
+    is_near = down_after_s - PING_S - unsure_s < age_s < failover_limit_s(environment)
+    return not is_near and not any(is_down for _, is_down in states)
+
+
+def wait_for_failover_end(
+    environment: Environment, master: str, lost_s: float, unsure_s: float = 0.0
+) -> None:
+    """Wait for `failover_finished`, up to `failover_limit_s`."""
+    poll(
+        lambda: failover_finished(environment, master, lost_s, unsure_s),
+        timeout_s=failover_limit_s(environment),
+    )
+
+
+def _failover_state(environment: Environment) -> Iterator[tuple[str | None, bool]]:
+    """Yield the master of each Sentinel that answers, and whether it considers that down."""
+    for other in all_sentinels(environment):
+        with (
+            suppress(RedisHaError),
+            sentinel_client(environment, other.node, other.port) as sentinel,
+        ):
+            master = sentinel.info().master
+            node = environment.node_at(master["ip"])
+            yield node.name if node else None, "s_down" in master["flags"].split(",")
+
+
+SETTLE_S = 60.0
+"""The time that a cluster needs after a restart or a change of master: a node loads its data or
+copies all of it, and Sentinels read the state of a returned replica every 10 s."""
+STUCK_S = 5.0
+"""The time for an operator to fix a problem that does not end by itself."""
+LEARNS_S = 15.0
+"""The time until all Sentinels have read a replica's priority: they do it every 10 s."""
+FAILOVER_END_S = 15
+"""The longest wait for a failover to end: a Sentinel demotes an old master within 10 s."""
+Accept = Callable[[Snapshot], bool]
+
+
+def wait_healthy(
+    environment: Environment, timeout_s: float = SETTLE_S, *, snapshot: Snapshot | None = None
+) -> Snapshot:
+    """Return the first snapshot in which all servers work, even with old versions.
+
+    Args:
+        snapshot: the state after the last change. If it is good enough, no server gets a query.
+
+    Raises:
+        TimedOut: it took too long; the message has the last problems.
+        CheckFailed: a problem does not end by itself.
+    """
+    return _wait_for_goal(environment, "healthy", health.all_servers_up, timeout_s, snapshot)
+
+
+def wait_settled(
+    environment: Environment, timeout_s: float = SETTLE_S, *, snapshot: Snapshot | None = None
+) -> Snapshot:
+    """Return the first such snapshot in which every Sentinel knows all priorities.
+
+    Raises:
+        TimedOut, CheckFailed: as for `wait_healthy`.
+    """
+    return _wait_for_goal(environment, "settled", health.priorities_known, timeout_s, snapshot)
+
+
+def wait_for(
+    environment: Environment,
+    accept: Accept,
+    timeout_s: float = SETTLE_S,
+    *,
+    snapshot: Snapshot | None = None,
+) -> Snapshot:
+    """Return the first snapshot that `accept` approves, or the last one after the timeout."""
+    first = [] if snapshot is None else [snapshot]
+    return poll(
+        lambda: first.pop() if first else query.read_snapshot(environment),
+        accept=accept,
+        timeout_s=timeout_s,
+    )
+
+
+def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
+    """Return the state once no failover runs. During one, servers rewrite their files."""
+
+    def is_calm(snapshot: Snapshot) -> bool:
+        is_held = not snapshot.masters and not any(replica.follows for replica in snapshot.replicas)
+        return _no_failover(snapshot) or (is_held and _stays_held(environment, snapshot))
+
+    return wait_for(environment, is_calm, FAILOVER_END_S, snapshot=snapshot)
+
+
+def _stays_held(environment: Environment, snapshot: Snapshot) -> bool:
+    guarded = guards.read_guarded(environment, snapshot)
+    return guarded.is_stuck or (guarded.is_waiting and any(node.is_down for node in snapshot.nodes))
+
+
+def _no_failover(snapshot: Snapshot) -> bool:
+    if health.all_servers_up(snapshot) or snapshot.named_master() is None:  # or no Sentinel can act
+        return True
+    is_stuck = health.needs_intervention(snapshot)
+    if health.sentinels_agree(snapshot) and (
+        is_stuck or any(server.is_down for server in snapshot.nodes)
+    ):
+        return True
+    sentinels = [sentinel for sentinel in snapshot.sentinels if not sentinel.error]
+    return (
+        is_stuck
+        and len({sentinel.master for sentinel in sentinels}) == 1
+        and all(sentinel.master_seen and sentinel.master_seen.is_usable for sentinel in sentinels)
+    )
+
+
+def _wait_for_goal(
+    environment: Environment, goal: str, accept: Accept, timeout_s: float, snapshot: Snapshot | None
+) -> Snapshot:
+    snapshot = wait_for(environment, accept, min(timeout_s, STUCK_S), snapshot=snapshot)
+    if not accept(snapshot) and not health.needs_intervention(snapshot):
+        snapshot = wait_for(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
+    if accept(snapshot):
+        return snapshot
+    reasons = explain(environment, snapshot)
+    if health.needs_intervention(snapshot):
+        raise CheckFailed(f"the set does not get {goal} by itself: {reasons}")
+    raise timed_out(f"the set is {goal}", timeout_s, reasons)
+
+
+def explain(environment: Environment, snapshot: Snapshot) -> str:
+    """Return in words why not all servers work, or why the Sentinels have not settled."""
+    problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
+    waits = guards.wait_reasons(guards.read_guarded(environment, snapshot))
+    return "; ".join(
+        map(str, [*problems, *processes.diagnose_stops(environment, snapshot), *waits])
+    )

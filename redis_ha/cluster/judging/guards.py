@@ -1,0 +1,276 @@
+"""The set as its guards see it: whose data are newest, why it waits, which data were replaced.
+
+The rules are those of the guard itself.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from redis_ha.cluster.reading import maintenance
+from redis_ha.cluster.reading.acl import client_fields
+from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.redis_replies import key_count
+from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.concurrency import for_each, run_each
+from redis_ha.errors import Diagnosis
+from redis_ha.guard import compare, mark, rules
+from redis_ha.guard.disk import ALARM
+from redis_ha.guard.survey import REPORTS
+from redis_ha.guard.view import Report, Sentinel, Server, View
+from redis_ha.kinds import Kind
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.roles.guard import REPLACED
+from redis_ha.text import printable
+from redis_ha.wait import poll
+
+ACKNOWLEDGE = f"check, then `{CMD} heal --acknowledge`"
+LOW_DISK = 5
+"""The percent of free disk space from which there is a warning."""
+HANG_S = 5
+"""A guard that has sent no command for this long hangs. It sends several in a second."""
+CONNECTS_S, STARTS_S = 2.0, 15.0
+"""The time that a guard needs to connect to its Redis: after a failover, and after its start."""
+
+
+@dataclass(frozen=True)
+class GuardedSet:
+    """The servers with their marks and the reports of their guards.
+
+    Args:
+        idle_s: by node, the seconds since the last command of its guard.
+        guardless: the nodes of a release that had no guards.
+    """
+
+    snapshot: Snapshot
+    view: View
+    idle_s: Mapping[str, int] = field(default_factory=dict)
+    guardless: Collection[str] = ()
+
+    @property
+    def reports(self) -> dict[str, Report]:
+        """Return the reports of the guards by node."""
+        return {name: server.report for name, server in self.servers.items() if server.report}
+
+    @property
+    def unguarded(self) -> list[str]:
+        """Return the servers that answer, and whose guard is not connected or hangs."""
+        names = (name for name in self.servers if name not in self.guardless)
+        return [name for name in names if self.idle_s.get(name, HANG_S) >= HANG_S]
+
+    @property
+    def held(self) -> list[str]:
+        """Return the servers that may be held, and have no guard that would release them."""
+        released = {node.name for node in self.snapshot.nodes if node.is_held is False}
+        return [name for name in self.unguarded if name not in released]
+
+    @property
+    def servers(self) -> dict[str, Server]:
+        """Return the servers that answer, by name."""
+        found = ((state.name, self.view.server(state.address)) for state in self.snapshot.nodes)
+        return {name: server for name, server in found if server}
+
+    @property
+    def has_master(self) -> bool:
+        """Say whether there is a master that the guards accept."""
+        return any(
+            server.is_master and (server.replicas or rules.may_lead(self.view, server))
+            for server in self.view.servers
+        )
+
+    @property
+    def successor(self) -> str | None:
+        """Return the node that takes over by itself."""
+        best = compare.successor(self.view)
+        return next((name for name, server in self.servers.items() if server is best), None)
+
+    @property
+    def newest(self) -> str | None:
+        """Return the node with all confirmed writes, even if it may not become master."""
+        backed = (
+            name for name, server in self.servers.items() if compare.is_backed(self.view, server)
+        )
+        return self.successor or next(backed, None)
+
+    @property
+    def missing(self) -> list[str]:
+        """Return the nodes whose data cannot be compared yet."""
+        known = {
+            name for name, server in self.servers.items() if server.report and not server.is_loading
+        }
+        return [state.name for state in self.snapshot.nodes if state.name not in known]
+
+    @property
+    def is_waiting(self) -> bool:
+        """Say whether no server is master, and none will take over."""
+        return not self.has_master and self.successor is None
+
+    @property
+    def is_stuck(self) -> bool:
+        """Say whether it waits although all nodes have compared their data."""
+        return self.is_waiting and not self.missing
+
+    def describe(self, name: str) -> str:
+        """Return what a node that answers has."""
+        server = self.servers[name]
+        (info,) = (state.info for state in self.snapshot.nodes if state.name == name)
+        age = f" of {utc(server.mark.time_ms / 1000)}" if server.mark else ""
+        lost = server.lost_mark
+        loss = f", and has lost data of {utc(lost.time_ms / 1000)}" if lost else ""
+        return f"{name} has {key_count(info, 'keys')} keys{age}{loss}"
+
+    @property
+    def choices(self) -> str:
+        """Return the command for each node that answers."""
+        return data_choices({name: self.describe(name) for name in self.servers})
+
+
+def data_choices(descriptions: Mapping[str, str]) -> str:
+    """Return the commands that select the data of a node, each with what the node has."""
+    commands = (f"`{CMD} up --data-from {name}` ({text})" for name, text in descriptions.items())
+    return f"select the node that the others copy: {', '.join(commands)}"
+
+
+def utc(epoch_s: float) -> str:
+    """Return a time for a message."""
+    return f"{datetime.fromtimestamp(epoch_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
+    """Ask the servers of a snapshot for their marks and the reports of their guards."""
+    states = sorted((node for node in snapshot.nodes if node.info), key=lambda node: node.priority)
+    replies = run_each(states, lambda state: _read_server(environment, state))
+    answers = {
+        state.name: reply for state in states if isinstance(reply := replies[state.name], tuple)
+    }
+    addresses = {state.name: state.address for state in snapshot.nodes}
+    view = View(
+        servers=tuple(server for server, _ in answers.values()),
+        size=len(snapshot.nodes),
+        min_replicas=environment.topology.redis.min_replicas_to_write,
+        sentinels=tuple(
+            Sentinel(sentinel.name, addresses[sentinel.master], sentinel.epoch)
+            for sentinel in snapshot.sentinels
+            if sentinel.master in addresses
+        ),
+        sentinel_count=len(snapshot.sentinels),
+        is_durable=environment.topology.redis.is_append_only,
+    )
+    idle_s = {name: min(times_s) for name, (_, times_s) in answers.items() if times_s}
+    return GuardedSet(snapshot, view, idle_s)
+
+
+def _read_server(environment: Environment, state: RedisState) -> tuple[Server, list[int]]:
+    """Return a server, and for how many seconds the connections of its guard have been idle."""
+    with redis_client(environment, environment.node(state.name)) as client:
+        pipeline = client.pipeline(transaction=False)
+        send(pipeline, "CLIENT", "LIST")
+        if not state.info["loading"]:
+            send(pipeline, *mark.READ)
+        clients, *marks = pipeline.execute(raise_on_error=False)
+    text = next((reply for reply in marks if isinstance(reply, str)), None)
+    own = map(client_fields, filter(REPORTS.search, str(clients).splitlines()))
+    server = Server.of(state.address, state.info, text, REPORTS.findall(str(clients)))
+    return server, [int(fields.get("idle", 0)) for fields in own]
+
+
+def read_connected(
+    environment: Environment, snapshot: Snapshot, running: set[str], timeout_s: float = CONNECTS_S
+) -> GuardedSet:
+    """Read the set with its guards, after those on the `running` nodes had time to connect."""
+    return poll(
+        lambda: read_guarded(environment, snapshot),
+        accept=lambda guarded: running.isdisjoint(guarded.unguarded),
+        timeout_s=timeout_s,
+    )
+
+
+def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
+    """Yield guards that do not work, the reason for a wait, and all that the guards report."""
+    for name in guarded.unguarded:
+        problem = "guard does not watch its Redis"
+        fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` repairs and starts it"
+        if name in guarded.idle_s:
+            problem = f"guard hangs: it has sent no command for {guarded.idle_s[name]} s"
+            fix = "its watchdog restarts it within seconds"
+        yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNGUARDED)
+    yield from (Diagnosis(reason, kind=Kind.WAITING) for reason in wait_reasons(guarded))
+    yield from maintenance.warnings(guarded.snapshot, guarded.reports)
+    for name, report in guarded.reports.items():
+        if report.alarms:
+            problem = "a copy of the master has replaced data: confirmed writes may be among them"
+            yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
+        if 0 <= report.free <= LOW_DISK:
+            problem = f"the disk with its data is {100 - report.free} % full"
+            fix = "make room, for Redis refuses writes on a full disk"
+            yield Diagnosis(problem, node=name, fix=fix, kind=Kind.LOW_DISK)
+    excluded = {name for name, report in guarded.reports.items() if not report.is_eligible}
+    for replica in guarded.snapshot.replicas:
+        if replica.priority and replica.name in excluded and not replica.is_in_maintenance:
+            problem = "runs with `replica-priority` 0, and is never promoted"
+            fix = "`CONFIG SET replica-priority 100` there ends that"
+            yield Diagnosis(problem, replica.name, replica.name, fix, Kind.EXCLUDED)
+
+
+def wait_reasons(guarded: GuardedSet) -> Iterator[str]:
+    """Yield for which nodes the set waits, and how an operator ends the wait."""
+    if guarded.guardless or not guarded.servers or not guarded.is_waiting:
+        return
+    if newest := guarded.newest:
+        yield f"{newest} has the newest data and does not take over: `{CMD} up` makes it master"
+    elif missing := ", ".join(guarded.missing):
+        yield (
+            f"the set waits for {missing}, whose data may be newer: `{CMD} up` starts all servers "
+            f"and guards; if these data are gone for good, {guarded.choices}"
+        )
+    else:
+        yield f"the set waits, because no node has all data for certain; {guarded.choices}"
+
+
+@dataclass(frozen=True)
+class ReplacedData:
+    """Data that a guard has kept before a copy replaced them.
+
+    Args:
+        name: that of their file or folder in the data folder.
+        is_alarm: confirmed writes may be among them, and no operator has acknowledged that.
+    """
+
+    node: str
+    name: str
+    is_alarm: bool
+
+    @property
+    def alarm(self) -> Diagnosis:
+        problem = f"a copy of the master has replaced data, which are kept as {self.name}"
+        problem += ": confirmed writes may be among them"
+        return Diagnosis(problem, node=self.node, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
+
+
+def read_replaced(environment: Environment) -> list[ReplacedData]:
+    """Return the replaced data of the nodes that take commands."""
+    results = run_each(environment.redis_nodes, _records)
+    return [
+        ReplacedData(node, printable(name), f"{name}{ALARM}" in names)
+        for node, names in results.items()
+        if isinstance(names, list)
+        for name in names
+        if not name.endswith(ALARM)
+    ]
+
+
+def _records(node: Node) -> list[str]:
+    return node.run("ls", node.path(REPLACED), sudo=True, check=False).stdout.splitlines()
+
+
+def acknowledge(environment: Environment) -> None:
+    """End the alarms about replaced data. The guards remove these files later."""
+
+    def remove(node: Node) -> None:
+        for name in _records(node):
+            if name.endswith(ALARM):
+                node.run("rm", "-f", node.path(f"{REPLACED}/{name}"), sudo=True)
+
+    for_each(environment.redis_nodes, remove)

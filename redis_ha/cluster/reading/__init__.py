@@ -1,0 +1,1 @@
+"""Read the servers: connections, replies, configuration files and logs."""

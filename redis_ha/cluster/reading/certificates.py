@@ -1,0 +1,120 @@
+"""The certificates that Redis and the Sentinels show, read from new connections."""
+
+import ssl
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any
+
+from redis_ha.cluster.reading.client import (
+    Server,
+    all_servers,
+    answering_servers,
+    server_connection,
+)
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import run_each
+from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.kinds import Kind
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+
+WARN_DAYS = 30
+"""A warning comes this many days before the end of a certificate."""
+RENEW = f"{CMD} certificates.renew"
+
+
+@dataclass(frozen=True)
+class ServedCertificate:
+    """The certificate of one server.
+
+    Args:
+        server: the name of the server.
+        subject: the name in the certificate, empty if there is none.
+        issuer: the name of its CA.
+        until: the end of its validity.
+        serial: its serial number in hexadecimal digits.
+        diagnosis: why clients cannot use the server with TLS, None if they can.
+    """
+
+    server: str
+    subject: str = ""
+    issuer: str = ""
+    until: datetime | None = None
+    diagnosis: Diagnosis | None = None
+    serial: str = ""
+
+    @property
+    def days(self) -> int | None:
+        """Return the number of days until its end; negative after it."""
+        return None if self.until is None else (self.until - datetime.now(UTC)).days
+
+    @property
+    def ends_soon(self) -> bool:
+        """Say whether it should be renewed now."""
+        return self.days is not None and self.days < WARN_DAYS
+
+    @property
+    def problem(self) -> str:
+        """Return the diagnosis in words, empty without one."""
+        return str(self.diagnosis or "")
+
+    def as_json(self) -> dict[str, Any]:
+        until = self.until and self.until.isoformat(timespec="seconds")
+        record = {**vars(self), "until": until, "problem": self.problem, "days": self.days}
+        del record["diagnosis"]
+        return record
+
+
+def served_certificates(
+    environment: Environment, servers: Iterable[Server] | None = None
+) -> list[ServedCertificate]:
+    """Return the certificates of these servers, or of all, as a new client sees them."""
+    tolerant = environment.accepting_expired()
+
+    def read(server: Server) -> ServedCertificate:
+        with server_connection(tolerant, server) as client:
+            connection: Any = client.connection_pool.get_connection()
+            socket = connection._sock
+            if not isinstance(socket, ssl.SSLSocket):
+                raise RedisHaError("does not use TLS", server=server.name)
+            return _parsed(server, socket.getpeercert() or {})
+
+    results = run_each(all_servers(environment) if servers is None else servers, read)
+    return [
+        ServedCertificate(name, diagnosis=result.diagnosis)
+        if isinstance(result, RedisHaError)
+        else result
+        for name, result in results.items()
+    ]
+
+
+def of_answering(environment: Environment, snapshot: Snapshot) -> list[ServedCertificate]:
+    """Return the certificates of the servers that answer; none without TLS."""
+    if not environment.client_options("redis").get("tls"):
+        return []
+    return served_certificates(environment, answering_servers(environment, snapshot))
+
+
+def warnings(certificates: Iterable[ServedCertificate]) -> Iterator[Diagnosis]:
+    """Yield the certificates that end soon."""
+    for certificate in certificates:
+        if certificate.ends_soon:
+            problem = f"has a certificate that ends on {certificate.until:%Y-%m-%d}"
+            fix = f"`{RENEW}` replaces it"
+            yield Diagnosis(problem, certificate.server, fix=fix, kind=Kind.CERTIFICATE_ENDS)
+
+
+def _parsed(server: Server, certificate: dict[str, Any]) -> ServedCertificate:
+    """Return a certificate from the form of `getpeercert`."""
+    until = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
+    expired = Diagnosis("has an expired certificate", server.name, kind=Kind.CERTIFICATE)
+    problem = expired if until < datetime.now(UTC) else None
+    subject, issuer = (_common_name(certificate[part]) for part in ("subject", "issuer"))
+    return ServedCertificate(
+        server.name, subject, issuer, until, problem, certificate["serialNumber"]
+    )
+
+
+def _common_name(parts: tuple[tuple[tuple[str, str], ...], ...]) -> str:
+    return next((value for part in parts for name, value in part if name == "commonName"), "")

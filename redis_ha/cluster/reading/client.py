@@ -1,0 +1,478 @@
+"""Connections to Redis and Sentinel with short timeouts and clear errors."""
+
+import re
+import socket
+import ssl
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable, WrongPassword
+from redis_ha.guard.view import NAME as GUARDS
+from redis_ha.kinds import Kind
+from redis_ha.nodes import Node
+from redis_ha.nodes.accounts import Account
+from redis_ha.nodes.environment import Connect, Environment
+from redis_ha.places import CMD
+from redis_ha.providers import routes
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.text import bracketed, endpoint
+
+TLS = "TLS"
+"""Stands for the reply of a server that accepts only TLS."""
+EXPIRED = "certificate has expired"
+"""Stands for that of a server with such a certificate. The library for TLS calls it so."""
+UNTRUSTED = re.compile(r"certificate verify failed|alert (unknown ca|bad cert|certificate)")
+"""The errors of TLS if one side refuses the certificate of the other."""
+
+WRONG_PASSWORD = Diagnosis(
+    "refuses the password",
+    fix="was this environment brought up with REDIS_HA_REDIS_PASSWORD or "
+    "REDIS_HA_SENTINEL_PASSWORD set?",
+    kind=Kind.PASSWORD,
+)
+HINTS: Mapping[str, Diagnosis] = {
+    "OOM": Diagnosis(
+        "has used up its maxmemory and may evict nothing",
+        fix="raise `redis.maxmemory` or delete keys",
+        kind=Kind.MEMORY,
+    ),
+    "MISCONF": Diagnosis(
+        "takes no writes because its last save failed",
+        fix="its log says why, most often the disk is full",
+        kind=Kind.DISK,
+    ),
+    "NOREPLICAS": Diagnosis(
+        "takes no writes because too few replicas are in sync",
+        fix=f"`{CMD} status` names them",
+        kind=Kind.FEW_REPLICAS,
+        is_temporary=True,
+    ),
+    "READONLY": Diagnosis(
+        "is a replica and takes no writes",
+        fix=f"`{CMD} status` names the master",
+        kind=Kind.READ_ONLY,
+    ),
+    "BUSY": Diagnosis(
+        "is busy with a script or function",
+        fix=f"`{CMD} heal` ends it where the server allows that",
+        kind=Kind.BUSY,
+    ),
+    "LOADING": Diagnosis(
+        "loads its data", fix="wait until it has", kind=Kind.LOADING, is_temporary=True
+    ),
+    "MASTERDOWN": Diagnosis(
+        "has lost its master and serves no old data",
+        fix=f"`{CMD} status` shows the cause",
+        kind=Kind.LINK,
+        is_temporary=True,
+    ),
+    "NOPERM": Diagnosis(
+        "denies this tool's user a right",
+        fix="give that user all rights again (ACL SETUSER)",
+        kind=Kind.OWN_RIGHTS,
+    ),
+    "NOAUTH": WRONG_PASSWORD,
+    "WRONGPASS": WRONG_PASSWORD,
+    "ERR max number of clients reached": Diagnosis(
+        "refuses new connections because `maxclients` is reached",
+        fix="end some or raise `maxclients`",
+        kind=Kind.MAXCLIENTS,
+    ),
+    "DENIED": Diagnosis(
+        "is in protected mode and accepts only local connections",
+        fix=f"it is not provisioned yet: `{CMD} provision`",
+        kind=Kind.PROTECTED_MODE,
+    ),
+    TLS: Diagnosis(
+        "speaks TLS",
+        fix="this environment does not: turn `port` on and `tls-port` off in its redis.conf",
+        kind=Kind.TLS,
+    ),
+    EXPIRED: Diagnosis(
+        "has an expired certificate",
+        fix=f"`{CMD} certificates.renew` replaces it",
+        kind=Kind.CERTIFICATE,
+    ),
+}
+"""The meaning of an error reply, by its beginning."""
+NO_HINT = Diagnosis("refuses", fix="its log may say more", kind=Kind.REFUSAL)
+
+
+def server_error(server: str, command: str, reply: str) -> RedisHaError:
+    """Return the exception for an error reply.
+
+    Args:
+        server: its name in the message.
+        command: the command that failed, empty if unknown.
+    """
+    hint = next((hint for start, hint in HINTS.items() if reply.startswith(start)), NO_HINT)
+    source = f"{command}: " if command else ""
+    first_sentence = reply.split(". ", maxsplit=1)[0].rstrip(".")
+    details = "" if reply in (TLS, EXPIRED) else f" ({source}{first_sentence})"
+    diagnosis = replace(hint, server=server, problem=hint.problem + details)
+    error = WrongPassword if hint is WRONG_PASSWORD else ServerRefused
+    return error(diagnosis, command=command, reply=reply)
+
+
+def with_address(server: str, address: str, port: int) -> str:
+    """Return the name of a server for messages. An existing server has only its address."""
+    place = endpoint(address, port)
+    if server in (place, f"Sentinel {place}"):
+        return server
+    return place if server == bracketed(address) else f"{server} ({place})"
+
+
+def server_reply(error: redis.RedisError) -> str | None:
+    """Return the server's reply behind an exception, None if there was no reply.
+
+    redis-py removes the first word of replies that it knows.
+    """
+    text, code = str(error), getattr(error, "status_code", None)
+    if code is None:
+        return text if isinstance(error, redis.ResponseError) else None
+    return text if text.startswith(code) else f"{code} {text}"
+
+
+WAIT_S = 0.2
+"""The time limit for a greeting. A server sends it as soon as a client connects, or never."""
+REPLY_BYTES = 512
+
+
+def connect_error(address: str, port: int) -> str | None:
+    """Return the error with which a server closes new connections, None if it accepts them.
+
+    With too many clients or in protected mode a server sends the error as soon as a client
+    connects. A client that sends a command first may lose it. A server with TLS sends nothing and
+    closes a connection without TLS.
+    """
+    with suppress(OSError), socket.create_connection((address, port), WAIT_S) as connection:
+        greeting = connection.recv(REPLY_BYTES)
+        if greeting.startswith(b"-"):
+            return greeting[1:].decode(errors="replace").strip()
+    return TLS if _accepts_tls(address, port) else None
+
+
+def _accepts_tls(address: str, port: int) -> bool:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with (
+        suppress(OSError),
+        socket.create_connection((address, port), WAIT_S) as connection,
+        context.wrap_socket(connection),
+    ):
+        return True
+    return False
+
+
+TIMEOUT_S = 1.0
+PATIENT_S = 4.0
+"""The time limit for a server that is known to run, but may be behind a slow link."""
+HANDSHAKE = 2
+"""A new connection with TLS may take this many times as long, if the limit is below `PATIENT_S`."""
+CHUNK = 1000
+"""The number of keys in one command: a server does nothing else during a command."""
+OWN_NAME = "redis-ha"
+"""The client name of this tool's connections, which sets them apart from those of clients."""
+UNPROTECTED = "without any password"
+"""Part of the reply to AUTH of a server that has no password."""
+TWO_WORDS = frozenset({"ACL", "CLIENT", "CONFIG", "FUNCTION", "SCRIPT", "SENTINEL"})
+"""Commands with a subcommand."""
+
+
+class RememberingClient(redis.Redis):
+    """Remembers its last command for error messages."""
+
+    last_command = ""
+    """Empty before the first command and for a pipeline, whose errors name the command."""
+
+    def execute_command(self, *args: Any, **options: Any) -> Any:
+        """Send a command; remember its name only, for an argument may be a password."""
+        words = " ".join(map(str, args)).split()
+        self.last_command = " ".join(words[: 2 if words[0] in TWO_WORDS else 1])
+        return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
+
+    def connect_error(self) -> str | None:
+        """Return the error with which its server closes new connections, None without one."""
+        options = self.connection_pool.connection_kwargs
+        return connect_error(options["host"], options["port"])
+
+
+class ServerConnection(redis.Connection):
+    """A connection through SSH, with TLS, or with several logins.
+
+    Args:
+        tls: a context, because redis-py always trusts the CAs of the system too; None for a
+            connection without TLS.
+        may_be_plain: the server may not use TLS yet.
+        others: the logins to try if the server refuses the first one.
+    """
+
+    def __init__(
+        self,
+        *,
+        tls: ssl.SSLContext | None = None,
+        may_be_plain: bool = False,
+        others: tuple[Account, ...] = (),
+        **options: Any,
+    ) -> None:
+        super().__init__(**options)  # type: ignore[no-untyped-call]
+        self._tls, self._may_be_plain, self._others = tls, may_be_plain, list(others)
+
+    def _connect(self) -> socket.socket:
+        connection = self._open()
+        if self._tls is None:
+            return connection
+        try:
+            if self._may_be_plain:
+                if _speaks_plain(connection):
+                    return connection
+                connection.close()
+                connection = self._open()
+            return self._tls.wrap_socket(connection, server_hostname=self.host)
+        except OSError:
+            connection.close()
+            raise
+
+    def _open(self) -> socket.socket:
+        """Connect without TLS, through SSH if the provider reaches the server only so."""
+        through_ssh = routes.connect(self.host, self.port, self.socket_timeout)
+        return through_ssh or super()._connect()  # type: ignore[no-untyped-call]
+
+    def connect_check_health(self, *args: Any, **options: Any) -> None:
+        """Connect and log in; redis-py closes the connection after a refused login."""
+        while True:
+            try:
+                super().connect_check_health(*args, **options)
+            except redis.AuthenticationError:
+                if not self._others:
+                    raise
+                login = self._others.pop(0)
+                self.username, self.password = login.user or None, login.password
+            else:
+                return
+
+
+def _speaks_plain(connection: socket.socket) -> bool:
+    """Say whether a server replies without TLS; a port with TLS closes the connection at once.
+
+    The other way round a client would wait: a plain port does not reply to TLS.
+    """
+    reply = b""
+    with suppress(ConnectionError):
+        connection.sendall(b"PING\r\n")
+        while (byte := connection.recv(1)) and byte != b"\n":
+            reply += byte
+            if reply[:1] not in b"+-":
+                break
+    return reply[:1] in (b"+", b"-")
+
+
+def chunks(keys: Sequence[str]) -> Iterator[Sequence[str]]:
+    """Yield keys in groups for one command each."""
+    for start in range(0, len(keys), CHUNK):
+        yield keys[start : start + CHUNK]
+
+
+def connect(
+    address: str,
+    port: int,
+    password: str,
+    timeout_s: float = TIMEOUT_S,
+    *,
+    name: str | None = OWN_NAME,
+    database: int = 0,
+    user: str | None = None,
+    others: tuple[Account, ...] = (),
+    tls: ssl.SSLContext | None = None,
+    may_be_plain: bool = False,
+) -> RememberingClient:
+    """Return a client that does not retry and waits for a reply for `timeout_s` at most.
+
+    Args:
+        name: the client name of its connections; None for those of an application.
+        user: the ACL user, None for `default`.
+        others: more logins, for a server that refuses the first one.
+        tls: None for connections without TLS.
+        may_be_plain: with `tls`, also accept a server without it.
+    """
+    client = RememberingClient(
+        host=address,
+        port=port,
+        username=user,
+        password=password,
+        db=database,
+        client_name=name,
+        driver_info=None,  # CLIENT SETINFO costs two more round trips
+        socket_connect_timeout=timeout_s * (HANDSHAKE if tls and timeout_s < PATIENT_S else 1),
+        socket_timeout=timeout_s,
+        retry=Retry(NoBackoff(), 0),
+        protocol=2,
+        decode_responses=True,
+        encoding_errors="surrogateescape",  # names of keys may be any bytes
+        single_connection_client=False,
+    )
+    client.connection_pool.connection_class = ServerConnection
+    more = {"others": others, "tls": tls, "may_be_plain": may_be_plain}
+    client.connection_pool.connection_kwargs.update(more)
+    return client
+
+
+def patient(environment: Environment) -> Environment:
+    """Return the environment with `PATIENT_S` as the time limit of its connections."""
+    return environment.with_connect(partial(environment.connect or connect, timeout_s=PATIENT_S))
+
+
+def send(client: redis.Redis, *words: str) -> Any:
+    """Send a command and return the raw reply, which redis-py has not converted."""
+    return client.execute_command(*words)  # type: ignore[no-untyped-call]
+
+
+@dataclass(frozen=True)
+class Server:
+    """A Redis or a Sentinel of an environment."""
+
+    node: Node
+    role: str
+    port: int
+
+    @property
+    def name(self) -> str:
+        return self.node.name if self.role == REDIS else f"Sentinel {self.node.name}:{self.port}"
+
+
+def all_servers(environment: Environment) -> list[Server]:
+    """Return all servers, whether they run or not."""
+    servers, redis_nodes = [], environment.redis_nodes
+    for node in environment.nodes.values():
+        if node in redis_nodes:
+            servers.append(Server(node, REDIS, environment.redis_port(node)))
+        servers += [Server(node, SENTINEL, port) for port in node.spec.sentinels]
+    return servers
+
+
+def all_sentinels(environment: Environment) -> list[Server]:
+    """Return only the Sentinels."""
+    return [server for server in all_servers(environment) if server.role == SENTINEL]
+
+
+def answering_servers(environment: Environment, snapshot: Snapshot) -> list[Server]:
+    """Return only the servers that have answered."""
+    return [
+        server
+        for server in all_servers(environment)
+        if (server.node.name, server.port) not in snapshot.silent
+    ]
+
+
+def server_connection(
+    environment: Environment, server: Server
+) -> AbstractContextManager[redis.Redis]:
+    """Connect to a server; errors as for `connection`."""
+    options = environment.client_options(server.role)
+    return connection(
+        server.name, server.node.address, server.port, via=environment.connect, **options
+    )
+
+
+def redis_client(
+    environment: Environment, node: Node, *, name: str | None = OWN_NAME, database: int = 0
+) -> AbstractContextManager[redis.Redis]:
+    """Connect to the Redis of a node; arguments and errors as for `connection`."""
+    options = {"name": name, "database": database, **environment.client_options("redis")}
+    port = environment.redis_port(node)
+    return connection(node.name, node.address, port, via=environment.connect, **options)
+
+
+def sentinel_connection(
+    environment: Environment, node: Node, port: int
+) -> AbstractContextManager[redis.Redis]:
+    """Connect to a Sentinel of a node; errors as for `connection`."""
+    return server_connection(environment, Server(node, SENTINEL, port))
+
+
+@contextmanager
+def connection(
+    server: str,
+    address: str,
+    port: int,
+    password: str,
+    *,
+    via: Connect | None = None,
+    **options: Any,
+) -> Iterator[redis.Redis]:
+    """Connect to a server and convert exceptions of redis-py to those of this project.
+
+    Args:
+        server: its name in messages, for example "redis1".
+        via: the function that connects, by default `connect`.
+        options: as for `connect`. A busy server refuses CLIENT SETNAME and needs `name=None`.
+
+    Raises:
+        Unreachable: it does not answer, or is not configured by this project.
+        ServerRefused: it answers with an error.
+        WrongPassword: it has another password.
+    """
+    client = (via or connect)(address, port, password, **options)
+    try:
+        yield client
+    except redis.RedisError as error:
+        raise _converted(error, client, with_address(server, address, port)) from None
+    finally:
+        client.close()
+
+
+def _converted(error: redis.RedisError, client: RememberingClient, server: str) -> RedisHaError:
+    reply = server_reply(error)
+    has_tls = client.connection_pool.connection_kwargs.get("tls")
+    if has_tls and EXPIRED in str(error):
+        reply = EXPIRED
+    if reply is None and not has_tls and not isinstance(error, redis.TimeoutError):
+        reply = client.connect_error()
+    if reply is None:
+        reason = str(error).rstrip(".").split(". ")[-1]
+        kind = Kind.UNTRUSTED if UNTRUSTED.search(str(error)) else Kind.DOWN
+        return Unreachable(Diagnosis(f"does not answer: {reason}", server, kind=kind))
+    if UNPROTECTED in reply:
+        return Unreachable("asks for no password: it is not provisioned yet", server=server)
+    return server_error(server, client.last_command, reply)
+
+
+SENTINELS = "sentinel-"
+"""The prefix of the client names of Sentinels."""
+LINKS = frozenset("SM")
+"""The flags of connections to replicas and to a master."""
+
+
+def disconnect_clients(environment: Environment, node: Node) -> int:
+    """Close the connections of clients to a Redis; return their number.
+
+    Connections of Sentinels, of guards, of the replication and of this tool stay.
+
+    Raises:
+        Unreachable: it does not answer.
+    """
+    with redis_client(environment, node) as client:
+        ids = [entry["id"] for entry in client.client_list() if is_client(entry)]
+        # CLIENT KILL returns 0 for a connection that has closed in the meantime.
+        return sum(bool(send(client, "CLIENT", "KILL", "ID", id_)) for id_ in ids)
+
+
+def client_address(entry: Mapping[str, str]) -> str:
+    """Return the address that a connection comes from, without its port."""
+    return entry["addr"].rpartition(":")[0].strip("[]")
+
+
+def is_client(entry: Mapping[str, str]) -> bool:
+    """Say whether a connection is not of this tool, a guard, Sentinel or the replication."""
+    name = entry["name"]
+    is_own = name == OWN_NAME or name.startswith((SENTINELS, GUARDS))
+    return not (is_own or LINKS & set(entry["flags"]))

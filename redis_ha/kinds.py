@@ -1,0 +1,212 @@
+"""The kinds of findings about a set. Metrics have their values as labels."""
+
+from enum import StrEnum
+from typing import Self
+
+
+class Effect(StrEnum):
+    """What a finding does to a part of the set. Only a warning leaves the set healthy."""
+
+    SERVICE = "impairs the service"
+    FAILOVER = "stops a failover"
+    FAILOVER_FOR_NOW = "stops a failover, and may end by itself"
+    WARNING = "warns"
+    OBSTACLE = "explains `failover_obstacle`"
+
+
+class Needs(StrEnum):
+    """What a program needs to notice a finding."""
+
+    NOTHING = "nothing"
+    SSH = "SSH"
+    SECRETS = "secrets"
+    """CONFIG GET or ACL LIST. Both show passwords, so the user `monitor` lacks them."""
+
+
+SERVICE, FAILOVER, FAILOVER_FOR_NOW, WARNING, OBSTACLE = Effect
+NOTHING, SSH, SECRETS = Needs
+
+
+class Kind(StrEnum):
+    """A kind of finding: its released value, its effect, its meaning, and what it needs."""
+
+    effect: Effect
+    meaning: str
+    needs: Needs
+
+    def __new__(
+        cls, value: str, effect: Effect = SERVICE, meaning: str = "", needs: Needs = NOTHING
+    ) -> Self:
+        """Create a member. Its text is the value alone."""
+        kind = str.__new__(cls, value)
+        kind._value_, kind.effect, kind.meaning, kind.needs = value, effect, meaning, needs
+        return kind
+
+    @classmethod
+    def _missing_(cls, _: object) -> "Kind":
+        """Records of other releases may have other kinds."""
+        return cls.OTHER
+
+    OTHER = ""
+
+    DOWN = "down", SERVICE, "a Redis or a Sentinel does not answer"
+    UNREACHABLE = "unreachable", SERVICE, "this machine cannot connect to the servers"
+    UNTRUSTED = "untrusted", SERVICE, "a certificate is refused"
+    PASSWORD = "password", SERVICE, "a server refuses the password"
+    OTHER_PASSWORD = "other_password", SERVICE, "a replica of an existing set has another password"
+    OWN_RIGHTS = "own_rights", SERVICE, "a server denies a command of redis-ha"
+    CERTIFICATE = "certificate", SERVICE, "a server has an expired certificate"
+    TLS = "tls", SERVICE, "a server speaks TLS, and redis-ha does not"
+    PROTECTED_MODE = "protected_mode", SERVICE, "a server accepts only local connections"
+    MAXCLIENTS = "maxclients", SERVICE, "a server accepts no new connections"
+    BUSY = "busy", SERVICE, "a script or function blocks a Redis"
+    LOADING = "loading", SERVICE, "a Redis loads its data"
+    MEMORY = "memory", SERVICE, "the master is full, and can evict nothing"
+    DISK = "disk", SERVICE, "a Redis cannot save, and refuses writes"
+    FEW_REPLICAS = "few_replicas", SERVICE, "too few replicas are in sync for a write"
+    WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for the full copy to a replica"
+    MIN_REPLICAS = (
+        "min_replicas",
+        SERVICE,
+        "`min-replicas-to-write` is above the number of replicas",
+    )
+    READ_ONLY = "read_only", SERVICE, "a replica has got a write"
+    REFUSAL = "refusal", SERVICE, "a server replies with another error"
+    MASTERS = "masters", SERVICE, "there is no master, or more than one"
+    WAITING = "waiting", SERVICE, "the guards cannot tell which node has the newest data"
+    HELD = "held", SERVICE, "a Redis waits until its guard admits it"
+    OTHER_MASTER = "other_master", SERVICE, "a replica or a Sentinel has another master"
+    LINK = "link", SERVICE, "a replica has no link to the master"
+    LAG = "lag", SERVICE, "a replica is not in sync"
+    REPLACED_DATA = (
+        "replaced_data",
+        SERVICE,
+        "a copy has replaced data that may have confirmed writes",
+    )
+    VERSION = "version", SERVICE, "a server is older than redis-ha supports"
+    START = "start", SERVICE, "why a Redis or a Sentinel does not run", SSH
+    COPY = "copy", SERVICE, "why the full copy to a replica fails, by the logs", SSH
+    PROCESS_DOWN = (
+        "process_down",
+        SERVICE,
+        "a guard, or another service that the set needs, does not run",
+        SSH,
+    )
+    PROCESS = "process", SERVICE, "such a service runs, and does not work", SSH
+
+    UNGUARDED = "unguarded", FAILOVER, "a guard hangs, or is not connected to its Redis"
+    CLOCK_SET_BACK = (
+        "clock_set_back",
+        FAILOVER,
+        "a Sentinel has stopped its checks, because its clock was set back",
+    )
+    PROTECTED = "protected", FAILOVER, "protected mode refuses a Sentinel", SECRETS
+    SENTINEL_LOGIN = "sentinel_login", FAILOVER, "a server refuses the password of a Sentinel"
+    SENTINEL_RIGHTS = "sentinel_rights", FAILOVER, "a server denies a command of the Sentinels"
+    USER_RIGHTS = "user_rights", FAILOVER, "a server denies such a command to a user of your own"
+    MISSING_COMMAND = "missing_command", FAILOVER, "a command of the Sentinels is renamed"
+    SENTINEL_SETTING = (
+        "sentinel_setting",
+        FAILOVER,
+        "a Sentinel has another quorum or other times than the inventory",
+    )
+    SAME_MYID = "same_myid", FAILOVER, "two Sentinels have the same ID"
+    STALE_REPLICAS = (
+        "stale_replicas",
+        FAILOVER,
+        "a Sentinel has noticed the loss of the master too late",
+    )
+    UNEXPECTED_SERVER = (
+        "unexpected_server",
+        FAILOVER,
+        "the Sentinels know a server that is not in the inventory",
+    )
+    REMEMBERED_REPLICA = (
+        "remembered_replica",
+        FAILOVER,
+        "the Sentinels of an existing set know a replica without a link",
+    )
+    REMEMBERED_SENTINEL = (
+        "remembered_sentinel",
+        FAILOVER,
+        "the Sentinels of an existing set count one that is gone",
+    )
+    REPLICA_LOGIN = "replica_login", FAILOVER, "a Redis could not log in to a new master", SECRETS
+    STANDBY_SETTING = (
+        "standby_setting",
+        FAILOVER,
+        "a setting of a replica would stop its writes as master",
+        SECRETS,
+    )
+    SERVER_RIGHTS = (
+        "server_rights",
+        FAILOVER,
+        "a server denies a command of replicas or other Sentinels",
+        SSH,
+    )
+    UNWRITABLE = "unwritable", FAILOVER, "a server cannot write its configuration file", SSH
+
+    NO_CANDIDATE = "no_candidate", FAILOVER_FOR_NOW, "no replica may become master"
+    TILT = "tilt", FAILOVER_FOR_NOW, "a Sentinel is in TILT"
+    NO_QUORUM = "no_quorum", FAILOVER_FOR_NOW, "a Sentinel sees no quorum"
+    UNKNOWN_SERVERS = "unknown_servers", FAILOVER_FOR_NOW, "a Sentinel does not know all servers"
+    RECONNECTING = "reconnecting", FAILOVER_FOR_NOW, "a Sentinel has not reconnected after a start"
+    NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel does not reach a server that answers"
+
+    LAYOUT = "layout", WARNING, "the inventory never allows a failover"
+    MAINTENANCE = "maintenance", WARNING, "a node is in maintenance, or the failover is paused"
+    EXCLUDED = "excluded", WARNING, "an operator has set the priority of a replica to 0"
+    CHAINED_REPLICA = "chained_replica", WARNING, "a replica has a replica"
+    RENAMED_COMMAND = (
+        "renamed_command",
+        WARNING,
+        "an existing set has renamed a command of the Sentinels",
+    )
+    OLD_VOTES = "old_votes", WARNING, "a Sentinel of Valkey has kept the votes of the last failover"
+    SERVER_ERROR = (
+        "server_error",
+        WARNING,
+        "a Redis reports a failed save or a failed replicated command",
+    )
+    LOW_DISK = "low_disk", WARNING, "a data disk is 95 % full"
+    CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate ends within 30 days"
+    VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"
+    CLOCK_DIFFERS = (
+        "clock_differs",
+        WARNING,
+        "the clock of a replica differs from that of the master",
+    )
+    USER_DIFFERS = "user_differs", WARNING, "an ACL user exists only on some nodes"
+    RULES_DIFFER = (
+        "rules_differ",
+        WARNING,
+        "an ACL user has another password or other rights on a replica",
+        SECRETS,
+    )
+    SETTING_DIFFERS = (
+        "setting_differs",
+        WARNING,
+        "a replica has another setting than the master",
+        SECRETS,
+    )
+    CHANGED = "changed", WARNING, "a running server differs from the inventory", SSH
+    LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
+    NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
+    RELEASE = "release", WARNING, "the nodes have another release of redis-ha", SSH
+    BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"
+    BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed (only `monitor`)"
+    BACKUP_NOT_LOADED = (
+        "backup_not_loaded",
+        WARNING,
+        "no server has loaded the last backup (only `monitor`)",
+    )
+    BACKUP_NOT_COPIED = "backup_not_copied", WARNING, "`backup.after` has failed (only `monitor`)"
+
+    NO_MASTER = "no_master", OBSTACLE, "no master answers, so there is none to replace"
+    NO_MAJORITY = "no_majority", OBSTACLE, "too few Sentinels would remain to elect a leader"
+    NO_PROMOTION = "no_promotion", OBSTACLE, "a candidate refuses the commands of a promotion"
+    NO_WRITES = "no_writes", OBSTACLE, "a candidate would take no writes as master"
+    NO_FOLLOWER = "no_follower", OBSTACLE, "the other replicas could not follow a candidate"
+
+
+DIFFERENCES = frozenset(kind for kind in Kind if "_differ" in kind)

@@ -1,0 +1,17 @@
+"""Run a Python program on a node."""
+
+import sys
+
+from redis_ha.nodes import TRANSFER_S, Node
+from redis_ha.proc import OnLine, Result
+
+NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin", "python3")
+"""The guard's Python. The first folder has a link if the system's python3 is too old."""
+
+
+def run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result:
+    """Run it as root, and return also a failure."""
+    python = NODE_PYTHON if node.is_machine else (sys.executable,)
+    return node.run(
+        *python, "-I", *words, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
+    )

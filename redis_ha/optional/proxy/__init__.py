@@ -1,0 +1,1 @@
+"""HAProxy: an address that always leads to the master."""

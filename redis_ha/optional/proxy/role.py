@@ -1,0 +1,89 @@
+"""HAProxy: an address that always leads to the master, for clients without Sentinel support."""
+
+from collections.abc import Iterator
+from typing import Annotated, Any
+
+from pydantic import Field
+
+from redis_ha import roles
+from redis_ha.roles.connection import Connection
+from redis_ha.roles.file import File, Then, unit
+from redis_ha.roles.process import Process, Program
+from redis_ha.roles.role import Role, Spec, Topology
+from redis_ha.tool import Tool
+from redis_ha.values import PORTS, Contradiction, Port, table
+
+NAME = roles.PROXY
+ACCOUNT = "haproxy"
+CONFIG = "/etc/redis-proxy/haproxy.cfg"
+STATUS = "/usr/local/lib/redis-ha/proxy-status.sh"
+
+
+@table
+class Proxy:
+    """The proxy, which forwards connections to the master. It listens on loopback only."""
+
+    port: Port = 6379
+    """The port on which clients on the same node reach the master."""
+    status_port: Port = 8404
+    """The port of the status page."""
+    check_port: Port = 18410
+    """Has no effect."""
+    max_connections: Annotated[int, Field(ge=10, le=100_000)] = 1000
+    """The maximum number of client connections, including those that wait for a master."""
+    idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] = 3600
+    """Idle connections are closed after this time, in seconds. Blocking commands must be
+    shorter."""
+
+
+def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
+    """Return the proxy of a node."""
+    del spec
+    return (
+        Process(
+            role=NAME,
+            name=NAME,
+            units=("redis-proxy.service",),
+            port=topology.table(Proxy).port,
+            port_key="proxy.port",
+            config=CONFIG,
+            program=Program(
+                ("haproxy", "-W", "-f", f"{{root}}{CONFIG}"),
+                ready_s=0,  # its status page is read after the start
+            ),
+        ),
+    )
+
+
+def contradictions(topology: Any) -> Iterator[Contradiction]:
+    """Check that there are Sentinels, and that the port of the status page is free."""
+    nodes = [node for node in topology.nodes if ROLE.is_on(node)]
+    if nodes and not any(node.sentinels for node in topology.nodes):
+        yield Contradiction("nodes", "the proxy needs Sentinels, and no node has one")
+    for node in nodes:
+        port = topology.table(Proxy).status_port
+        if port in {process.port for process in topology.processes(node)}:
+            yield Contradiction("proxy.status_port", f"{node.name} uses port {port} already", PORTS)
+
+
+ROLE = Role(
+    name=NAME,
+    table=Proxy,
+    contradictions=contradictions,
+    after=("redis", "sentinel"),
+    processes=processes,
+    files=(
+        File("proxy/haproxy.cfg.j2", CONFIG, mode=0o640, group=ACCOUNT, then=Then.RELOAD),
+        File("proxy/status.sh", STATUS, mode=0o755),
+        unit("proxy/redis-proxy.service"),
+    ),
+    prepare=("provision/proxy/1-provision.sh",),
+    in_image=True,
+    configure="provision/proxy/2-configure.sh",
+    tools=(Tool("haproxy", (), "the proxy on the local provider", "apt-get install haproxy"),),
+    optional="proxy",
+    connections=lambda _: (
+        Connection("redis", "proxy"),
+        Connection("sentinel", "address of the master"),
+    ),
+)

@@ -1,0 +1,1 @@
+"""The web node: nginx, PHP-FPM with sessions in Redis, and MariaDB."""

@@ -1,0 +1,165 @@
+"""Template variables and files of a web node (nginx and PHP-FPM)."""
+
+import getpass
+import os
+import re
+from collections.abc import Mapping
+from urllib.parse import quote
+
+from redis_ha import secrets
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.proxy.role import Proxy
+from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.role import (
+    ACCOUNT,
+    FOLDER,
+    MAX_CHILDREN,
+    NAME,
+    NGINX_ACCOUNT,
+    PROGRAM,
+    SOURCES,
+    Web,
+)
+from redis_ha.providers import Log, supervisor
+from redis_ha.provision import hooks
+from redis_ha.roles.users import APP
+from redis_ha.templates import read_source
+from redis_ha.text import endpoint
+
+HTPASSWD = f"{FOLDER}/htpasswd"
+MEMORY = "/proc/meminfo"
+CHILD_MB = 64
+"""The memory of a PHP process that runs TYPO3."""
+MIN_CHILDREN, CHILDREN_IN_FOLDER = 4, 8
+RUN = "/run/redis-web-php"
+RUN_IN_FOLDER = "../../../run/redis-web-php"
+"""Relative to /var/lib/redis, where the processes start: a socket's path has at most 107 bytes."""
+
+
+@hooks.OBSTACLE.offer
+def obstacle(environment: Environment) -> str | None:
+    """Return why no web node can run here, None if it can."""
+    nodes = [node for node in environment.nodes_with(NAME) if not node.is_machine]
+    missing = [
+        process.program.argv[0]
+        for process in (nodes[0].processes.of(NAME) if nodes else ())
+        if process.program and not supervisor.installed_program(process.program)
+    ]
+    if not missing:
+        return None
+    packages = "`apt-get install nginx-light php-fpm php-redis php-apcu`"
+    return f"{' and '.join(missing)} not installed on this machine (Debian: {packages})"
+
+
+@hooks.PAYLOADS.offer
+def payloads(
+    environment: Environment, nodes: list[Node], log: Log, *, is_check: bool
+) -> Mapping[str, Mapping[str, bytes]]:
+    """Return the first page, for a site that has none."""
+    del environment, log, is_check
+    return {node.name: {"index.html": read_source("web/index.html").encode()} for node in nodes}
+
+
+@hooks.VARIABLES.offer
+def variables(
+    environment: Environment, node: Node, files: Mapping[str, str | None]
+) -> Mapping[str, object]:
+    """Return the template variables of a web node."""
+    current_hash = (files.get(HTPASSWD) or "").strip().partition(":")[2]
+    return {
+        "root": node.path(""),
+        "run": RUN if node.is_machine else RUN_IN_FOLDER,
+        "log": "syslog" if node.is_machine else node.path("/var/log/php.log"),
+        "program": PROGRAM,
+        "account": _account(node, ACCOUNT),
+        "nginx_account": _account(node, NGINX_ACCOUNT),
+        "node_is_machine": node.is_machine,
+        "children": children(environment, node, files.get(MEMORY)),
+        "listens": web_service.addresses(environment, node),
+        "waits": web_service.web_timeouts(environment.topology),
+        "redis_nodes": environment.redis_nodes,
+        "sentinel_addresses": sentinel_addresses(environment),
+        "prepend": (SOURCES / "prepend.php").exists(),
+        "confirm_replicas": _confirmations(environment),
+        "password_hash": secrets.reuse_hash(environment.secrets[NAME], current_hash),
+        **_proxy_variables(environment, node),
+    }
+
+
+def _confirmations(environment: Environment) -> int:
+    """Return the replicas that must have a session: those of a confirmed write.
+
+    If the master demands none, one still confirms, provided that a failover leaves a replica.
+    """
+    replicas = len(environment.redis_nodes) - 1
+    return environment.topology.redis.min_replicas_to_write or int(replicas > 1)
+
+
+def sentinel_addresses(environment: Environment) -> list[str]:
+    """Return address and port of each Sentinel, as the library for PHP takes them."""
+    nodes = environment.sentinel_nodes
+    return [endpoint(node.address, port) for node in nodes for port in node.spec.sentinels]
+
+
+@hooks.FACTS.offer
+def facts(environment: Environment, node: Node) -> dict[str, str | None]:
+    """Return the memory of a machine, if the number of PHP processes depends on it.
+
+    Raises:
+        Unreachable: the node does not accept commands.
+    """
+    if not node.is_machine or environment.topology.table(Web).children:
+        return {}
+    return {MEMORY: node.run("cat", MEMORY).stdout}
+
+
+def children(environment: Environment, node: Node, memory: str | None) -> int:
+    """Return the number of PHP processes: that of the inventory, or by the node's memory.
+
+    They get half of the memory. The other half is for MariaDB, nginx and the system. Nodes that are
+    folders share one machine, and have a fixed number.
+
+    Args:
+        memory: the content of /proc/meminfo; None if it was not read.
+    """
+    if configured := environment.topology.table(Web).children:
+        return configured
+    if not node.is_machine:
+        return CHILDREN_IN_FOLDER
+    total = re.search(r"^MemTotal: +(\d+) kB", memory or "", re.MULTILINE)
+    memory_mb = int(total[1]) // 1024 if total else 0
+    return min(max(MIN_CHILDREN, memory_mb // 2 // CHILD_MB), MAX_CHILDREN)
+
+
+@hooks.SETTLE.offer
+def settle(environment: Environment, node: Node) -> None:
+    """Wait until a web node serves pages.
+
+    Raises:
+        TimedOut: it runs, but serves no page.
+    """
+    web_service.wait_ready(environment, node)
+
+
+def _account(node: Node, name: str) -> str:
+    """Return the account of a process; empty if it runs as the current user, who is not root."""
+    if node.is_machine:
+        return name
+    return "" if os.geteuid() else getpass.getuser()
+
+
+def _proxy_variables(environment: Environment, node: Node) -> Mapping[str, object]:
+    """Return the address of the node's proxy, and the `session.save_path` of php-redis."""
+    topology = environment.topology
+    address, port = proxy_service.address(node), topology.table(Proxy).port
+    database, timeouts = topology.table(Web).session_database, web_service.web_timeouts(topology)
+    login = environment.accounts.of("redis", APP)
+    words = [f"auth[]={quote(word, safe='')}" for word in login.auth[1:]]
+    auth = "&".join(words) if login.user else words[0].replace("[]", "")
+    save_path = (
+        f"tcp://{endpoint(address, port)}?{auth}&database={database}"
+        f"&timeout={timeouts.connect_s:g}&read_timeout={timeouts.read_s:g}&prefix=session:"
+    )
+    return {"proxy_address": address, "proxy_port": port, "save_path": save_path}

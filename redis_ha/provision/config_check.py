@@ -1,0 +1,80 @@
+"""Test new configuration files with a temporary server, before any of them is installed."""
+
+from collections.abc import Mapping, Sequence
+
+from redis_ha.cluster.reading import acl, config_file
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CommandFailed, RedisHaError
+from redis_ha.nodes import Node, uploaded
+from redis_ha.provision import stored_data
+from redis_ha.provision.files import NodeFile
+from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import BUILT_IN
+from redis_ha.text import last_line
+
+TRIAL_SCRIPT = "provision/redis/try.sh"
+NO_MASTER_ADDRESS = "127.0.0.1 1"
+"""Address and port of the master in a trial: the Sentinel must not contact the others."""
+SCRIPT_SETTINGS = (("sentinel", "notification-script"), ("sentinel", "client-reconfig-script"))
+"""Left out of a trial: the scripts may not be installed yet."""
+REPLICA_OF = ("replicaof",)
+"""Left out of a trial: a server that reads it and then `replicaof no one` copies all data of the
+Redis on its own machine."""
+
+
+def test_configs(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Start a server with each changed configuration file, on all nodes in parallel.
+
+    Nothing is installed.
+
+    Raises:
+        RedisHaError: a server refuses its file.
+    """
+    for_each(run.nodes, lambda node: _test_config(run, node, files[node.name]))
+
+
+def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
+    changed = [
+        file
+        for file in files
+        if file.target.role.name in BUILT_IN  # the script starts only Redis and Sentinel
+        if file.target.file.is_rewritten and file.affected_processes and file.differs
+    ]
+    if not changed:
+        return
+    texts = {
+        f"try/{number}.conf": trial_config(file.new_text).encode()
+        for number, file in enumerate(changed)
+    }
+    with uploaded(node, TRIAL_SCRIPT, texts) as script:
+        options = [
+            word
+            for name, file in zip(texts, changed, strict=True)
+            for word in (f"--{file.target.role.name}", f"{script.folder}/{name}")
+        ]
+        try:
+            script.run(*options, *stored_data.place_flags(node))
+        except CommandFailed as error:
+            reason = last_line(error.output).partition(": ")[2]
+            raise RedisHaError(run.environment.secrets.masked(reason), node=node.name) from None
+
+
+def trial_config(text: str) -> str:
+    """Return a configuration with which a server contacts no other server.
+
+    It has no master, and nothing that a Sentinel has learned. `aclfile` gets an absolute path,
+    because the trial runs in another folder than the server.
+    """
+    lines = []
+    for line in text.splitlines():
+        key = config_file.read_line(line) or ()
+        if key[:2] in config_file.LEARNED or key[:2] in SCRIPT_SETTINGS or key == REPLICA_OF:
+            continue
+        if key[:2] == config_file.MONITOR:
+            words = line.split()
+            lines.append(" ".join([*words[:3], NO_MASTER_ADDRESS, *words[5:]]))
+        elif key == ("aclfile",):
+            lines.append(f'aclfile "{acl.acl_file(text)}"')
+        else:
+            lines.append(line)
+    return "".join(f"{line}\n" for line in lines)

@@ -1,0 +1,73 @@
+"""Find the master for which the files are rendered: by the servers, or else by their files."""
+
+from collections import Counter
+
+from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.nodes.environment import Environment
+from redis_ha.provision import files as provision_files
+
+
+def stopped_servers(snapshot: Snapshot) -> set[tuple[str, int]]:
+    """Return the node and the port of each Redis that is down, and of each silent Sentinel."""
+    return snapshot.silent
+
+
+def find_master(environment: Environment, snapshot: Snapshot) -> str:
+    """Return the name of the master for the nodes' configuration.
+
+    It is the last known one, or else the first one of the inventory. If its data are not the
+    newest, the guards replace it.
+    """
+    return named_master(environment, snapshot) or environment.topology.first_master.name
+
+
+def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
+    """Return the last known master, None if it is unknown.
+
+    The Sentinels decide. If none answers, it is the master of the running replicas, or the only
+    running master. If no Redis is running, the configuration files of the Sentinels decide.
+    """
+    if master := snapshot.named_master():
+        return master
+    addresses = Counter(server.follows for server in snapshot.replicas if server.follows)
+    for address, _ in addresses.most_common():
+        if node := environment.node_at(str(address)):
+            return node.name
+    return snapshot.master or master_in_files(environment)
+
+
+def master_in_files(environment: Environment) -> str | None:
+    """Return the master in the Sentinel configuration with the highest epoch.
+
+    None if two files have the same epoch and different masters.
+    """
+    files = for_each(environment.sentinel_nodes, provision_files.read_configs)
+    masters = []
+    for node in environment.sentinel_nodes:
+        texts = (files[node.name][name] for name in node.processes.of("sentinel").names)
+        for text in filter(None, texts):
+            epoch, address = _monitored_address(environment, text)
+            if master := environment.node_at(address):
+                masters.append((epoch, master.name))
+    newest = {name for epoch, name in masters if epoch == max(masters)[0]}
+    return newest.pop() if len(newest) == 1 else None
+
+
+def _monitored_address(environment: Environment, text: str) -> tuple[int, str]:
+    """Return the configuration epoch and the address of the master in a Sentinel's file.
+
+    The file may have the master by an old name.
+    """
+    settings = config_file.parse_config(text)
+    addresses = {
+        key[-1]: values[-1][0]
+        for key, values in settings.items()
+        if key[:2] == config_file.MONITOR and environment.node_at(values[-1][0])
+    }
+    name = environment.topology.sentinel.master_name
+    if name not in addresses:
+        name = next(iter(addresses), name)
+    epoch = settings.get(("sentinel", "config-epoch", name), (("0",),))
+    return int(epoch[0][0]), addresses.get(name, "")

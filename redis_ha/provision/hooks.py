@@ -1,0 +1,34 @@
+"""What a role can offer in its module `provision`. docs/roles.md explains each hook."""
+
+from collections.abc import Callable, Mapping
+from typing import Protocol
+
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Log
+from redis_ha.roles import Hook
+from redis_ha.roles.process import Process
+
+Payload = Mapping[str, bytes]
+Facts = Mapping[str, str | None]
+
+
+class Payloads(Protocol):
+    """Returns the content for each node besides its files."""
+
+    def __call__(
+        self, environment: Environment, nodes: list[Node], log: Log, *, is_check: bool
+    ) -> Mapping[str, Payload]: ...
+
+
+OBSTACLE = Hook[Callable[[Environment], str | None]]("provision", "obstacle")
+IS_ESSENTIAL = Hook[Callable[[Environment], bool]]("provision", "is_essential")
+REQUIRE_SOURCES = Hook[Callable[[Environment], None]]("provision", "require_sources")
+CONSENT = Hook[Callable[[Environment], str | None]]("provision", "consent")
+PAYLOADS = Hook[Payloads]("provision", "payloads")
+FACTS = Hook[Callable[[Environment, Node], Facts]]("provision", "facts")
+VARIABLES = Hook[Callable[[Environment, Node, Facts], Mapping[str, object]]](
+    "provision", "variables"
+)
+SETTLE = Hook[Callable[[Environment, Node], None]]("provision", "settle")
+TOLD = Hook[Callable[[Environment, Node, Process, str], str]]("provision", "told")

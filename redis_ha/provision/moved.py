@@ -1,0 +1,64 @@
+"""Machines whose servers are configured for another address: moved ones, and clones.
+
+Such a server cannot restart with its old file, and no other one reaches it. So it stops, and the
+rest of the run starts it as it would start any stopped server. Its data remain.
+"""
+
+import re
+
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.nodes import Node
+from redis_ha.providers import ExistingMachines
+from redis_ha.provision import current_master, files, machines
+from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles.sentinel import NAME as SENTINEL
+
+ANNOUNCED = re.compile(r'^(?:replica-|sentinel )announce-ip "?([0-9a-fA-F.:]+)"?$', re.MULTILINE)
+MEMBERSHIP = re.compile(r"^sentinel (myid|known-\S+) .*\n", re.MULTILINE)
+"""The ID of a Sentinel, and the servers that it has discovered."""
+
+
+def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
+    """Stop the services of the machines that have another address than their files.
+
+    Raises:
+        RedisHaError: a machine lacks the address of the inventory; nothing was stopped.
+    """
+    environment = run.environment
+    if not (run.has_servers and isinstance(environment.provider, ExistingMachines)):
+        return
+    names = {name for name, _ in snapshot.silent}
+    silent = [node for node in environment.server_nodes if node.name in names]
+    former = for_each(silent, _former_address)
+    moved = [node for node in silent if former[node.name]]
+    for node in moved:
+        machines.require_usable(environment, node)
+        run.log(
+            f"{node.name} has the files for {former[node.name]}: its servers stop, and start at "
+            f"{node.address}"
+        )
+    if moved and not run.is_check:
+        machines.stop_services(moved, "stop", run.log)
+        master = current_master.find_master(environment, snapshot)
+        for_each(moved, lambda node: _renew_sentinels(run, node, master))
+        run.has_changed = True
+
+
+def _former_address(node: Node) -> str | None:
+    """Return the address that a server of a node announces, if it is not that of the node."""
+    if node.servers.adopted:
+        return None
+    texts = (text or "" for text in files.read_configs(node).values())
+    found = ANNOUNCED.findall("\n".join(text for text in texts if config_file.MANAGED in text))
+    return next((address for address in found if address != node.address), None)
+
+
+def _renew_sentinels(run: ScriptRun, node: Node, master: str) -> None:
+    """Give the Sentinels of a node their own IDs. Those of a clone have the IDs of the original."""
+    for process in node.processes.of(SENTINEL):
+        if text := persist.read_config_file(node, process.config):
+            own = files.initial_sentinel_config(run.environment, node, process, master)
+            persist.replace_config(node, process.config, MEMBERSHIP.sub("", text) + own)

@@ -1,0 +1,161 @@
+"""Install files and restart processes, in the order of the plan.
+
+Nodes change in parallel on the first run, and as long as no file differs. A running cluster
+changes node by node. Each node has to be in sync again before the next one changes.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+
+from redis_ha.cluster.changing import restart, wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.state import Snapshot
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import Restarting
+from redis_ha.provision import unmanaged
+from redis_ha.provision.files import NodeFile, read_files
+from redis_ha.provision.plan import Stage, Task, plan_stages
+from redis_ha.provision.scripts import ScriptRun, StepResult
+from redis_ha.roles.role import CONFIGURE, Role
+from redis_ha.wait import wait_until
+
+IN_PLACE = f"`{CMD} up --in-place` or `{CMD} provision --in-place` restarts it without a switchover"
+RESTART_ALL = (
+    f"the set of processes has changed, which only `{CMD} up` applies: it restarts all servers at "
+    "once, and writes pause for some seconds"
+)
+
+
+def install(
+    run: ScriptRun, snapshot: Snapshot, files: Mapping[str, list[NodeFile]], master: str
+) -> None:
+    """Install the files, which are rendered for this master; a check logs the stages.
+
+    Raises:
+        CheckFailed: the switchover failed; the master still has its old files.
+        TimedOut: a node was not in sync again after its change.
+    """
+    in_place = run.in_place or not _has_successor(run.environment, master)
+    stages = plan_stages(
+        _tasks(run, files, master),
+        master,
+        running=bool(snapshot.masters),
+        down={server.name for server in snapshot.nodes if server.is_down},
+        silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
+    )
+    _announce_restart(run)
+    if run.is_check:
+        number = 0
+        for stage in stages:
+            lines = [*stage.lines(in_place=in_place)]
+            number += bool(lines)
+            for line in lines:
+                run.log(f"{number}. {line}")
+            run.configure(stage)
+        return
+    for is_rolling, group in groupby(stages, key=lambda stage: stage.is_rolling):
+        if is_rolling:
+            _node_by_node(run, [stage.tasks[0] for stage in group], master, in_place=in_place)
+            continue
+        for stage in group:
+            run.configure(stage)
+            if stage.waits:
+                _wait_ready(run.environment, stage.nodes)
+
+
+def _announce_restart(run: ScriptRun) -> None:
+    """Say that `up` restarts all local processes, which `provision` cannot do."""
+    provider = run.environment.provider
+    if not (run.has_servers and isinstance(provider, Restarting) and provider.needs_restart()):
+        return
+    run.log(RESTART_ALL)
+    if run.is_check:
+        for node in run.nodes:
+            run.on_step(StepResult(node.name, "supervisord", "due", 0.0))
+
+
+def _has_successor(environment: Environment, master: str) -> bool:
+    """Say whether the inventory lets another node become master."""
+    return any(node.spec.priority for node in environment.redis_nodes if node.name != master)
+
+
+def _node_by_node(run: ScriptRun, tasks: Sequence[Task], planned: str, *, in_place: bool) -> None:
+    """Run tasks in sequence.
+
+    Args:
+        planned: the master for which their files are rendered.
+    """
+    environment = run.environment
+
+    def work(node: Node, master: str) -> Snapshot:
+        for task in (task for task in tasks if task.node == node.name):
+            if task.is_master and task.restarts_redis:
+                role = "master" if node.name == master else "a replica"
+                run.log(f"{node.name} is restarted as {role}")
+            run.configure(Stage((task if master == planned else _for_master(run, task, master),)))
+        return _wait_ready(environment, [node.name])
+
+    names = dict.fromkeys(task.node for task in tasks)
+    restart.node_by_node(
+        environment,
+        map(environment.node, names),
+        work,
+        run.log,
+        master=planned,
+        keeps_redis=names.keys() - {task.node for task in tasks if task.restarts_redis},
+        in_place=in_place,
+        way_out=IN_PLACE,
+    )
+
+
+def _for_master(run: ScriptRun, task: Task, master: str) -> Task:
+    """Return a task with its files for another master."""
+    files = read_files(run.environment, run.environment.nodes[task.node], master, task.roles)
+    files = unmanaged.keep_unmanaged(task.files, files)
+    return replace(task, files=tuple(files), is_master=task.node == master)
+
+
+def _tasks(run: ScriptRun, files: Mapping[str, list[NodeFile]], master: str) -> Iterator[Task]:
+    """Yield the tasks of each node: one for all roles that share a script."""
+    for group in _roles_by_script(run.roles):
+        for node in run.nodes:
+            if roles := tuple(role for role in group if role.is_on(node.spec)):
+                yield Task(
+                    node.name,
+                    roles,
+                    node.processes.of(*(role.name for role in roles)).names,
+                    tuple(file for file in files[node.name] if file.target.role in roles),
+                    is_master=node.name == master,
+                )
+
+
+def _roles_by_script(roles: Sequence[Role]) -> list[tuple[Role, ...]]:
+    """Group the roles that have files or processes by their script."""
+    active = [role for role in roles if role.files or role.has_processes]
+    scripts = dict.fromkeys(role.configure for role in active if role.configure != CONFIGURE)
+    return [
+        *(tuple(role for role in active if role.configure == script) for script in scripts),
+        *((role,) for role in active if role.configure == CONFIGURE),
+    ]
+
+
+def _wait_ready(environment: Environment, names: list[str]) -> Snapshot:
+    """Wait until the nodes are in sync, and their Sentinels have a quorum."""
+
+    def is_ready(snapshot: Snapshot) -> bool:
+        return all(
+            server.role == "master" or server.is_in_sync
+            for server in snapshot.nodes
+            if server.name in names
+        ) and all(server.quorum_ok for server in snapshot.sentinels if server.node in names)
+
+    return wait_until(
+        lambda: query.read_snapshot(environment),
+        accept=is_ready,
+        show=lambda snapshot: wait.explain(environment, snapshot) or "healthy",
+        what=f"{', '.join(names)} in sync again",
+        timeout_s=wait.SETTLE_S,
+    )

@@ -1,0 +1,168 @@
+"""Change the data files of nodes: follow a new name, save them, load a backup."""
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from redis_ha.cluster.changing import gaps, handover
+from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes import Node, uploaded
+from redis_ha.provision import scripts as provision_scripts
+from redis_ha.provision.files import DATA, NodeFile
+from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import redis
+
+FOLDER, FILE = "appenddirname", "appendfilename"
+FILE_SETTINGS = {FOLDER: "appendonlydir", FILE: "appendonly.aof"}
+"""The directives that name the append-only file, with their defaults."""
+STOP_SCRIPT = "provision/redis/stop.sh"
+KEEP_SCRIPT = "provision/redis/keep-data.sh"
+LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
+LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
+GAP_STEP = "half a transaction"
+
+
+def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
+    """Rewrite the append-only files that have half a transaction, before any Redis restarts.
+
+    Raises:
+        CheckFailed: a Redis cannot write its file.
+    """
+    settings = {server.name: server.settings for server in snapshot.nodes}
+
+    def close(node: Node) -> None:
+        if gaps.exist(node, settings.get(node.name, {})):
+            run.step(node, GAP_STEP, partial(gaps.close, run.environment, node, run.log))
+
+    if run.has_servers:
+        for_each(run.nodes, close)
+
+
+def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Check that every Redis finds its data with its new file.
+
+    Raises:
+        RedisHaError: `appendfilename` changes.
+    """
+    for name, node_files in files.items():
+        if FILE in (changes := _renames(node_files)):
+            old, new = changes[FILE]
+            raise RedisHaError(
+                f"{name}: its data are in {old}, and Redis would not find them with `{FILE}` set "
+                f"to {new}: keep the old value"
+            )
+
+
+def follow_renames(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Link the data folder to its new name if `appenddirname` changes."""
+    if not run.is_check:
+        renames = {node.name: _renames(files[node.name]) for node in run.nodes}
+        nodes = [node for node in run.nodes if renames[node.name]]
+        for_each(nodes, lambda node: _link_folder(run, node, *renames[node.name][FOLDER]))
+
+
+def _renames(files: Sequence[NodeFile]) -> dict[str, tuple[str, str]]:
+    """Return the old and the new value of each file setting that changes."""
+    for file in files:
+        if file.target.role.name == redis.NAME and file.target.file.is_rewritten and file.current:
+            if not (file.is_managed or _is_append_only(file.current)):
+                return {}  # the file of a new package: its Redis has written no append-only file
+            names = {
+                key: (_file_name(file.current, key), _file_name(file.text, key))
+                for key in FILE_SETTINGS
+            }
+            return {key: pair for key, pair in names.items() if pair[0] != pair[1]}
+    return {}
+
+
+def _is_append_only(text: str) -> bool:
+    return ("yes",) in config_file.parse_config(text).get(("appendonly",), ())
+
+
+def _file_name(text: str, directive: str) -> str:
+    values = config_file.parse_config(text).get((directive,))
+    return values[0][0] if values else FILE_SETTINGS[directive]
+
+
+def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
+    folder = node.path(DATA)
+    if not node.run("test", "-d", f"{folder}/{old}", sudo=True, check=False).ok:
+        return
+    if node.run("ln", "-sT", old, f"{folder}/{new}", sudo=True, check=False).ok:
+        run.log(f"{node.name}: {folder}/{new} is a link to the data in {old}")
+        run.has_changed = True
+
+
+def stop_servers(run: ScriptRun, node: Node) -> None:
+    """Stop the Sentinels first: they would promote another master."""
+    handover.keep_roles(run.environment, [node])
+    names = sorted(node.servers.names, key=lambda name: node.processes.named(name).role == "redis")
+    flags = (
+        *provision_scripts.process_flags(node, tuple(names)),
+        *node.provision_flags(),
+        *node.service_flags(),
+    )
+    with uploaded(node, STOP_SCRIPT) as script:
+        provision_scripts.run_script(node, script, flags, run.on_step)
+    run.has_changed = True
+
+
+def place_flags(node: Node) -> tuple[str, ...]:
+    """Return the flags of provision/redis/place.sh."""
+    adopted = node.servers.adopted
+    return adopted.flags if adopted else node.provision_flags()
+
+
+def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
+    """Add the date to the names of a stopped Redis's data files.
+
+    Args:
+        is_required: fail if the disk has no room for them and a copy. Otherwise they stay in place.
+    """
+    flags = (*(("--without-room", "fail") if is_required else ()), *place_flags(node))
+    with uploaded(node, KEEP_SCRIPT) as script:
+        result = script.run(*flags)
+    run.log(f"{node.name}: {result.stdout.strip()}")
+    run.has_changed = True
+
+
+def load_snapshot(run: ScriptRun, node: Node, snapshot: str) -> None:
+    """Let a stopped Redis load a snapshot at its next start.
+
+    Args:
+        snapshot: its path in the data folder.
+    """
+    dump = run.environment.topology.redis.dump
+    options = ("--snapshot", snapshot, *(("--dump", dump) if dump else ()))
+    _run_load_script(run, node, LOAD_SCRIPT, *options)
+    run.log(f"{node.name}: Redis will load {snapshot}")
+
+
+def load_append_only(run: ScriptRun, node: Node, folder: str, manifest: str) -> None:
+    """Let a stopped Redis load append-only files at its next start.
+
+    Args:
+        folder: their folder in the data folder, which is renamed.
+        manifest: the lines that name them.
+    """
+    _run_load_script(run, node, LOAD_AOF_SCRIPT, "--from", folder, manifest=manifest)
+    run.log(f"{node.name}: Redis will load the append-only files")
+
+
+def _run_load_script(
+    run: ScriptRun, node: Node, name: str, *options: str, manifest: str = ""
+) -> None:
+    settings = {**FILE_SETTINGS, **run.environment.topology.redis.directives}
+    names = ("--folder", str(settings[FOLDER]), "--file", str(settings[FILE]))
+    texts = {"manifest": manifest.encode()} if manifest else {}
+    with uploaded(node, name, texts) as script:
+        script.run(
+            *options,
+            *(("--manifest", f"{script.folder}/manifest") if manifest else ()),
+            *names,
+            *place_flags(node),
+            timeout_s=provision_scripts.SCRIPT_TIMEOUT_S,
+        )
+    run.has_changed = True

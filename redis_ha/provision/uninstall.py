@@ -1,0 +1,134 @@
+"""Remove redis-ha from existing machines. Redis and Sentinel keep running."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from redis_ha import secrets, state
+from redis_ha.cluster.changing import persist, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading.certificates import served_certificates
+from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.state import RedisState
+from redis_ha.concurrency import for_each
+from redis_ha.guard import history, mark
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import Node, audit, uploaded
+from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import HOSTS, Log
+from redis_ha.provision.access import firewall
+from redis_ha.provision.scripts import run_script
+from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.guard import CANDIDATE
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+
+LEAVE = "provision/redis/leave.sh"
+REPLACED = "/var/lib/redis-ha/replaced"
+"""The copies of the files that `provision` has replaced."""
+
+
+def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bool) -> None:
+    """Remove the guard with its mark and history, the scripts and the drop-ins. No server restarts.
+
+    The next run continues an interrupted one.
+
+    Args:
+        opens_ports: also remove the firewall.
+        is_check: change nothing, and log what would be removed.
+
+    Raises:
+        CheckFailed, TimedOut: the set is not healthy; nothing was changed. A Redis that is down
+            would stay held.
+    """
+    snapshot = wait.wait_healthy(environment, wait.STUCK_S)
+    saved = persist.read_saved(environment, snapshot)
+    if opens_ports:
+        access = replace(environment.topology.table(Access), allow_from=())
+        firewall.apply(environment.with_tables(access), lambda _: None, log, is_check=is_check)
+    for node in environment.server_nodes:
+        with uploaded(node, LEAVE) as script:
+            flags = ("--check",) if is_check else ()
+            run_script(node, script, flags, lambda _: None, log)
+    for node in environment.redis_nodes:
+        _remove_history(environment, node, log, is_check=is_check)
+    log(f"removes the function library {mark.LIBRARY} from the data")
+    if is_check:
+        return
+    for_each(snapshot.nodes, lambda state: _release(environment, state))
+    persist.save_role(environment, saved)
+    _remove_mark(environment)
+    (environment.folder / state.APPLIED).unlink(missing_ok=True)
+    state.forget(environment.topology.name, HOSTS)
+
+
+def _release(environment: Environment, state: RedisState) -> None:
+    """Set what a Redis keeps without its guard; an adopted one gets its own priority back."""
+    node, priority = environment.node(state.name), state.priority
+    if priority and not node.servers.adopted:
+        priority = CANDIDATE
+    with redis_client(environment, node) as client:
+        send(client, "CONFIG", "SET", "replica-priority", str(priority), *state.login)
+
+
+def _remove_mark(environment: Environment) -> None:
+    master = environment.node(health.require_master(wait.wait_healthy(environment)))
+    with redis_client(environment, master) as client:
+        if send(client, "FUNCTION", "LIST", "LIBRARYNAME", mark.LIBRARY):
+            send(client, "FUNCTION", "DELETE", mark.LIBRARY)
+
+
+def irreversible(environment: Environment) -> Iterator[str]:
+    """Yield the effects of `leave` that cannot be undone."""
+    if any(_histories(environment, node) for node in environment.redis_nodes):
+        yield "the history is deleted for good, so no earlier mistake can be undone"
+    if environment.tls.is_used:
+        yield f"redis-ha cannot manage this set again, because `{CMD} adopt` takes no set with TLS"
+
+
+def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
+    """Yield what `leave` does not remove."""
+    for node in environment.nodes.values():
+        if others := [role for role in node.spec.roles if role not in (REDIS, SENTINEL)]:
+            yield f"{node.name} keeps {', '.join(others)}: clients may depend on it"
+        if not opens_ports and any(node.read(*firewall.RULES).values()):
+            yield f"{node.name} keeps its firewall; `{CMD} leave --open-ports` removes it"
+    for node in environment.redis_nodes:
+        if names := [name for name in _data_files(environment, node) if ".replaced-" in name]:
+            yield f"{node.name} keeps replaced data in {_data(environment)}: {', '.join(names)}"
+    if environment.phase is not Phase.ONE_PASSWORD:
+        yield "the ACL users stay, also those of redis-ha"
+    if environment.tls.is_used:
+        ends = [
+            certificate.until
+            for certificate in served_certificates(environment)
+            if certificate.until
+        ]
+        when = f" before {min(ends):%Y-%m-%d}" if ends else ""
+        yield f"TLS stays on: renew the certificates yourself{when}"
+    yield f"each machine keeps {audit.LOG}, and earlier files with passwords in {REPLACED}"
+    yield f"the passwords stay in {environment.folder / secrets.FILE}"
+
+
+def _data(environment: Environment) -> str:
+    return environment.topology.table(Adopted).data
+
+
+def _data_files(environment: Environment, node: Node) -> list[str]:
+    """Return the names in the data folder of a node."""
+    return node.run("ls", _data(environment), sudo=True, check=False).stdout.splitlines()
+
+
+def _remove_history(environment: Environment, node: Node, log: Log, *, is_check: bool) -> None:
+    """Remove the history, which has deleted data. Without the guard nothing would prune it."""
+    for name in _histories(environment, node):
+        path = f"{_data(environment)}/{name}"
+        log(f"{node.name}: removes {path}")
+        if not is_check:
+            node.run("rm", "-rf", path, sudo=True)
+
+
+def _histories(environment: Environment, node: Node) -> list[str]:
+    """Return the folders with the history of a node, and with the files of an unfinished undo."""
+    return sorted({history.FOLDER, history.HELD} & {*_data_files(environment, node)})

@@ -1,0 +1,1 @@
+"""The verdict on a set, which `status`, `monitor`, `doctor` and `heal` all report."""

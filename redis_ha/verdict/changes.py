@@ -1,0 +1,40 @@
+"""Changes beside the inventory: those at run time, and those that a killed command has left."""
+
+from collections.abc import Iterable, Iterator
+
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis
+from redis_ha.kinds import Kind
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.provision.runtime_drift import RuntimeDrift
+from redis_ha.recover import find_unfinished
+
+
+def diagnose_drift(
+    environment: Environment, snapshot: Snapshot, drifts: Iterable[RuntimeDrift]
+) -> Iterator[Diagnosis]:
+    """Yield a warning for each server with changed settings or deleted users; passwords are masked.
+
+    The settings that all Sentinels must share are problems, and are left out here.
+    """
+    by_server: dict[tuple[str, str], list[str]] = {}
+    for drift in drifts:
+        if drift.name not in snapshot.watched:
+            by_server.setdefault((drift.node, drift.process), []).append(str(drift.difference))
+    fix = f"`{CMD} provision` applies the inventory"
+    for (node, process), differences in by_server.items():
+        problem = f"{process} was changed at run time: {'; '.join(differences)}"
+        yield Diagnosis(environment.secrets.masked(problem), node=node, fix=fix, kind=Kind.CHANGED)
+    for node, users in persist.unsaved_deletions(environment, snapshot).items():
+        problem = f"{persist.user_names(users)} was deleted only in memory, and a crash restores it"
+        yield Diagnosis(problem, node=node, fix=fix, kind=Kind.CHANGED)
+
+
+def diagnose_leftovers(environment: Environment) -> list[Diagnosis]:
+    """Return a warning for each temporary change that a killed command has left."""
+    fix = f"`{CMD} up` reverts it"
+    return [
+        Diagnosis(str(change), fix=fix, kind=Kind.LEFT) for change in find_unfinished(environment)
+    ]

@@ -1,0 +1,198 @@
+"""Ask the servers and the nodes of a set, and combine all findings into its verdict."""
+
+from collections.abc import Callable, Collection, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
+from typing import cast
+
+from redis_ha.cluster.judging import (
+    existing,
+    guards,
+    health,
+    old_votes,
+    processes,
+    rights,
+    witnesses,
+)
+from redis_ha.cluster.judging.failover import Failover, layout_warnings
+from redis_ha.cluster.judging.handover_obstacles import read_obstacles
+from redis_ha.cluster.reading import certificates, client, query
+from redis_ha.cluster.state import Snapshot
+from redis_ha.errors import Diagnosis
+from redis_ha.kinds import Kind
+from redis_ha.nodes import release
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import EXISTING, ExistingMachines
+from redis_ha.provision import runtime_drift
+from redis_ha.roles.guard import NAME as GUARD
+from redis_ha.verdict import changes
+from redis_ha.verdict.differences import node_differences
+from redis_ha.verdict.model import Verdict
+from redis_ha.wait import now_s, pause_until
+
+
+def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> Verdict:
+    """Ask all servers of a set, and its nodes if they take commands.
+
+    Args:
+        snapshot: the state of the servers, if nothing has changed since it was read.
+
+    Raises:
+        WrongPassword: no Redis or no Sentinel accepts the login.
+    """
+    if isinstance(environment, existing.ExistingSet):
+        return _judge_existing(environment, snapshot)
+    running = environment.provider.running()
+    environment.require_own()
+
+    def read(via: Environment) -> Snapshot:
+        return query.read_snapshot(via, running, requires_password=False)
+
+    def read_snapshot() -> Snapshot:
+        return snapshot or _with_second_try(environment, read)
+
+    # All later queries go to servers that have answered.
+    living = client.patient(environment)
+    if environment.choice.name == EXISTING or not running:
+        return judge_guarded(living, guards.read_guarded(living, read_snapshot()))
+    return _judge_nodes(living.without(environment.nodes.keys() - running), read_snapshot)
+
+
+def _with_second_try(environment: Environment, read: Callable[[Environment], Snapshot]) -> Snapshot:
+    """Read a snapshot; read it again with more time if the link may be slow."""
+    start_s, snapshot = now_s(), read(environment)
+    if all(sentinel.error for sentinel in snapshot.sentinels):
+        doubtful = {node for node, _ in snapshot.silent} - snapshot.stopped
+        return read(client.patient(environment)) if doubtful else snapshot
+    if not witnesses.unreachable(witnesses.with_unreachable(snapshot, snapshot.stopped)):
+        return snapshot
+    pause_until(start_s + witnesses.NOTICED_S)  # the server may have frozen just now
+    return read(client.patient(environment))
+
+
+def _judge_existing(environment: existing.ExistingSet, snapshot: Snapshot | None) -> Verdict:
+    """Return the verdict on servers without an inventory."""
+    snapshot = snapshot or _with_second_try(
+        environment, lambda via: existing.read_snapshot(cast("existing.ExistingSet", via))
+    )
+    found = _judge(
+        client.patient(environment), Failover(snapshot), partial(existing.diagnose, environment)
+    )
+    return replace(found, findings=[*map(existing.by_hand, found.findings)])
+
+
+def _judge(
+    environment: Environment,
+    failover: Failover,
+    diagnose: Callable[[Snapshot], Iterable[Diagnosis]],
+    known: Collection[str] = (),
+) -> Verdict:
+    """Add what all servers show, with guards or without. `known` settings are not compared."""
+    snapshot = failover.snapshot
+    # A provider knows which nodes it has stopped. A failed login to a machine proves nothing.
+    is_existing = isinstance(environment.provider, ExistingMachines)
+    stopped = frozenset() if is_existing else snapshot.stopped
+    if blindness := health.blindness(replace(snapshot, stopped=stopped)):
+        return Verdict(snapshot, [blindness], failover.obstacles(), blindness=blindness)
+    served = certificates.of_answering(environment, snapshot)
+    snapshot = witnesses.with_unreachable(snapshot, stopped)
+    findings = [*diagnose(snapshot), *health.warnings(snapshot), *certificates.warnings(served)]
+    findings += old_votes.warnings(snapshot)
+    findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
+    verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
+    return _without_guesses(verdict)
+
+
+def _without_guesses(verdict: Verdict) -> Verdict:
+    """Leave out the conclusions that need a server which this machine cannot reach."""
+    snapshot = verdict.snapshot
+    unreachable = witnesses.unreachable(snapshot)
+    of_redis = {node.name: node.refusal for node in snapshot.nodes if node.refusal in unreachable}
+    if not of_redis:
+        return replace(verdict, obstacles=verdict.obstacles and (unreachable or verdict.obstacles))
+    master = snapshot.master or snapshot.named_master() or next(iter(of_redis))
+    return replace(
+        verdict,
+        findings=[finding for finding in verdict.findings if finding.kind != Kind.WAITING],
+        obstacles=unreachable,
+        blindness=of_redis.get(master),
+    )
+
+
+def judge_guarded(
+    environment: Environment, guarded: guards.GuardedSet, known: Collection[str] = ()
+) -> Verdict:
+    """Return the verdict on the servers of an inventory. It needs only the Redis protocol."""
+    snapshot, layout = guarded.snapshot, layout_warnings(environment.topology)
+    failover = Failover(snapshot, guarded.view.min_replicas, guarded.held)
+
+    def diagnose(seen: Snapshot) -> list[Diagnosis]:
+        return [*health.diagnose(seen), *guards.diagnose(guarded), *layout]
+
+    return replace(_judge(environment, failover, diagnose, known), reports=guarded.reports)
+
+
+def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> Verdict:
+    """Return the verdict on the servers, with all that only their nodes show."""
+    with ThreadPoolExecutor() as pool:  # a login on a node takes longer than a query of a server
+        releases = pool.submit(release.read_others, environment.redis_nodes)
+        replaced = pool.submit(guards.read_replaced, environment)
+        files = pool.submit(processes.diagnose_files, environment)
+        checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
+        snapshot, others = read_snapshot(), releases.result()
+        stops = pool.submit(processes.diagnose_stops, environment, snapshot)
+        guardless = {name for name, installed in others.items() if not installed.has_guard}
+        states, guarded = _read_processes(environment, snapshot, guardless)
+        drift = []
+        if not others:  # another release has other settings and rights
+            checks.append(pool.submit(read_obstacles, environment, guarded))
+            checks.append(pool.submit(rights.diagnose, environment, snapshot))
+            drift = runtime_drift.read_drift(environment, snapshot)
+        found = judge_guarded(environment, guarded, {setting.name for setting in drift})
+        # Servers that have stopped explain the silence of all.
+        if found.blindness and not found.blindness.node and stops.result():
+            found = replace(found, findings=health.diagnose(snapshot), blindness=None)
+        findings = [
+            # The nodes have the names of replaced data, and know an acknowledgement at once.
+            *(finding for finding in found.findings if finding.kind != Kind.REPLACED_DATA),
+            *processes.diagnose(states),
+            *stops.result(),
+            *(data.alarm for data in replaced.result() if data.is_alarm),
+            *(finding for check in checks for finding in check.result()),
+            *changes.diagnose_drift(environment, snapshot, drift),
+            *release.diagnose(others),
+        ]
+    findings = _with_stopped_guards(findings, states)
+    return replace(found, findings=findings, states=states, replaced=replaced.result())
+
+
+def _with_stopped_guards(
+    findings: Iterable[Diagnosis], states: Iterable[processes.ProcessState]
+) -> list[Diagnosis]:
+    """Report a stopped guard once: with the kind that `monitor` has, and the node's reason."""
+    findings = list(findings)
+    unguarded = {finding.node for finding in findings if finding.kind == Kind.UNGUARDED}
+    stops = {
+        state.node: state.diagnosis
+        for state in states
+        if (state.role, state.state) == (GUARD, processes.STOPPED) and state.node in unguarded
+    }
+    return [
+        replace(finding, kind=Kind.UNGUARDED) if finding in stops.values() else finding
+        for finding in findings
+        if not (finding.kind == Kind.UNGUARDED and finding.node in stops)
+    ]
+
+
+def _read_processes(
+    environment: Environment, snapshot: Snapshot, guardless: set[str]
+) -> tuple[list[processes.ProcessState], guards.GuardedSet]:
+    """Return the processes of the nodes, and the reports of the guards among them."""
+    states = processes.read_processes(environment, snapshot)
+    states = [state for state in states if not (state.role == GUARD and state.node in guardless)]
+    running = {
+        state.node for state in states if (state.role, state.state) == (GUARD, processes.RUNNING)
+    }
+    guarded = guards.read_connected(environment, snapshot, running)
+    return states, replace(guarded, guardless=guardless)

@@ -1,0 +1,263 @@
+"""Runtime configuration is saved before a restart, or the restart fails."""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+import redis
+
+from redis_ha.cluster.changing import persist
+from redis_ha.cluster.reading.config_file import MANAGED
+from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.local import SupervisorUnits
+from tests.unit import builders
+
+APP = "user app on sanitize-payload #00 ~* resetchannels -@all"
+DELETED_USER = "user gone on #33 ~* resetchannels -@all"
+OPS = "user ops on #11 ~* -@all"
+DELETED: dict[str, object] = {"cmdstat_acl|deluser": {"calls": 1}}
+DEFAULT = "user default on sanitize-payload #22 ~* &* +@all"
+
+
+class Server:
+    """A Redis or Sentinel that rewrites its file."""
+
+    def __init__(self, path: Path, *users: str) -> None:
+        self.path, self.users = path, users
+        self.settings = {"aclfile": "", "maxmemory": "5"}
+        self.sent: list[tuple[str, ...]] = []
+        self.rewritten: str | None = None
+        self.commands: dict[str, object] = {}
+
+    def info(self, _: str) -> dict[str, object]:
+        return self.commands
+
+    def config_get(self, _: str) -> dict[str, str]:
+        return self.settings
+
+    def execute_command(self, *words: str) -> Any:
+        self.sent.append(words)
+        if words == ("ACL", "LIST"):
+            return list(self.users)
+        return self.rewrite() if words[0] in ("SENTINEL", "CONFIG") else None
+
+    def rewrite(self) -> None:
+        if self.rewritten is not None:
+            self.path.write_text(self.rewritten)
+
+
+@pytest.fixture
+def environment(tmp_path: Path) -> Environment:
+    built = builders.folders(tmp_path)
+    builders.make_folders(built)
+    return built
+
+
+@pytest.fixture
+def servers(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> dict[str, Server]:
+    """Return the Redis and the Sentinel of redis2, whose files are up to date."""
+    node = environment.node("redis2")
+    for other in environment.server_nodes:
+        for process in other.servers:
+            Path(other.path(process.config)).write_text(f"{MANAGED}\nmaxmemory 5\n")
+    servers = {
+        process.name: Server(Path(node.path(process.config)), DEFAULT) for process in node.servers
+    }
+
+    @contextmanager
+    def connect(_: Environment, __: object, process: Any) -> Iterator[Server]:
+        yield servers[process.name]
+
+    monkeypatch.setattr(persist, "_connected", connect)
+    monkeypatch.setattr(persist, "rewrite_config", lambda client, *_: client.rewrite())
+    return servers
+
+
+def save(environment: Environment, log: list[str] | None = None) -> list[str]:
+    log = [] if log is None else log
+    return persist.persist(environment, environment.node("redis2"), log.append)
+
+
+def test_saved_settings_are_logged_without_values(
+    environment: Environment, servers: dict[str, Server]
+) -> None:
+    text = servers["redis"].path.read_text()
+    servers["redis"].rewritten = f"{text}{DEFAULT}\n{APP}\nmasterauth pw\nreplicaof a 1\n"
+    log: list[str] = []
+    assert save(environment, log) == ["user app", "masterauth"]
+    assert log == ["redis2: redis: user app, masterauth was only in memory and is saved now"]
+    assert ("SENTINEL", "FLUSHCONFIG") not in servers["sentinel"].sent
+
+
+def test_log_has_settings_that_the_restart_changes_back(
+    environment: Environment, servers: dict[str, Server]
+) -> None:
+    server = servers["redis"]
+    server.path.write_text(f"{server.path.read_text()}masterauth a\nsave 1 2\n")
+    server.settings |= {"maxmemory": "6", "masterauth": "b", "save": ""}
+    log: list[str] = []
+    assert save(environment, log) == []
+    assert log == [
+        "redis2: redis: masterauth was set at run time and will change; "
+        "maxmemory runs with 6 and will be 5; save runs with nothing and will be 1 2, "
+        "as its file says"
+    ]
+
+
+def test_line_that_a_rewrite_drops_is_restored(
+    environment: Environment, servers: dict[str, Server]
+) -> None:
+    server = servers["redis"]
+    server.rewritten = server.path.read_text()
+    server.path.chmod(0o640)
+    server.path.write_text(f"{server.rewritten}io-threads 4\n")
+    assert save(environment) == []
+    assert server.path.read_text() == f"{server.rewritten}io-threads 4\n"
+    assert server.path.stat().st_mode & 0o777 == 0o640
+
+
+def test_sentinel_saves_its_new_users(environment: Environment, servers: dict[str, Server]) -> None:
+    server = servers["sentinel"]
+    server.users, server.rewritten = (DEFAULT, APP), f"{server.path.read_text()}{APP}\n"
+    assert save(environment) == ["user app"]
+    assert save(environment) == []
+    assert server.sent.count(("SENTINEL", "FLUSHCONFIG")) == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "commands", "stays"),
+    [("redis", DELETED, False), ("redis", {}, True), ("sentinel", {}, False)],
+    ids=["deleted", "not read yet", "of a Sentinel"],
+)
+def test_deleted_user_is_removed_from_the_file(
+    environment: Environment,
+    servers: dict[str, Server],
+    name: str,
+    commands: dict[str, object],
+    stays: bool,
+) -> None:
+    server = servers[name]
+    server.rewritten = server.path.read_text()
+    server.path.write_text(f"{server.rewritten}{APP}\n{OPS}\n")
+    server.commands = commands
+    log: list[str] = []
+    assert save(environment, log) == []
+    assert [line in server.path.read_text() for line in (APP, OPS)] == [stays, True]
+    message = f"redis2: {name}: user app was deleted at run time and is taken out of its file"
+    assert log == [message] * (not stays)
+
+
+def test_other_spelling_of_acl_rules_is_no_change(
+    environment: Environment, servers: dict[str, Server]
+) -> None:
+    server = servers["sentinel"]
+    password_hash = "fcb4e2e50cb4a02c2b5e9f9b7c2d0d4a"
+    server.path.write_text(f"{MANAGED}\nuser app allkeys on #{password_hash} allcommands\n")
+    server.users = (f"user app on sanitize-payload ~* resetchannels #{password_hash} +@all",)
+    assert save(environment) == []
+
+
+@pytest.mark.parametrize(
+    ("lines", "saved"),
+    [
+        ([APP, OPS], []),
+        ([APP], ["user ops"]),
+        ([APP, "user x on"], None),
+        ([APP, OPS, DELETED_USER], []),
+    ],
+    ids=["the same", "some in memory", "each has its own", "one that was deleted"],
+)
+def test_acl_file_gets_the_users_in_memory(
+    environment: Environment,
+    servers: dict[str, Server],
+    tmp_path: Path,
+    lines: list[str],
+    saved: list[str] | None,
+) -> None:
+    path, server = tmp_path / "users.acl", servers["redis"]
+    path.write_text("\n".join(lines))
+    server.path.write_text(f"{server.path.read_text()}aclfile {path}\n")
+    server.users, server.settings["aclfile"] = (APP, OPS), str(path)
+    server.commands = DELETED
+    if saved is None:
+        with pytest.raises(RedisHaError, match="different users: `ACL LOAD`"):
+            save(environment)
+    else:
+        assert save(environment) == saved
+    assert server.sent.count(("ACL", "SAVE")) == (saved == ["user ops"] or DELETED_USER in lines)
+
+
+@pytest.mark.parametrize("lines", [[], [APP]], ids=["lost", "there"])
+def test_error_if_a_changed_acl_file_lacks_users(
+    environment: Environment, servers: dict[str, Server], tmp_path: Path, lines: list[str]
+) -> None:
+    path, server = tmp_path / "users.acl", servers["redis"]
+    path.write_text("\n".join(lines))
+    server.path.write_text(f"{server.path.read_text()}aclfile {path}\n")
+    server.users, server.rewritten = (DEFAULT, APP), "rewritten"
+    if lines:
+        assert save(environment) == []
+    else:
+        with pytest.raises(RedisHaError, match=r"redis2: redis would lose app: `aclfile` was"):
+            save(environment)
+    assert server.path.read_text() != "rewritten"
+
+
+@pytest.mark.parametrize(
+    ("error", "is_active", "errors"),
+    [
+        (Unreachable("it is silent"), False, []),
+        (Unreachable("it is silent"), True, ["it is silent; what it"]),
+        (ServerRefused("it is busy", reply="BUSY running"), False, ["it is busy; what it"]),
+    ],
+    ids=["down", "hung", "busy"],
+)
+def test_server_without_an_answer_is_no_error(
+    environment: Environment,
+    monkeypatch: pytest.MonkeyPatch,
+    error: RedisHaError,
+    is_active: bool,
+    errors: list[str],
+) -> None:
+    log: list[str] = []
+    fail_to_connect(monkeypatch, error)
+    monkeypatch.setattr(SupervisorUnits, "is_active", lambda *_: is_active)
+    assert save(environment, log) == []
+    expected = [f"{error_text} has only in memory is not saved" for error_text in errors * 2]
+    assert log == expected
+
+
+def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
+    environment: Environment, servers: dict[str, Server], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def full(*_: object) -> None:
+        raise ServerRefused("it refuses: the disk is full")
+
+    monkeypatch.setattr(persist, "rewrite_config", full)
+    with pytest.raises(ServerRefused, match="disk is full"):
+        save(environment)
+    log: list[str] = []
+    persist.persist_all(environment, log.append)
+    assert len(log) == len(environment.server_nodes)
+    assert "it refuses: the disk is full; what it has only in memory is not saved" in log
+
+
+def fail_to_connect(monkeypatch: pytest.MonkeyPatch, error: RedisHaError) -> None:
+    def connect(*_: object) -> AbstractContextManager[redis.Redis]:
+        raise error
+
+    monkeypatch.setattr(persist, "_connected", connect)
+
+
+def test_users_that_are_deleted_only_in_memory_are_reported(environment: Environment) -> None:
+    path = Path(environment.node("redis2").path("/etc/redis/redis.conf"))
+    path.write_text(f"{MANAGED}\n{APP}\n{DEFAULT}\n")
+    states = [
+        builders.redis_view("redis1", "master", info=DELETED, users=(DEFAULT,)),
+        builders.redis_view("redis2", info=DELETED, users=(DEFAULT,)),
+        builders.redis_view("redis3", info={}, users=(DEFAULT,)),
+    ]
+    assert persist.unsaved_deletions(environment, builders.snapshot(states)) == {"redis2": {"app"}}

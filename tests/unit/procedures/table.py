@@ -1,0 +1,128 @@
+"""Each procedure, with the set that it starts from."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+
+from redis_ha import state
+from redis_ha.backup import restore
+from redis_ha.backup.rdb import BackupFile
+from redis_ha.encryption import Key
+from redis_ha.inventory.access import Access
+from redis_ha.operations import lifecycle, renewal, rotation
+from redis_ha.provision import uninstall, upgrade
+from tests.unit.procedures import sets
+from tests.unit.procedures.fake import rdb
+from tests.unit.procedures.fake.fake_set import FakeSet, three_nodes
+
+
+def check(fake):
+    fake.provision(is_check=True)
+
+
+@dataclass(frozen=True)
+class Procedure:
+    """A procedure with the set on which it begins.
+
+    Args:
+        tables: what changes in the inventory.
+        check: its `--check`. By default it is that of `provision`; None if no check applies.
+    """
+
+    begin: Callable
+    run: Callable = FakeSet.provision
+    tables: tuple = ()
+    check: Callable | None = check
+
+    def prepare(self, fake):
+        self.begin(fake)
+        fake.change(*self.tables)
+        return fake.save()
+
+
+def rotate(fake):
+    assert not rotation.rotate(fake.environment, "", fake.on_step, fake.log).waiting
+
+
+def backup():
+    path = state.STATE / "backup.rdb"
+    return BackupFile(path, path.stat().st_size, 1)
+
+
+def write_backup():
+    state.STATE.mkdir(exist_ok=True)
+    (state.STATE / "backup.rdb").write_bytes(rdb.dump({"of": "yesterday"}))
+
+
+def with_backup(fake):
+    sets.with_one_password(fake)
+    write_backup()
+
+
+def up_from_backup(fake):
+    lifecycle.up(fake.environment, fake.on_step, fake.log, backup=(backup().path, Key()))
+
+
+def leave(fake, *, is_check=False):
+    uninstall.leave(fake.environment, fake.log, opens_ports=False, is_check=is_check)
+
+
+def just_adopted(fake):
+    sets.adopt(sets.foreign(fake))
+    fake.forget_events()
+
+
+def adopt_and_provision(fake):
+    sets.adopt(fake)
+    fake.provision()
+
+
+def down_and_up(fake):
+    lifecycle.down(fake.environment)
+    lifecycle.up(fake.environment, fake.on_step, fake.log)
+
+
+def with_updates(fake):
+    for machine in sets.with_one_password(fake).world.machines.values():
+        machine.has_update = True
+
+
+def with_redis(**settings):
+    return (replace(three_nodes().redis, **settings),)
+
+
+PROCEDURES = {
+    "first provision": Procedure(lambda _: None),
+    "live setting": Procedure(sets.with_one_password, tables=with_redis(maxmemory="100mb")),
+    "restart": Procedure(sets.with_one_password, tables=with_redis(databases=32)),
+    "restart in place": Procedure(
+        sets.with_one_password, partial(FakeSet.provision, in_place=True), with_redis(databases=32)
+    ),
+    "down and up": Procedure(sets.with_one_password, down_and_up),
+    "rolling restart": Procedure(sets.with_one_password, FakeSet.restart_rolling),
+    "upgrade": Procedure(
+        with_updates, FakeSet.upgrade, check=lambda fake: upgrade.pending(fake.environment)
+    ),
+    "users on": Procedure(sets.with_one_password, tables=(Access(users=True),)),
+    "users off": Procedure(sets.with_users, tables=(Access(users=False),)),
+    "TLS on": Procedure(sets.with_one_password, tables=(Access(users=False, tls=True),)),
+    "TLS off": Procedure(sets.with_tls, tables=(Access(users=False),)),
+    "rotation of users": Procedure(sets.with_users, rotate),
+    "rotation of one password": Procedure(sets.with_one_password, rotate),
+    "restore": Procedure(
+        with_backup,
+        lambda fake: restore.restore(fake.environment, backup(), fake.on_step, fake.log),
+        check=lambda fake: restore.require_loadable(fake.environment, backup()),
+    ),
+    "up from a backup": Procedure(lambda _: write_backup(), up_from_backup),
+    "renewal": Procedure(
+        sets.with_tls, lambda fake: renewal.renew(fake.environment, fake.on_step, fake.log)
+    ),
+    "new CA": Procedure(
+        sets.with_tls,
+        lambda fake: renewal.replace_authority(fake.environment, fake.on_step, fake.log, bool),
+    ),
+    "adoption": Procedure(sets.foreign, adopt_and_provision, check=None),
+    "first provision of adopted servers": Procedure(just_adopted),
+    "leave": Procedure(sets.adopted, leave, check=partial(leave, is_check=True)),
+}

@@ -1,0 +1,384 @@
+"""Two operators with inventories that may be old, and changes that are refused or fail."""
+
+import json
+import random
+import shutil
+import warnings
+from contextlib import nullcontext, suppress
+from dataclasses import replace
+from ipaddress import ip_network
+
+import pytest
+
+from redis_ha import ports, state
+from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
+from redis_ha.inventory.access import Access
+from redis_ha.inventory.load import applied_text
+from redis_ha.nodes import audit, identity
+from redis_ha.nodes.environment import Environment
+from redis_ha.operations import lifecycle, rotation, saved_plan
+from redis_ha.operations.secrets_recovery import recover
+from redis_ha.provision import apply, machines, plan, records
+from redis_ha.provision.access import firewall
+from tests.unit.procedures import sets
+from tests.unit.procedures.fake.fake_set import FakeProvider
+
+NETWORK = (ip_network("203.0.113.0/24"),)
+FIVE = (1, 2, 3, 4, 5)
+
+
+class Machines(FakeProvider):
+    """Existing machines that all accept the login."""
+
+    problems = {}  # noqa: RUF012 - it stays empty
+
+    def log_in(self):
+        pass
+
+
+class Operator:
+    """A state folder, and a copy of the inventory."""
+
+    def __init__(self, fake, folder, address):
+        self.fake, self.folder, self.address, self.topology = fake, folder, address, fake.topology
+
+    def open(self, topology):
+        self.fake.world.operator = self.address
+        environment = self.fake.open(topology, self.folder)
+        return replace(environment, provider=Machines(environment.provider._machines))
+
+    @property
+    def environment(self):
+        return self.open(self.topology)
+
+    def edit(self, numbers=None, quorum=None, access=None, **redis):
+        topology = self.topology
+        if numbers:
+            last = self.fake.topology.nodes[-1]
+            known = dict(enumerate(self.fake.topology.nodes, 1))
+            nodes = (known.get(n, replace(last, name=f"redis{n}", host=10 + n)) for n in numbers)
+            topology = replace(topology, nodes=tuple(nodes))
+        self.topology = topology.with_tables(
+            replace(topology.redis, **redis),
+            replace(topology.sentinel, quorum=quorum or topology.sentinel.quorum),
+            replace(topology.table(Access), **(access or {})),
+        )
+        return self
+
+    def run(self, procedure, *arguments, **options):
+        self.fake.forget_events()
+        return procedure(self.environment, *arguments, self.fake.on_step, self.fake.log, **options)
+
+    def up(self, **options):
+        self.run(lifecycle.up, **options)
+
+    def provision(self, **options):
+        self.run(apply.provision, plan.available_roles(self.environment), **options)
+
+    def plan(self):
+        roles = plan.available_roles(self.environment)
+        return saved_plan.make(self.environment, roles, self.fake.on_step, in_place=False)
+
+    def fail(self, event, command=up):
+        """Interrupt a command after an event."""
+
+        def interrupt():
+            raise KeyboardInterrupt
+
+        self.fake.after(event, interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            command(self)
+
+
+@sets._healthy
+def installed(fake):
+    fake.change(Access(users=False))
+    Operator(fake, fake.environment.folder, "198.51.100.1").up()
+
+
+@pytest.fixture
+def team(empty, monkeypatch):
+    """Anna has installed three nodes, and Ben has a copy of her folder."""
+    monkeypatch.setattr(audit, "locked", nullcontext)
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Result.OPEN)
+    monkeypatch.setattr(
+        Environment,
+        "with_inventory",
+        lambda old, to: Operator(empty, old.folder, empty.world.operator).open(to),
+    )
+    fake = installed(empty)
+    anna = Operator(fake, fake.environment.folder, "198.51.100.1")
+    ben = Operator(fake, state.STATE / "ben", "198.51.100.2")
+    for machine in fake.world.machines.values():  # the saved set has the folder of another test
+        for path in (identity.INVENTORY, records.ACCESS):
+            machine.remove(path)
+    records.finish(anna.environment)
+    shutil.copytree(anna.folder, ben.folder)
+    return anna, ben
+
+
+def running(fake):
+    return {int(name[-1]) for name, machine in fake.world.machines.items() if machine.servers()}
+
+
+def test_old_inventory_removes_no_server_without_a_confirmation(team, empty):
+    anna, ben = team
+    anna.edit(FIVE, quorum=3, min_replicas_to_write=2).up()
+    impact = (
+        rf"{anna.folder}: it removes redis4; it removes redis5; `min_replicas_to_write` from 2 to "
+        r"1; `quorum` from 3 to 2; nothing was changed; .* up --yes`$"
+    )
+    for command in (ben.up, ben.provision, lambda: ben.run(rotation.rotate, "")):
+        with pytest.raises(ConfirmationNeeded, match=impact):
+            command()
+        assert empty.events == []
+    questions = []
+    ben.up(confirm=lambda question: not questions.append(question))
+    assert (len(questions), running(empty)) == (1, {1, 2, 3})
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"quorum": 3},
+        {"min_replicas_to_write": 2},
+        {"appendfsync": "always"},
+    ],
+    ids=str,
+)
+def test_lower_protection_needs_a_confirmation_only_from_the_other_operator(team, keys):
+    anna, ben = team
+    old_plan = ben.plan()
+    anna.edit(**keys).provision()
+    with pytest.raises(ConfirmationNeeded, match=f"`{next(iter(keys))}` from"):
+        ben.provision()
+    with pytest.raises(CheckFailed, match="the inventory on the nodes"):
+        old_plan.require_same(ben.plan())
+    anna.topology = ben.topology
+    anna.provision()
+
+
+def test_other_changes_are_only_shown_and_a_saved_plan_needs_no_answer(team, empty):
+    anna, ben = team
+    anna.edit(maxmemory="100mb").provision()
+    ben.edit(quorum=3).provision()
+    assert empty.lines[0].endswith('`maxmemory` from "100mb" to "256mb"; `quorum` from 2 to 3')
+    assert "`quorum` from 3 to 2" in anna.plan().steps[0]
+    anna.provision(is_planned=True)
+    assert records.read(ben.environment).applied.inventory["sentinel"]["quorum"] == 2
+
+
+def test_server_stays_protected_after_a_change_by_the_other_operator(team, empty):
+    anna, ben = team
+    anna.edit((1, 2, 3, 4)).up()
+    ben.edit((1, 2, 3, 4), maxmemory="100mb").up()
+    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: it removes redis4;"):
+        ben.edit((1, 2, 3)).up()
+
+
+def test_other_logins_do_not_make_the_inventory_ones_own(team):
+    anna, ben = team
+    anna.edit(quorum=3).provision()
+    nodes = tuple(replace(spec, login=f"ben@{spec.name}") for spec in anna.topology.nodes)
+    ben.topology = replace(anna.topology, nodes=nodes)
+    ben.provision()
+    with pytest.raises(ConfirmationNeeded, match="`quorum` from 3 to 2"):
+        ben.edit(quorum=2).provision()
+
+
+def test_machines_that_have_left_know_their_successors(team):
+    anna, ben = team
+    for numbers in ((1, 2, 4), (1, 5, 4), (6, 5, 4)):
+        anna.edit(numbers).up()
+        with pytest.raises(ConfirmationNeeded, match="it removes redis4"):
+            ben.up()
+
+
+@pytest.mark.parametrize("command", [Operator.provision, Operator.up])
+@pytest.mark.parametrize(
+    "keys", [{"access": {"tls": True}}, {"directives": {"maxclient": 1}, "quorum": 3}], ids=str
+)
+def test_refused_change_is_not_recorded(team, empty, command, keys):
+    anna, ben = team
+    empty.add_application("default", anna.environment.secrets.redis)
+    before = records.read(ben.environment)
+    with pytest.raises(RedisHaError, match=r"add `--confirm|refuses its configuration"):
+        command(anna.edit(**keys))
+    assert records.read(ben.environment) == before
+    ben.provision()
+    assert empty.lines == []
+
+
+def test_only_the_firewall_of_a_refused_change_is_pending(team):
+    anna, ben = team
+    with pytest.raises(RedisHaError, match="refuses its configuration"):
+        anna.edit(quorum=3, access={"allow_from": NETWORK}, directives={"maxclient": 1}).up()
+    with pytest.raises(ConfirmationNeeded, match=r": `allow_from` loses 203.0.113.0/24; nothing"):
+        ben.provision()
+
+
+def test_failed_addition_is_pending_and_can_be_taken_back(team, empty):
+    anna, ben = team
+    anna.edit(FIVE).fail("redis5 start guard")
+    recorded = records.read(ben.environment)
+    assert [len(one.nodes) for one in recorded.inventories(ben.topology)] == [3, 5]
+    with pytest.raises(ConfirmationNeeded, match="it removes redis4"):
+        ben.up()
+    anna.edit((1, 2, 3)).up()
+    assert (running(empty), empty.problems()) == ({1, 2, 3}, [])
+    assert records.read(ben.environment).pending == []
+
+
+def test_failed_removal_can_be_taken_back(team, empty):
+    anna, _ = team
+    anna.edit((1, 2, 3, 4)).up()
+    anna.edit((1, 2, 3)).fail("redis4 stop redis")
+    anna.edit((1, 2, 3, 4)).up()
+    assert (running(empty), empty.keys()) == ({1, 2, 3, 4}, [sets.KEYS] * 4)
+
+
+def test_provision_leaves_a_removed_server_to_up(team, empty):
+    anna, _ = team
+    anna.edit((1, 2, 3, 4)).up()
+    anna.edit((1, 2, 3)).provision()
+    assert empty.lines[-1].startswith("no longer in the inventory: redis4; ")
+    anna.up()
+    assert running(empty) == {1, 2, 3}
+
+
+def save_as_07adac83(operator):
+    """Write what `up` of that release records. It keeps the table `access` of another operator."""
+    text = applied_text(operator.topology)
+    for node in operator.environment.redis_nodes:
+        node.machine.files[identity.INVENTORY] = text.encode()
+    (operator.folder / state.APPLIED).write_text(text)
+
+
+def test_records_of_07adac83_ask_only_the_colleague(team, empty):
+    anna, ben = team
+    anna.edit((1, 2, 3, 4)).up()
+    save_as_07adac83(anna)
+    shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
+    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: it removes redis4"):
+        ben.up()
+    anna.edit((1, 2, 3)).up()
+    assert running(empty) == {1, 2, 3}
+
+
+def test_colleague_with_07adac83_reads_and_writes_the_records(team, empty):
+    anna, ben = team
+    machine = empty.machine("redis1")
+    inventory, access = map(json.loads, map(machine.text, (identity.INVENTORY, records.ACCESS)))
+    assert inventory.items() >= json.loads(applied_text(anna.topology)).items()
+    assert (access.keys(), access["access"]["tls"]) == ({"operator", "access"}, False)
+    save_as_07adac83(ben.edit(quorum=3))
+    with pytest.raises(ConfirmationNeeded, match="of another operator: `quorum` from 3 to 2"):
+        anna.up()
+
+
+@pytest.mark.parametrize("text", [b"{", b"[]", b'{"nodes": 1, "pending": [{"inventory": {}}]}'])
+def test_damaged_records_are_written_again(team, empty, text):
+    anna, _ = team
+    for machine in empty.world.machines.values():
+        machine.files |= dict.fromkeys((identity.INVENTORY, records.ACCESS), text)
+    anna.up()
+    assert records.read(anna.environment).applied.restored(anna.topology) == anna.topology
+
+
+def test_plan_has_no_warning_with_a_switch_for_users(team):
+    with warnings.catch_warnings(action="error"):
+        assert team[0].edit(access={"users": True}).plan().steps
+
+
+def closed_ports(fake):
+    texts = {machine.text(firewall.RULES[0]) for machine in fake.world.machines.values()}
+    return {firewall.CLOSED.findall(text)[0] for text in texts}
+
+
+def test_new_node_admits_all_operators(team, empty):
+    anna, ben = team
+    for operator in team:
+        operator.edit(access={"allow_from": NETWORK}).provision()
+    anna.edit((1, 2, 3, 4)).up()
+    assert ben.address in empty.machine("redis4").text(firewall.RULES[0])
+
+
+def test_old_port_stays_closed_until_its_server_has_left_it(team, empty):
+    anna, _ = team
+    anna.edit(access={"allow_from": NETWORK, "tls": True}).provision()
+    with pytest.raises(RedisHaError, match="refuses its configuration"):
+        anna.edit(port=6380, directives={"maxclient": 1}).provision()
+    assert closed_ports(empty) == {"6379, 6380, 26379 "}
+    anna.edit(port=6379, directives={}).provision()
+    assert closed_ports(empty) == {"6379, 26379 "}
+
+
+SECOND_SETS = {
+    "inventory `default`": lambda old: replace(old, name="shop"),
+    "port 6379": lambda old: old.with_tables(replace(old.redis, port=6380)),
+    "port 26379": lambda old: replace(
+        old, nodes=tuple(replace(spec, sentinels=(26380,)) for spec in old.nodes)
+    ),
+    "master name `mymaster`": lambda old: old.with_tables(replace(old.sentinel, master_name="x")),
+}
+
+
+@pytest.mark.parametrize(("difference", "make"), SECOND_SETS.items(), ids=SECOND_SETS)
+def test_second_set_is_refused(team, empty, difference, make):
+    _, ben = team
+    shutil.rmtree(ben.folder)
+    ben.folder.mkdir()
+    ben.topology = make(ben.topology)
+    for command in (ben.up, lambda: ben.run(recover)):
+        with pytest.raises(RedisHaError, match=rf"redis3 \({difference}\), and a machine takes o"):
+            command()
+        assert empty.events == []
+
+
+def test_server_of_a_set_takes_no_proxy_of_another(team, empty):
+    _, ben = team
+    shutil.rmtree(ben.folder)
+    ben.folder.mkdir()
+    proxy = replace(ben.topology.nodes[0], roles=("proxy",), sentinels=())
+    ben.topology = replace(ben.edit((4, 5, 6)).topology, nodes=(*ben.topology.nodes, proxy))
+    with pytest.raises(RedisHaError, match="another set is installed on redis1, and"):
+        identity.require_no_other_set(ben.environment)
+
+
+@pytest.mark.parametrize(("limit", "count"), [("2gb", 0), ("3gb", 1), ("0", 0)])
+def test_maxmemory_needs_room_for_a_rewrite(team, empty, limit, count):
+    anna = team[0].edit(maxmemory=limit)
+    anna.up()
+    found = [line for line in empty.lines if "does not fit into redis1 (4096 MiB)" in line]
+    assert len(found) == len([*machines.memory_warnings(anna.environment)]) == count
+
+
+def random_turn(draw, operator, history):
+    """Apply an old or a new inventory, which may be refused or interrupted."""
+    operator.topology = draw.choice([operator.topology, history[-1], draw.choice(history)])
+    if draw.random() < 0.6:
+        numbers = sorted({1, 2, 3, *draw.sample((4, 5, 6), draw.randrange(3))})
+        history.append(operator.edit(numbers, maxmemory=f"{draw.randrange(64, 99)}mb").topology)
+    outcome = draw.choice(["ends", "ends", "is refused", "fails"])
+    operator.edit(directives={"maxclient": 1} if outcome == "is refused" else {})
+    operator.fake.world.interrupt_at = draw.randrange(1, 30) if outcome == "fails" else None
+    is_confirmed = draw.random() < 0.3
+    with suppress(RedisHaError, KeyboardInterrupt):
+        draw.choice([operator.up, operator.up, operator.provision])(confirm=lambda _: is_confirmed)
+    operator.fake.world.interrupt_at = None
+    return is_confirmed
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(2))
+def test_no_turn_removes_a_server_of_the_other_operator_without_a_confirmation(team, empty, seed):
+    draw, history = random.Random(seed), [team[0].topology]
+    added_by = dict.fromkeys((1, 2, 3), team[0])
+    for _ in range(15):
+        operator = draw.choice(team)
+        is_confirmed = random_turn(draw, operator, history)
+        removed = {added_by[number] for number in added_by.keys() - running(empty)}
+        assert is_confirmed or removed <= {operator}
+        added_by = {number: added_by.get(number, operator) for number in running(empty)}
+    operator.edit((1, 2, 3), directives={}).up(confirm=bool)
+    assert (running(empty), empty.problems(), empty.keys()) == ({1, 2, 3}, [], [sets.KEYS] * 3)

@@ -1,0 +1,128 @@
+"""Commands wait for a state of the set, and say why it does not come."""
+
+from dataclasses import replace
+
+import pytest
+
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.errors import CheckFailed, TimedOut
+
+
+def snapshot(fake):
+    return query.read_snapshot(fake.environment)
+
+
+def duration_s(fake, action):
+    start_s = fake.world.now_s
+    action()
+    return fake.world.now_s - start_s
+
+
+def test_timeout_has_the_last_problem_and_its_reason(fake):
+    fake.machine("redis3").stop("redis")
+    message = r"the set is healthy; last seen: redis3 is down; .*redis3: redis does not run"
+    with pytest.raises(TimedOut, match=message):
+        wait.wait_healthy(fake.environment)
+
+
+def test_lasting_problem_ends_the_wait_early(fake):
+    fake.master.set("min-replicas-to-write", "3")
+    start_s = fake.world.now_s
+    with pytest.raises(CheckFailed, match=r"does not get healthy by itself: redis1 .*min-replicas"):
+        wait.wait_healthy(fake.environment, timeout_s=600)
+    assert fake.world.now_s - start_s < 2 * wait.STUCK_S
+
+
+@pytest.mark.parametrize("goal", [wait.wait_healthy, wait.wait_settled])
+def test_good_snapshot_needs_no_query_even_with_an_old_version(fake, goal):
+    """An upgrade waits for each node while others still have the old version."""
+    fake.machine("redis2").version = "6.2.14"
+    before = snapshot(fake)
+    fake.machine("redis3").stop("redis")
+    assert goal(fake.environment, snapshot=before) is before
+
+
+@pytest.fixture
+def unsettled(fake):
+    """A snapshot in which a Sentinel has an old priority of a replica."""
+    fake.machine("redis1").running["sentinel"].replicas["192.0.2.12", 6379] = 0
+    return snapshot(fake)
+
+
+def test_old_priority_is_healthy_but_not_settled(fake, unsettled):
+    assert wait.wait_healthy(fake.environment, snapshot=unsettled) is unsettled
+    with pytest.raises(TimedOut, match=r"is settled; last seen: Sentinel redis1:26379 has read 0"):
+        wait.wait_settled(fake.environment, timeout_s=0, snapshot=unsettled)
+    assert health.priorities_known(wait.wait_settled(fake.environment, snapshot=unsettled))
+
+
+def test_last_snapshot_is_returned_after_a_timeout(fake, unsettled):
+    last = wait.wait_for(fake.environment, health.priorities_known, 0, snapshot=unsettled)
+    assert last is unsettled
+
+
+def is_finished(fake, age_s, unsure_s=0):
+    return wait.failover_finished(fake.environment, "redis1", fake.world.now_s - age_s, unsure_s)
+
+
+@pytest.mark.parametrize(
+    ("age_s", "unsure_s", "may_return"),
+    [(0.1, 0, True), (1.5, 0, False), (60, 0, True), (0.1, 3, False)],
+    ids=["not noticed yet", "about to be noticed", "never noticed", "perhaps earlier"],
+)
+def test_master_that_no_sentinel_misses_may_return(fake, age_s, unsure_s, may_return):
+    assert is_finished(fake, age_s, unsure_s) is may_return
+
+
+def test_lost_master_may_return_after_its_failover(fake):
+    fake.machine("redis1").stop("guard")
+    fake.machine("redis1").stop("redis")
+    assert not is_finished(fake, 0.1)
+    assert not is_finished(fake, 60)
+    fake.sleep(10)
+    assert is_finished(fake, 5)
+
+
+def test_lost_master_may_return_if_no_sentinel_answers(fake):
+    for machine in fake.world.machines.values():
+        machine.stop("sentinel")
+    assert is_finished(fake, 1.5)
+
+
+def after_failover(fake):
+    return wait.snapshot_after_failover(fake.environment, None)
+
+
+def test_provisioning_waits_until_a_failed_master_is_replaced(fake):
+    """A master that starts without its data would empty the replicas as well."""
+    fake.machine("redis1").stop("guard")
+    fake.machine("redis1").stop("redis")
+    assert snapshot(fake).master is None
+    assert after_failover(fake).master in ("redis2", "redis3")
+
+
+def test_provisioning_waits_until_a_second_master_is_a_replica(fake):
+    fake.redis("redis3").follow(None)
+    assert len(snapshot(fake).masters) == 2
+    assert after_failover(fake).master == "redis1"
+
+
+def test_wait_for_a_failover_has_a_timeout(fake):
+    fake.change(replace(fake.topology.sentinel, down_after_ms=600_000))
+    fake.provision()
+    fake.machine("redis1").stop("guard")
+    fake.machine("redis1").stop("redis")
+    assert wait.FAILOVER_END_S <= duration_s(fake, lambda: after_failover(fake)) < 60
+
+
+@pytest.mark.parametrize(
+    "stopped",
+    [(), (("redis3", "redis"),), tuple((f"redis{n}", "sentinel") for n in (1, 2, 3))],
+    ids=["healthy", "a replica is down", "no Sentinel runs"],
+)
+def test_provisioning_does_not_wait_without_a_failover(fake, stopped):
+    for name, process in stopped:
+        fake.machine(name).stop(process)
+    assert duration_s(fake, lambda: after_failover(fake)) < 1

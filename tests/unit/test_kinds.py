@@ -1,0 +1,38 @@
+"""The kinds of findings, and their table in the manual."""
+
+import os
+import re
+
+from pydantic import TypeAdapter
+
+from redis_ha.errors import Diagnosis
+from redis_ha.kinds import Effect, Kind, Needs
+from redis_ha.templates import PROJECT
+
+PAGE = PROJECT / "docs" / "findings.md"
+HEADER = "| kind | effect | meaning | `monitor` |\n|---|---|---|---|\n"
+LIMITS = {Needs.NOTHING: "yes", Needs.SSH: "needs SSH", Needs.SECRETS: "only without users"}
+
+
+def test_the_code_uses_every_kind() -> None:
+    texts = (path.read_text("utf-8") for path in (PROJECT / "redis_ha").rglob("*.py"))
+    used = {name for text in texts for name in re.findall(r"\bKind\.(\w+)", text)}
+    assert {kind.name for kind in Kind} <= used
+
+
+def test_unknown_kind_in_a_record_is_a_problem() -> None:
+    finding = TypeAdapter(Diagnosis).validate_json('{"problem": "x", "kind": "of_later_release"}')
+    assert finding.kind.effect is Effect.SERVICE
+
+
+def test_manual_has_the_table_of_the_code() -> None:
+    """`GOLDEN=write` updates the page."""
+    rows = "".join(
+        f"| `{kind}` | {kind.effect} | {kind.meaning} | {LIMITS[kind.needs]} |\n"
+        for kind in Kind
+        if kind is not Kind.OTHER
+    )
+    expected = PAGE.read_text().partition(HEADER)[0] + HEADER + rows
+    if os.environ.get("GOLDEN") == "write":
+        PAGE.write_text(expected)
+    assert PAGE.read_text() == expected
