@@ -5,6 +5,7 @@ import re
 from redis_ha import providers, roles
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
+from redis_ha.provision import hooks as provision_hooks
 from redis_ha.secrets import HASHES, MASK
 
 
@@ -32,7 +33,7 @@ def files(environment: Environment, name: str, master: str) -> dict[str, str]:
     context = provision_files.context_for(environment, node, master)
     texts = {}
     for role in roles.of(node.spec):
-        variables = roles.capability("provision", role.name, "variables")
+        variables = provision_hooks.VARIABLES.of(role.name)
         role_context = context.with_variables(variables(environment, node, {}) if variables else {})
         for file in provision_files.files_for(role_context, [role]):
             text = provision_files.render_file(role_context, file)

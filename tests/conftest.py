@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.runner.workflows import is_shared_runner
+from tests.runner.workflows import slack
 from tests.skips import MARKERS, Skips
 
 gc.set_threshold(50_000)  # with the default of 700, collections take a tenth of the time
@@ -22,7 +22,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     for marker in MARKERS:
         config.addinivalue_line("markers", marker)
-    config.pluginmanager.register(Skips(config.getoption("--provider", None)), "skips")
+    skips = Skips(config.getoption("--provider", None), is_night=config.getoption("--night"))
+    config.pluginmanager.register(skips, "skips")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -44,14 +45,15 @@ def _is_nightly(item: pytest.Item) -> bool:
 def time_limit(request: pytest.FixtureRequest) -> Callable[[float, float], None]:
     """Return a check of a measured time, or a ratio of times, against its limit.
 
-    Only `--night` on a machine of one's own fails the test. By day other tests slow the machine
-    down, and on a shared runner other users do. There the summary reports the figure.
+    Only `--night` fails the test, because other tests slow the machine down by day. On a shared
+    runner other users do, so it fails there at five times the limit. The summary reports each
+    other figure above its limit.
     """
 
     def check(measured: float, limit: float) -> None:
-        if request.config.getoption("--night") and not is_shared_runner():
-            assert measured <= limit
-        elif measured > limit:
+        if request.config.getoption("--night"):
+            assert measured <= limit * slack()
+        if measured > limit:
             request.node.user_properties.append((EXCEEDED, f"{measured:.3g} > {limit:.3g}"))
 
     return check

@@ -4,6 +4,8 @@ Two markers name the condition:
 
 - `@pytest.mark.only_on(PROVIDER, ..., reason=...)`: the providers on which a test can run
 - `@pytest.mark.needs(NAME)`: something that this machine may lack; a key of `NEEDS`
+
+The scheduled workflows have all of `NEEDS`, so there a test fails if something is missing.
 """
 
 import os
@@ -43,10 +45,10 @@ def missing_mariadb() -> str | None:
 
 def missing_typo3() -> str | None:
     """Return why a supported version of TYPO3 cannot be installed, None if all can."""
-    from redis_ha.provision import typo3
-    from redis_ha.typo3.versions import VERSIONS
+    from redis_ha.optional.typo3 import provision as typo3_provision
+    from redis_ha.optional.typo3.versions import VERSIONS
 
-    return next(filter(None, map(typo3.packages_obstacle, VERSIONS)), None)
+    return next(filter(None, map(typo3_provision.packages_obstacle, VERSIONS)), None)
 
 
 def missing_site_programs() -> str | None:
@@ -73,13 +75,20 @@ NEEDS: dict[str, Callable[[], str | None]] = {
 """Functions that return why something is not available, None if it is."""
 
 
-def skip_reason(item: pytest.Item, provider: str | None) -> str | None:
-    """Return why the markers of a test skip it, None if they do not."""
-    for marker in item.iter_markers("only_on"):
-        if provider not in marker.args:
-            return str(marker.kwargs["reason"])
+def wrong_provider(item: pytest.Item, provider: str | None) -> str | None:
+    """Return why a test cannot run on this provider, None if it can."""
+    markers = (marker for marker in item.iter_markers("only_on") if provider not in marker.args)
+    return next((str(marker.kwargs["reason"]) for marker in markers), None)
+
+
+def unmet_need(item: pytest.Item) -> str | None:
+    """Return what this machine lacks for a test, None if it has everything."""
     needs = (NEEDS[marker.args[0]]() for marker in item.iter_markers("needs"))
     return next(filter(None, needs), None)
+
+
+def _is_ci() -> bool:
+    return os.environ.get("CI") == "true"
 
 
 @dataclass(eq=False)  # pytest keeps plugins in a set
@@ -88,11 +97,13 @@ class Skips:
 
     Args:
         provider: the provider of this run.
+        is_night: it has the option `--night`.
         reasons: the reason for each test that a marker skips.
         others: tests that were skipped in another way.
     """
 
     provider: str | None = None
+    is_night: bool = False
     reasons: dict[str, str] = field(default_factory=dict)
     others: list[str] = field(default_factory=list)
 
@@ -101,9 +112,17 @@ class Skips:
         for item in items:
             if any("local" not in marker.args for marker in item.iter_markers("only_on")):
                 item.add_marker("machine")
-            if reason := skip_reason(item, self.provider):
+            reason = wrong_provider(item, self.provider)
+            if not (reason or (self.is_night and _is_ci())):
+                reason = unmet_need(item)
+            if reason:
                 item.user_properties.append(HAS_REASON)
                 item.add_marker(pytest.mark.skip(reason=reason))
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        if HAS_REASON not in item.user_properties and (reason := unmet_need(item)):
+            pytest.fail(f"a scheduled workflow must run this test: {reason}", pytrace=False)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.skipped and HAS_REASON in map(tuple, report.user_properties):
@@ -116,7 +135,7 @@ class Skips:
             self.others.append(report.nodeid)
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if self.others and os.environ.get("CI") == "true":
+        if self.others and _is_ci():
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:

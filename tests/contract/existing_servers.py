@@ -284,3 +284,27 @@ def command_counts(client: redis.Redis) -> dict[str, int]:
     """Return how often a server has run each command."""
     stats = client.info("commandstats")
     return {name.removeprefix("cmdstat_"): int(entry["calls"]) for name, entry in stats.items()}
+
+
+USERS = """
+user default off resetpass ~* &* +@all
+user operator on >operator-password ~* &* +@all
+user monitor on >monitor-password resetchannels -@all +ping +info
+user replica on >replica-password resetchannels -@all +psync +replconf +ping
+user sentinel on >sentinel-password resetchannels &__sentinel__:hello -@all +ping +info +publish \
++subscribe +client|setname +client|kill +client|pause +client|unpause +multi +exec +slaveof \
++config|rewrite +failover
+masteruser replica
+masterauth replica-password
+"""
+SENTINEL_USERS = """
+user default off resetpass resetkeys resetchannels -@all
+user operator on >operator-password ~* &* +@all
+user peer on >peer-password resetchannels &__sentinel__:hello -@all +ping +publish \
++client|setname +sentinel|is-master-down-by-addr
+sentinel sentinel-user peer
+sentinel sentinel-pass peer-password
+sentinel auth-user {master} sentinel
+sentinel auth-pass {master} sentinel-password
+"""
+OPERATOR = ("operator", "operator-password")

@@ -30,12 +30,19 @@ class Result:
         return json.loads(self.out)
 
     @property
-    def error(self) -> str:
-        """Return the error message: one line, the last one on stderr."""
+    def errors(self) -> list[str]:
+        """Return the error messages, which are the last lines on stderr."""
         lines = self.err.splitlines()
+        errors = [line for line in lines if line.startswith("redis-ha: ")]
         assert "Traceback" not in self.err
-        assert [line for line in lines if line.startswith("redis-ha: ")] == lines[-1:]
-        return lines[-1]
+        assert errors == lines[-len(errors) :]
+        return errors
+
+    @property
+    def error(self) -> str:
+        """Return the only error message."""
+        (error,) = self.errors
+        return error
 
 
 @dataclass(frozen=True)

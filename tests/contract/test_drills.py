@@ -13,7 +13,7 @@ from redis_ha.nodes.__init__ import is_stopped
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 from tests.web_server import serving
 
 LOAD = ("--load", str(LIGHT_LOAD))

@@ -18,12 +18,15 @@ from tests.contract.existing_servers import (
     AUTH_PASS,
     NETWORK,
     ONE_PASSWORD,
+    OPERATOR,
     PASSWORD,
     PORT,
     SENTINEL,
     SENTINEL_PASSWORD,
     SENTINEL_PORT,
+    SENTINEL_USERS,
     SOUND,
+    USERS,
     Certificates,
     Set,
     command_counts,
@@ -34,28 +37,6 @@ from tests.contract.existing_servers import (
 from tests.contract.inv import COMMAND, Result, environment, run
 from tests.unit import resp
 
-USERS = """
-user default off resetpass resetkeys resetchannels -@all
-user operator on >operator-password ~* &* +@all
-user monitor on >monitor-password resetchannels -@all +ping +info
-user replica on >replica-password resetchannels -@all +psync +replconf +ping
-user sentinel on >sentinel-password resetchannels &__sentinel__:hello -@all +ping +info +publish \
-+subscribe +client|setname +client|kill +client|pause +client|unpause +multi +exec +slaveof \
-+config|rewrite +failover
-masteruser replica
-masterauth replica-password
-"""
-SENTINEL_USERS = """
-user default off resetpass resetkeys resetchannels -@all
-user operator on >operator-password ~* &* +@all
-user peer on >peer-password resetchannels &__sentinel__:hello -@all +ping +publish \
-+client|setname +sentinel|is-master-down-by-addr
-sentinel sentinel-user peer
-sentinel sentinel-pass peer-password
-sentinel auth-user {master} sentinel
-sentinel auth-pass {master} sentinel-password
-"""
-OPERATOR = ("operator", "operator-password")
 GONE = f"{NETWORK}.39"
 FORGOTTEN = f"""
 sentinel known-replica {{master}} {GONE} {PORT}
@@ -143,8 +124,8 @@ def test_a_sound_set_has_no_finding(servers: Servers) -> None:
     result = examine("doctor", servers.plain, "--json")
     assert (result.status, findings(result)) == (0, []), result.err
     first = result.record[0]
-    replicas = servers.plain.addresses[1:]
-    assert first["detail"] in [f"{name} would replace {NETWORK}.11" for name in replicas]
+    replicas = " or ".join(servers.plain.addresses[1:])
+    assert first["detail"] == f"{replicas} would replace {NETWORK}.11"
     assert sum(check["name"].startswith("supported server") for check in result.record) == 3
 
 

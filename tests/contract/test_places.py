@@ -100,6 +100,13 @@ def test_inv_needs_a_venv_that_it_cannot_create_in_a_read_only_checkout(
 NOBODY = 65534
 
 
+def foreign_files(checkout: Checkout, owner: int) -> list[Path]:
+    folders = [checkout.root / name for name in (".state", "reports")]
+    files = [path for folder in folders for path in (folder, *folder.rglob("*"))]
+    assert {path.name for path in files} >= {"secrets.json", "redis.conf", "one"}
+    return [path for path in files if path.lstat().st_uid != owner]
+
+
 def test_files_that_root_creates_belong_to_the_owner_of_the_checkout(tmp_path: Path) -> None:
     owner = os.geteuid() or NOBODY
     checkout = places.copy_checkout(tmp_path / "theirs")
@@ -112,10 +119,12 @@ def test_files_that_root_creates_belong_to_the_owner_of_the_checkout(tmp_path: P
         up = checkout("up", *options)
         assert up.status == 0, up.err
         assert checkout("sentinel", *options).status == 0
-        folders = [checkout.root / name for name in (".state", "reports")]
-        files = [path for folder in folders for path in (folder, *folder.rglob("*"))]
-        assert {path.name for path in files} >= {"secrets.json", "redis.conf", "one"}
-        assert {path.lstat().st_uid for path in files} == {owner}
+        # The servers of root may replace a file in their node's folder after any command.
+        node = checkout.root / ".state/one/local/redis1"
+        assert node.is_dir()
+        assert [path for path in foreign_files(checkout, owner) if node not in path.parents] == []
+        assert checkout("down", *options).status == 0
+        assert foreign_files(checkout, owner) == []
     finally:
         checkout("down", "--purge", *options)
 

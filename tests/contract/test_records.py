@@ -10,7 +10,7 @@ import pytest
 
 from tests.contract import record_fields
 from tests.contract.inv import Inv
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 STATUS = {"provider", "inventory", "healthy", "problems", "master", "nodes", "sentinels"}
 NODE = {"name", "address", "role", "port", "priority", "link", "offset", "lag_bytes", "version"}
@@ -109,6 +109,7 @@ def test_doctor_record_has_programs_and_settings(inv: Inv) -> None:
     assert result.status == 0, result.err
     assert all(set(check) >= keys[check["kind"]] for check in result.record)
     settings = [check for check in result.record if check["kind"] == "setting"]
+    settings = [check for check in settings if check["name"] != "user default"]  # of some versions
     assert [(check["name"], check["severity"]) for check in settings] == [
         ("client.retry_budget_ms", "note")
     ]

@@ -11,7 +11,7 @@ from tests.contract.conftest import DEFAULT
 from tests.contract.inv import Inv, run
 
 INVENTORIES = {
-    "unknown key": ("[redis]\n", "[redis]\ncolour = 1\n", "redis.colour: unknown key; allowed are"),
+    "unknown key": ("[redis]\n", "[redis]\ncolour = 1\n", "redis.colour: unknown key; a directive"),
     "unknown table": (
         "[redis]\n",
         "[reddis]\n",
@@ -59,8 +59,8 @@ def test_an_invalid_inventory_is_an_error_with_the_key(
     path.write_text(DEFAULT.replace(old, new))
     result = Inv(path)("up")
     assert (result.status, result.out) == (2, "")
-    assert result.error.startswith(f"redis-ha: {path}: ")
-    assert message in result.error
+    assert all(error.startswith(f"redis-ha: {path}: ") for error in result.errors)
+    assert message in result.errors[0]
     assert not Inv(path).folder.exists()
 
 

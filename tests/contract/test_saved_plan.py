@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.nodes.environment import opened
 from tests.contract.conftest import SUBNET, one_node
 from tests.contract.inv import Inv

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.roles.web import VERSIONS
+from redis_ha.optional.web.role import VERSIONS
 from redis_ha.templates import PROJECT
 from redis_ha.tool import locate
 from tests.contract.conftest import RunningEnvironment

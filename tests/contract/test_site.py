@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.provision.typo3 import REPOSITORY_VARIABLE
+from redis_ha.optional.typo3.provision import REPOSITORY_VARIABLE
 from tests.contract.conftest import SUBNET, one_node
 from tests.contract.inv import Inv, Result
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.provision.typo3 import (
+from redis_ha.nodes.pages import get_text
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3.provision import (
     CORE_PACKAGE,
     EXTENSIONS,
     REPOSITORY_VARIABLE,
     REQUIRED_PACKAGES,
 )
-from redis_ha.services.web import get_text
-from redis_ha.typo3 import extension
 from tests.contract.conftest import SUBNET, one_node
 from tests.contract.inv import Inv
 

@@ -9,8 +9,8 @@ from zipfile import ZipFile
 import pytest
 
 from redis_ha import __version__, source_version
+from redis_ha.optional.typo3 import extension
 from redis_ha.places import PROJECT
-from redis_ha.typo3 import extension
 from tests.contract.conftest import one_node
 from tests.contract.inv import Result
 from tests.package.conftest import Installation

@@ -13,7 +13,7 @@ from redis_ha.report.load import DrillFile
 from redis_ha.templates import PROJECT
 from tests import drills, memories
 from tests.pages.accessibility import problems
-from tests.suites import browser
+from tests.suites.support import browser
 
 EVIDENCE = PROJECT / "docs" / "evidence"
 MEMORY_RECORD = "memory-local-20260103T000000000.json"

@@ -17,7 +17,7 @@ from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.pages import replies
 from tests.pages.accessibility import problems
-from tests.suites import browser
+from tests.suites.support import browser
 
 WIDTHS = (390, 1280)
 SCHEMES = ("light", "dark")

@@ -23,14 +23,14 @@ from typing import Any
 import redis
 from supervisor.xmlrpc import SupervisorTransport
 
-from redis_ha.cluster.client import connect, send
+from redis_ha.cluster.reading.client import connect, send
 from redis_ha.errors import TimedOut
 from redis_ha.nodes import is_stopped
 from redis_ha.nodes.tls import client_context
 from redis_ha.places import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.contract.inv import TIMEOUT_S, Result, environment
-from tests.suites.local_set import succeeded
+from tests.suites.support.local_set import succeeded
 
 RECORDS = PROJECT / "reports" / "soak"
 REDIS, SENTINEL, GUARD = "redis", "sentinel", "guard"

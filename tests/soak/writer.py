@@ -8,7 +8,7 @@ from threading import Event, Lock, Thread
 
 import redis
 
-from redis_ha.cluster.client import send
+from redis_ha.cluster.reading.client import send
 from redis_ha.wait import now_s, poll
 from tests.soak.nodes import MIB, Nodes
 

@@ -5,9 +5,10 @@ import subprocess
 from contextlib import nullcontext
 
 import pytest
+from paramiko import PKey
 
 from redis_ha.errors import CheckFailed, ProviderError, Unreachable
-from redis_ha.providers.ssh_host_keys import known_hosts_of
+from redis_ha.providers.ssh_host_keys import HostKeyRefused, KnownKeys, known_hosts_of
 
 RIGHT = "IdentityFile {home}/right"
 HOP = f"User ops\n{RIGHT}\nHost server\n"
@@ -178,6 +179,68 @@ def test_refused_host_key(machine, known, options, reason):
     assert not machine.openssh_works()
     with pytest.raises(Unreachable, match=reason):
         machine.provider().running()
+
+
+def assert_refused(machine, reason):
+    """Check the same three."""
+    assert not machine.openssh_works()
+    with pytest.raises(Unreachable, match=reason):
+        machine.provider().running()
+    assert subprocess.run(machine.node().piped("true"), check=False).returncode
+
+
+COMMAND = "KnownHostsCommand /bin/echo"
+RESTRICTIONS = {
+    "UserKnownHostsFile": ("UserKnownHostsFile {home}/other", "does not match"),
+    "RevokedHostKeys": ("RevokedHostKeys {home}/host.pub", "is revoked in"),
+    "a revocation list": ("RevokedHostKeys {home}/krl", "is revoked in"),
+    "a missing list": ("RevokedHostKeys {home}/missing", "cannot be compared with `Revoked"),
+    "a damaged list": ("RevokedHostKeys {home}/sshd_config", "cannot be compared with `Revoked"),
+    "HostKeyAlgorithms": ("HostKeyAlgorithms ecdsa-sha2-nistp256", "does not match"),
+    "KnownHostsCommand": (f"{COMMAND} @revoked %H {{host}}", "is revoked in KnownHostsCommand"),
+}
+
+
+@pytest.mark.parametrize(("option", "reason"), RESTRICTIONS.values(), ids=RESTRICTIONS)
+def test_option_refuses_a_key_of_the_default_file(machine, option, reason):
+    machine.write("other", "{name} {wrong}")
+    machine.run("ssh-keygen -q -k -f krl host.pub")
+    machine.run("ssh-keygen -q -t ecdsa -f second -N", "")
+    machine.configure(f"{RIGHT}\n{option}")
+    machine.start("HostKey {home}/second")
+    assert_refused(machine, reason)
+
+
+def test_revoked_authority_is_refused(machine):
+    machine.configure(f"{RIGHT}\nRevokedHostKeys {{home}}/ca.pub")
+    start_with_certificate(machine, AUTHORITY, SIGN)
+    assert_refused(machine, "is revoked in")
+
+
+def test_small_rsa_key_is_refused(machine):
+    machine.run("ssh-keygen -q -t rsa -b 2048 -f rsa -N", "")
+    machine.know(f"{{name}} {(machine.home / 'rsa.pub').read_text()}")
+    machine.configure(f"{RIGHT}\nRequiredRSASize 3072")
+    machine.start("HostKey {home}/rsa")
+    assert_refused(machine, "has 2048 bits")
+
+
+@pytest.mark.parametrize("is_checked", [True, False])
+def test_other_key_of_the_address_is_refused(machine, is_checked):
+    """No connection is made: `ssh` does not check the addresses of loopback."""
+    machine.know("{name} {host}\n[192.0.2.11]:{port} {wrong}")
+    machine.configure(f"CheckHostIP {'yes' if is_checked else 'no'}")
+    known = KnownKeys(machine.provider().hosts()[0].access)
+    with pytest.raises(HostKeyRefused, match="CheckHostIP") if is_checked else nullcontext():
+        known.check(PKey.from_path(machine.home / "host"), "ssh-ed25519", "192.0.2.11")
+
+
+def test_options_accept_other_keys(machine):
+    machine.know("")
+    options = "RevokedHostKeys {home}/wrong.pub\nHostKeyAlgorithms ssh-ed25519\nCheckHostIP yes"
+    machine.configure(f"{RIGHT}\n{options}\n{COMMAND} %H {{host}}")
+    machine.start()
+    assert_works(machine)
 
 
 def test_advised_command_removes_the_old_host_key(machine):

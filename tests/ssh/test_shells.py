@@ -8,8 +8,7 @@ import pytest
 from redis_ha.cli.environment import _run_on_node
 from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.nodes import audit
-from tests.unit.nodes.test_ssh import AWKWARD
-from tests.unit.providers.test_hosts import SUDO
+from tests.unit.nodes.doubles import AWKWARD, SUDO
 
 WORDS = (*AWKWARD, "!!", "a!b", "\\\\", "\\n", "\\c", "%s", "~", "{a,b}", "end\n")
 PROFILES = {

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from redis_ha import report, roles
-from redis_ha.cluster import logs, wait
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import logs
 from redis_ha.drill import run
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment, opened
@@ -17,8 +18,8 @@ from redis_ha.providers import PROVIDERS
 from redis_ha.provision import apply
 from tests import periods
 from tests.contract.inv import Inv
-from tests.suites.other_machine import CLIENT, OUTSIDER, Container
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.other_machine import CLIENT, OUTSIDER, Container
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 SUMMARY = pytest.StashKey[list[str]]()
 """Lines that are printed at the end of the run."""

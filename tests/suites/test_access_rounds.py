@@ -11,7 +11,7 @@ from statistics import median
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster.client import all_servers
+from redis_ha.cluster.reading.client import all_servers
 from redis_ha.drill import run
 from redis_ha.drill.checks import availability
 from redis_ha.drill.clients import CONFIRMED
@@ -24,12 +24,11 @@ from redis_ha.operations import renewal, rotation
 from redis_ha.provision.access import certificates
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.killed_command import confirmed_writes
-from tests.suites.other_machine import CLIENT, REFUSED, Container, address_of
-from tests.suites.output import print_round
-from tests.suites.test_tls import provision
-from tests.suites.test_users import acl_log
-from tests.suites.writes_under_load import FULL_LOAD
+from tests.suites.support.killed_command import confirmed_writes
+from tests.suites.support.other_machine import CLIENT, REFUSED, Container, address_of
+from tests.suites.support.output import print_round
+from tests.suites.support.steps import acl_log, provision
+from tests.suites.support.writes_under_load import FULL_LOAD
 
 pytestmark = pytest.mark.timeout(3600)
 

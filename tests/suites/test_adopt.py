@@ -17,8 +17,9 @@ import pytest
 import redis
 
 from redis_ha import state
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import all_servers, redis_client, server_connection
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import all_servers, redis_client, server_connection
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
@@ -31,7 +32,7 @@ from tests.contract.inv import Inv, Result, run
 
 pytestmark = pytest.mark.timeout(900)
 
-INSTALL = "tests/suites/adopt/install.sh"
+INSTALL = "tests/suites/support/files/adopt/install.sh"
 NAME = "suite-of-adopt"
 SETS = {
     "debian": ("default", "s3cr3t", ""),

@@ -15,8 +15,8 @@ import pytest
 import yaml
 
 from redis_ha import proc
-from redis_ha.cluster import acl
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading import acl
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.nodes.environment import opened
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.templates import read_source
@@ -24,11 +24,12 @@ from redis_ha.wait import now_s, pause_until, poll
 from tests import periods, prometheus
 from tests.contract.inv import Inv, run
 from tests.servers import SERVERS
-from tests.suites import watched as conditions
-from tests.suites.local_set import succeeded
-from tests.suites.watched import CACHE, PATIENCE, Watched, change_backups
+from tests.suites.support import INVENTORIES
+from tests.suites.support import watched as conditions
+from tests.suites.support.local_set import succeeded
+from tests.suites.support.watched import CACHE, PATIENCE, Watched, change_backups
 
-INVENTORY = Path(__file__).with_name("alerts.toml")
+INVENTORY = INVENTORIES / "alerts.toml"
 MONITOR, PROMETHEUS = "127.0.208.2:9379", "127.0.208.2:9090"
 AT_ONCE = {"for: 30s": "for: 0s", "interval: 5s": "interval: 250ms", "s < 15 or": "s < 0 or"}
 CASES = {

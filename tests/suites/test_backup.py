@@ -8,17 +8,18 @@ import pytest
 from redis_ha import report
 from redis_ha.backup import rdb, restore, trial
 from redis_ha.backup.source import opened
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes.environment import Environment
-from tests.suites.output import print_round
-from tests.suites.without_guards import without_guards
-from tests.suites.writes_under_load import under_load
+from tests.suites.support.output import print_round
+from tests.suites.support.without_guards import without_guards
+from tests.suites.support.writes_under_load import under_load
 
 KEYS, PREFIX = 500, "backup:"
 BEFORE, AFTER = "before", "after"
@@ -140,7 +141,7 @@ def test_old_data_come_back_if_the_set_does_not_come_up(
 ) -> None:
     path = tmp_path / "dump.rdb"
     path.write_bytes(b"REDIS0009\xfe\x3f\0\x01a\x01b\xff" + bytes(8))  # a key in database 63
-    monkeypatch.setattr(trial, "load_on", lambda *_: trial.Trial())
+    monkeypatch.setattr(trial, "load_on", lambda *_, **__: trial.Trial())
     monkeypatch.setattr(restore, "COMES_UP_S", 0)
     with opened(path, Key()) as source, pytest.raises(RedisHaError, match=r"old data again$"):
         restore.restore(environment, source, lambda _: None, print)

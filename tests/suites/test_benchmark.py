@@ -6,7 +6,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from redis_ha.cluster import health, query
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import benchmark
 from tests.suites.conftest import SaveRecord

@@ -8,12 +8,12 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.wait import wait_until
 from tests.servers import SERVERS
-from tests.suites.local_set import started
-from tests.suites.writes_under_load import under_load
+from tests.suites.support.local_set import started
+from tests.suites.support.writes_under_load import under_load
 
 NETWORK = 202
 SESSIONS = [f"session:{number}" for number in range(2000)]

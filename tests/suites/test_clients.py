@@ -7,19 +7,21 @@ from pathlib import Path
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import query, switchover, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill import checks, external_clients, run, web_clients
+from redis_ha.drill import load as drill_load
 from redis_ha.drill.checks import Locks, account_for
 from redis_ha.drill.external_clients import DETECTOR
 from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.nodes.environment import Environment
-from redis_ha.services import web
+from redis_ha.optional.web import drill as web_drill
 from redis_ha.wait import now_s, wait_until
-from tests.suites import visitor_drills
 from tests.suites.conftest import SaveRecord
-from tests.suites.output import print_round
+from tests.suites.support import visitor_drills
+from tests.suites.support.output import print_round
 
 SWITCHOVERS = 3
 TIMEOUT_S = 30.0
@@ -121,11 +123,11 @@ def test_a_session_lock_with_two_holders_is_detected(
     environment: Environment, tmp_path: Path
 ) -> None:
     wait.wait_settled(environment)
-    clients = web_clients.visitor_config(
+    clients = drill_load.visitor_config(
         environment, (web_clients.LOCK,), web_clients.REQUESTS_PER_S
     )
     master = environment.node(str(query.read_snapshot(environment).master))
-    database = web.session_database(environment)
+    database = web_drill.session_database(environment)
 
     def read_locks() -> Locks:
         return checks.locks(load.read_history().holds())
@@ -149,7 +151,7 @@ def test_a_session_lock_with_two_holders_is_detected(
 @pytest.mark.usefixtures("web_node")
 def test_visitors_end_when_the_command_is_killed(environment: Environment) -> None:
     (node,) = web_clients.require_site(environment, web_clients.OF_PAGE)
-    (client,) = web_clients.visitor_config(
+    (client,) = drill_load.visitor_config(
         environment, (web_clients.SESSION,), web_clients.REQUESTS_PER_S
     )
 

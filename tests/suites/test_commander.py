@@ -1,6 +1,5 @@
 """The console: installation without a network, access, and the master after a failover."""
 
-import json
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
@@ -10,27 +9,28 @@ from contextlib import contextmanager
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.commander import service as commander_service
+from redis_ha.optional.commander.role import ROLE, SETTINGS
 from redis_ha.provision import apply
-from redis_ha.provision.scripts import Step
-from redis_ha.roles.commander import ROLE, SETTINGS
-from redis_ha.services import commander
+from redis_ha.provision.scripts import StepResult
 from redis_ha.wait import now_s, wait_until
-from tests.suites import browser
 from tests.suites.conftest import SaveRecord
-from tests.suites.output import print_round
+from tests.suites.support import browser, console_api
+from tests.suites.support.output import print_round
 
 KEY, VALUE = "typo3:commander:suite:page", "seen-in-the-browser"
 TIMEOUT_S = 60
 
 
 def provision_console(environment: Environment) -> dict[str, str]:
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     apply.provision(environment, [ROLE], steps.append, print)
     return {step.step: step.result for step in steps}
 
@@ -43,7 +43,7 @@ def node(environment: Environment) -> Node:
 
 @pytest.fixture(scope="module")
 def url(environment: Environment, node: Node) -> Iterator[str]:
-    with commander.tunnel(environment, node) as address:
+    with commander_service.tunnel(environment, node) as address:
         yield address
 
 
@@ -120,7 +120,7 @@ def test_console_refuses_a_wrong_password(environment: Environment, url: str, no
     with pytest.raises(urllib.error.HTTPError, match="401"):
         urllib.request.urlopen(f"{url}apiv2/server/info", timeout=10)
     with browser.page(url) as page:
-        browser.sign_in(page, commander.settings(environment).user, "not-this-one")
+        browser.sign_in(page, commander_service.settings(environment).user, "not-this-one")
         page.wait_for_timeout(browser.SHORT_TIMEOUT_MS)
         browser.picture(page, f"commander-refused-{environment.choice.name}")
         assert page.locator("#signinPassword").is_visible()
@@ -131,12 +131,12 @@ def test_console_refuses_a_wrong_password(environment: Environment, url: str, no
 def test_console_of_local_nodes_has_a_loopback_address(
     environment: Environment, node: Node
 ) -> None:
-    assert commander.address(environment, node).startswith("127.")
+    assert commander_service.address(environment, node).startswith("127.")
 
 
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes have no packet filter")
 def test_other_machines_cannot_reach_the_console(environment: Environment, node: Node) -> None:
-    port = commander.settings(environment).port
+    port = commander_service.settings(environment).port
     with pytest.raises(urllib.error.URLError):
         urllib.request.urlopen(f"http://{node.address}:{port}/", timeout=3)
     assert f"tcp dport {port} drop" in node.run("nft", "list", "ruleset", sudo=True).stdout
@@ -145,7 +145,7 @@ def test_other_machines_cannot_reach_the_console(environment: Environment, node:
 def test_console_shows_a_key_and_refuses_writes(
     environment: Environment, url: str, key: str
 ) -> None:
-    user, password = commander.settings(environment).user, environment.secrets["commander"]
+    user, password = commander_service.settings(environment).user, environment.secrets["commander"]
     with browser.page(url) as page:
         browser.sign_in(page, user, password)
         *levels, leaf = KEY.split(":")
@@ -156,34 +156,12 @@ def test_console_shows_a_key_and_refuses_writes(
         page.locator("#stringValue").wait_for()
         assert page.locator("#stringValue").input_value() == VALUE
         browser.picture(page, f"commander-key-{environment.choice.name}")
-    refused = api(url, user, password, f"apiv1/exec/{connection_id(environment)}", f"SET {key} no")
+    refused = console_api.run_command(environment, url, f"SET {key} no")
     assert "read" in refused.lower()
     with redis_client(
         environment, environment.node(str(query.read_snapshot(environment).master))
     ) as client:
         assert client.get(key) == VALUE
-
-
-def connection_id(environment: Environment) -> str:
-    first = environment.sentinel_nodes[0]
-    where = f"{first.address}:{first.spec.sentinels[0]}"
-    return f"S:{where}:{environment.topology.sentinel.master_name}-0"
-
-
-def api(url: str, user: str, password: str, path: str, command: str) -> str:
-    """Send a Redis command like the command line of the page."""
-    token = post(f"{url}signin", {"username": user, "password": password}, "")
-    return post(f"{url}{path}", {"cmd": command}, json.loads(token)["bearerToken"])
-
-
-def post(url: str, data: dict[str, str], token: str) -> str:
-    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {token}"}
-    request = urllib.request.Request(url, json.dumps(data).encode(), headers)
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return str(answer.read().decode())
-    except urllib.error.HTTPError as error:
-        return error.read().decode()
 
 
 @pytest.mark.timeout(300)
@@ -202,7 +180,7 @@ def test_an_open_page_shows_the_new_master_after_a_failover(
     plan = DrillPlan(fault, report.HISTORIES, load=light_load)
     with browser.page(url) as page, ThreadPoolExecutor(1) as pool:
         browser.sign_in(
-            page, commander.settings(environment).user, environment.secrets["commander"]
+            page, commander_service.settings(environment).user, environment.secrets["commander"]
         )
         wait_until(
             lambda: browser.is_connected_to(page, run_id(environment, before)),

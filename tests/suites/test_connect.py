@@ -5,24 +5,25 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
 import redis
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill.external_clients import _client_package
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests import servers
-from tests.suites.local_set import LocalSet, started
+from tests.suites.support import FILES, applications
+from tests.suites.support.local_set import LocalSet, started
+from tests.suites.support.lost_machine import lost
 
-HERE = Path(__file__).with_name("connect")
+HERE = FILES / "connect"
 FIRST_NETWORK = 60
-PROXY = '[[nodes]]\nname = "web1"\nhost = 21\nroles = ["proxy"]\n'
 USERS = "".join(
     f'[[access.users]]\nname = "{name}"\nkeys = ["{keys}"]\n'
     for name, keys in (("shop", "shop:*"), ("node", "node:*"), ("php", "php:*"))
@@ -62,7 +63,8 @@ def nodes(
         variables = servers.SERVERS[-1].variables
     inventory = tmp_path_factory.mktemp("connect") / f"connect-{request.param}.toml"
     network = FIRST_NETWORK + [*ACCESS].index(request.param)
-    with started(inventory, network, PROXY + ACCESS[request.param], variables) as running:
+    tables = applications.PROXY_NODE + ACCESS[request.param]
+    with started(inventory, network, tables, variables) as running:
         yield running
 
 
@@ -103,6 +105,25 @@ def wait_for_writes(nodes: LocalSet, logs: list[Path]) -> str:
     return master.name
 
 
+@pytest.mark.needs("root")
+def test_programs_go_on_without_the_machine_of_the_master_and_the_first_sentinel(
+    nodes: LocalSet, tmp_path: Path, time_limit: Callable[[float, float], None]
+) -> None:
+    """The suite `lost_machine` has the long cases."""
+    (tmp_path / "node_modules").symlink_to(_client_package() / "node_modules")
+    applications.save_printed(nodes, tmp_path)
+    assert wait.wait_healthy(nodes.environment).master == "redis1"
+    with applications.all_running(tmp_path, applications.programs()) as running:
+        usual_s = applications.usual_intervals_s(running, 0)
+        with lost(nodes.environment, "redis1") as loss:
+            applications.wait_for_work(running, 0)
+            away_s = applications.usual_intervals_s(running, 1)
+        pause_s = max(running[name].pause_s(loss.start, usual_s[name]) for name in running)
+    assert pause_s < loss.pause_s + 10
+    time_limit(pause_s, loss.pause_s + 1.5)
+    time_limit(max(away_s[name] - usual_s[name] for name in running), 0.4)
+
+
 def test_programs_write_through_a_failover(nodes: LocalSet, tmp_path: Path) -> None:
     (tmp_path / "node_modules").symlink_to(_client_package() / "node_modules")
     with ExitStack() as stack:
@@ -130,6 +151,12 @@ def test_redis_cli_reaches_the_current_master_as_an_application(nodes: LocalSet)
 def variables_of(nodes: LocalSet, *words: str) -> dict[str, str]:
     lines = shlex.split(nodes.run("connect", "env", *words).out, comments=True)
     return dict(line.split("=", 1) for line in lines)
+
+
+def test_url_leads_through_the_proxy(nodes: LocalSet) -> None:
+    wait.wait_healthy(nodes.environment)
+    with redis.Redis.from_url(variables_of(nodes)["REDIS_URL"]) as client:
+        assert client.set("through the proxy", "value")
 
 
 def test_worker_of_the_manual_logs_in(nodes: LocalSet) -> None:

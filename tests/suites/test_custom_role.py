@@ -17,7 +17,7 @@ from redis_ha.templates import PROJECT
 from tests.contract.inv import Inv, Result, run
 
 ROLES = PROJECT / "tests/roles"
-INVENTORY = PROJECT / "tests/suites/made-up-role.toml"
+INVENTORY = PROJECT / "tests/suites/inventories/made-up-role.toml"
 PAGE = "/srv/greeter/index.html"
 
 
@@ -168,7 +168,7 @@ def test_schema_has_the_keys_of_the_role() -> None:
 def test_without_the_folder_of_roles_the_inventory_is_invalid(inv: Inv) -> None:
     result = Inv(INVENTORY, inv.provider)("status")
     assert result.status == 2
-    assert "greeter: unknown key" in result.error
+    assert "greeter: unknown key" in result.errors[0]
     missing = Inv(INVENTORY, inv.provider, {templates.EXTRA_ROLES: "/nowhere"})("status")
     assert (missing.status, missing.error) == (
         2,

@@ -4,24 +4,25 @@ import secrets
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
-from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.errors import NotStarted
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.apply import provision_required
 from redis_ha.wait import now_s, pause_until, poll
 from tests.suites.conftest import SaveRecord
-from tests.suites.writes_under_load import FULL_LOAD, under_load
+from tests.suites.support import FILES
+from tests.suites.support.writes_under_load import FULL_LOAD, under_load
 
 pytestmark = [pytest.mark.timeout(5400), pytest.mark.usefixtures("quick_sentinels", "filled")]
 
 DATA = "/var/lib/redis"
-OLDER_REDIS = Path(__file__).with_name("older-redis.sh")
+OLDER_REDIS = FILES / "older-redis.sh"
 PACKAGES_S = 300
 SMALL_DISK = "6m"
 """Less than the data of `KEYS`, but enough for an empty Redis."""

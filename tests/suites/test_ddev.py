@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster.wait import wait_healthy
+from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.drill import ddev
 from redis_ha.drill.clients import NoMaster, SentinelAware, client_settings
 from redis_ha.providers import docker_image, no_log

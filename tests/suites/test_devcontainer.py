@@ -2,7 +2,6 @@
 
 import os
 import re
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -12,12 +11,15 @@ import docker
 import pytest
 
 from redis_ha import proc, state
+from redis_ha.nodes.pages import responds
+from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.providers import docker_image
-from redis_ha.services.web import responds
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.manual.reader import INV, Reader, Step, blocks, steps
-from tests.suites.machines import NAME, Machines, machines, project
+from tests.php.servers import free_port
+from tests.suites.support.machines import NAME, Machines, machines, project
+from tests.suites.support.typo3_user import Typo3User
 from tests.unit.docs.pages import page
 
 __all__ = ["machines"]
@@ -35,7 +37,9 @@ PREFIX = f"redis-ha-test-{os.getpid()}"
 @pytest.fixture(scope="module")
 def image() -> str:
     files = docker_image._build_context()
-    files["Dockerfile"] = (PROJECT / "tests/suites/hosts/trusting.Dockerfile").read_bytes()
+    files["Dockerfile"] = (
+        PROJECT / "tests/suites/support/files/hosts/trusting.Dockerfile"
+    ).read_bytes()
     with closing(docker.from_env()) as client:
         docker_image._ensure_base(client, print, BASE)
         docker_image._build_image(client, TRUSTING, files, BASE, {"BASE_IMAGE": BASE})
@@ -97,8 +101,7 @@ def test_a_new_container_has_the_data_and_serves_the_pages(image: str, laptop: P
     with container(image, laptop) as reader:
         reader.follow(Step("./inv up"))
         reader.follow(Step("printf 'SET kept yes\\nWAIT 2 0\\n' | ./inv connect"))
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     with container(image, laptop, port=port) as reader:
         reader.follow(Step("./inv up"))
         assert "yes" in reader.follow(Step("echo GET kept | ./inv connect")).split()
@@ -109,6 +112,25 @@ def test_a_new_container_has_the_data_and_serves_the_pages(image: str, laptop: P
             wait_until(lambda url=url: responds(url), what=f"{task} serves {url}", timeout_s=60)
             reader.follow(Step("kill $! && wait $!"))
         reader.follow(Step("./inv down --purge"))
+
+
+@pytest.mark.needs("TYPO3")
+def test_the_sample_site_is_served(image: str, laptop: Path) -> None:
+    folders = [source.folder for source in typo3_provision.repositories() if source.folder]
+    options = " ".join(f"-v {folder}:{folder}:ro" for folder in folders)
+    port, log = free_port(), laptop / "typo3.open.log"
+    with container(
+        image, laptop, f"{options} -e {typo3_provision.REPOSITORY_VARIABLE}", port
+    ) as reader:
+        reader.follow(Step("./inv up --inventory site", ["the site: http://…"]))
+        reader.follow(Step(f"./inv typo3.open --inventory site >{log} 2>&1 &"))
+        url = printed_url(log).replace("localhost:8888", f"127.0.0.1:{port}")
+        wait_until(lambda: responds(url), what=f"typo3.open serves {url}", timeout_s=60)
+        user = Typo3User(url)
+        assert 'id="made"' in user.load("story-1")
+        assert "<form" in user.load("typo3/")
+        reader.follow(Step("kill $! && wait $!"))
+        reader.follow(Step("./inv down --purge --inventory site"))
 
 
 def printed_url(log: Path) -> str:

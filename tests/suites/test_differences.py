@@ -7,19 +7,21 @@ from pathlib import Path
 import pytest
 
 from redis_ha import proc
-from redis_ha.cluster import persist, query, switchover, wait
-from redis_ha.cluster.client import redis_client, send
-from redis_ha.doctor import differences
+from redis_ha.cluster.changing import persist, switchover, wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
 from redis_ha.providers import local
 from redis_ha.provision.apply import provision_required
+from redis_ha.verdict import differences
+from tests.suites.support import FILES
 
 pytestmark = [pytest.mark.usefixtures("quick_sentinels"), pytest.mark.timeout(300)]
 
-CLOCK_SOURCE = Path(__file__).with_name("ahead.c")
+CLOCK_SOURCE = FILES / "ahead.c"
 EVENTS = "notify-keyspace-events"
 KEY, TTL_S = "redis-ha:half-an-hour", 1800
 AS_REDIS = ("setpriv", "--reuid=redis", "--regid=redis", "--init-groups")

@@ -6,13 +6,14 @@ from typing import Any
 
 import pytest
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files
 from tests import periods
-from tests.suites.server_settings import (
+from tests.suites.support.server_settings import (
     differing_nodes,
     provision_servers,
     run_ids,

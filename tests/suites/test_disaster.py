@@ -20,7 +20,7 @@ from redis_ha.backup import history
 from redis_ha.wait import now_s, wait_until
 from tests.contract.places import copy_checkout
 from tests.manual.reader import INV, Reader, Step, reading, steps
-from tests.suites.machines import JUMP, NAME, Machines, new_machines
+from tests.suites.support.machines import JUMP, NAME, Machines, new_machines
 from tests.unit.docs.pages import page
 
 pytestmark = pytest.mark.timeout(2400)

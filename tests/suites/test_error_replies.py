@@ -6,16 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import health, query, switchover, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill import run as drill_run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.apply import provision_required
 from tests.contract.inv import Inv
-from tests.suites import server_errors
-from tests.suites.server_errors import CauseError
+from tests.suites.support import server_errors
+from tests.suites.support.server_errors import CauseError
 
 pytestmark = pytest.mark.timeout(400)
 

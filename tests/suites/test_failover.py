@@ -13,9 +13,11 @@ import redis
 
 from redis_ha import faults, report
 from redis_ha.cli.drill_tables import round_line
-from redis_ha.cluster import health, query, redis_replies, wait
-from redis_ha.cluster.client import redis_client, send
-from redis_ha.cluster.handover import turned_off
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing.handover import turned_off
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query, redis_replies
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import run
@@ -23,20 +25,26 @@ from redis_ha.drill.analysis import SPLIT_VOTE
 from redis_ha.drill.checks import SplitBrain
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
-from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
+from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.guard.disk import STAY
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import PowerControl, loses_cache
+from redis_ha.providers import loses_cache
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
 from redis_ha.roles import guard
-from redis_ha.wait import now_s, pause_until
+from redis_ha.wait import now_s
 from tests.suites.conftest import SaveRecord
-from tests.suites.output import print_round
-from tests.suites.writes_under_load import FULL_LOAD, LIGHT_LOAD, longest_pause_s, under_load
+from tests.suites.support.output import print_round
+from tests.suites.support.steps import restart_by_systemd
+from tests.suites.support.writes_under_load import (
+    FULL_LOAD,
+    LIGHT_LOAD,
+    longest_pause_s,
+    under_load,
+)
 
 PHASES = ("sdown_s", "odown_s", "elected_s", "visible_s", "first_write_s")
 TOLERANCE_S = 0.5
@@ -48,7 +56,6 @@ machines_only = pytest.mark.only_on(
 )
 FAILOVER_FAULTS = ("kill", "crash", "hang", "host", "power", "partition", "partition-groups")
 """Faults that lead to a new master. This suite has one round of each."""
-SHUTDOWN_S = 8
 MEASURED = "kill"
 """The fault whose times are comparable with those of `./inv failover`."""
 
@@ -419,16 +426,6 @@ def test_the_hand_over_can_be_turned_off_before_the_guard_has_a_folder(
         shutil.rmtree(folder.rename(folder.with_name("removed")))
     with turned_off(with_handover, master):
         assert (folder / STAY).exists()
-
-
-def restart_by_systemd(environment: Environment, node: Node, command: str) -> None:
-    """Run a command of `systemctl` that may reboot the node, and bring the node back."""
-    assert isinstance(environment.provider, PowerControl)
-    with suppress(Unreachable):
-        node.run("systemctl", *command.split(), sudo=True, check=False)
-    pause_until(now_s() + SHUTDOWN_S)
-    environment.provider.restore_power([node.name])  # a container does not start again by itself
-    node.close()
 
 
 @machines_only

@@ -5,8 +5,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from redis_ha.cluster import health, processes, wait
-from redis_ha.cluster.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import health, processes
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes import Node

@@ -8,8 +8,10 @@ import pytest
 import redis
 
 from redis_ha import faults, recover
-from redis_ha.cluster import health, query, wait
-from redis_ha.cluster.client import connection, redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import connection, redis_client, send
 from redis_ha.errors import NotApplicable, Unreachable
 from redis_ha.faults import disk, network
 from redis_ha.faults import target as faults_target

@@ -17,11 +17,11 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply
 from redis_ha.provision.access import firewall
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.scripts import StepResult
 from redis_ha.wait import now_s, wait_until
-from tests.suites.other_machine import REFUSED, Container
-from tests.suites.output import print_round
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.other_machine import REFUSED, Container
+from tests.suites.support.output import print_round
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.timeout(300)
 LONGEST_S = 60
@@ -32,7 +32,7 @@ SERVERS = [roles.registry()[name] for name in ("redis", "sentinel")]
 
 def change(environment: Environment) -> dict[str, str]:
     """Apply the firewall alone; return the results by node."""
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     firewall.apply(environment, steps.append, print, is_check=False)
     return {step.node: step.result for step in steps}
 
@@ -46,7 +46,7 @@ def protected(
     node = environment.node("redis1")
     assert outsider.ask(node.address, 6379).startswith("-NOAUTH")
     limited = environment.with_tables(Access(allow_from=(ip_network(client.address),)))
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     apply.provision(limited, SERVERS, steps.append, print)
     assert [step.result for step in steps if step.step == firewall.STEP] == 3 * ["changed"]
     yield limited

@@ -5,13 +5,13 @@ from ipaddress import ip_network
 
 import pytest
 
-from redis_ha.cluster import wait
+from redis_ha.cluster.changing import wait
 from redis_ha.doctor.firewall import firewall_checks
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.access import firewall
-from tests.suites.other_machine import CLIENT, OUTSIDER, REFUSED, Container
+from tests.suites.support.other_machine import CLIENT, OUTSIDER, REFUSED, Container
 
 pytestmark = pytest.mark.timeout(900)
 INSTALL = "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy firewalld"

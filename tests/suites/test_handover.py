@@ -3,8 +3,6 @@
 The tests share three local nodes. A failed test leaves their logs in `reports/soak`.
 """
 
-import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,13 +11,12 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 import pytest
 
 from redis_ha.guard.heir import YOUNG_S
-from redis_ha.nodes import is_stopped
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.soak.nodes import DOWN_AFTER_S, MASTER_NAME, REDIS, SENTINEL, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer
-from tests.suites import interrupted_handover
-from tests.suites.local_set import succeeded
-from tests.suites.test_guard import Case, TimeLimit
+from tests.suites.support import interrupted_handover
+from tests.suites.support.guard_case import Case, TimeLimit
+from tests.suites.support.local_set import succeeded
 
 pytestmark = pytest.mark.timeout(600)
 night = pytest.mark.night
@@ -104,11 +101,8 @@ def test_guard_leaves_a_crash_to_sentinel_while_a_replica_hangs(case: Case) -> N
     case.assert_nothing_lost()
 
 
-def interrupt(case: Case, step: str, signal: str) -> subprocess.Popen[bytes]:
-    config = case.nodes.folder / case.master / "etc/redis/guard.conf"
-    return subprocess.Popen(
-        [sys.executable, "-m", interrupted_handover.__name__, config, step, signal]
-    )
+def guard_config(case: Case) -> Path:
+    return case.nodes.folder / case.master / "etc/redis/guard.conf"
 
 
 @pytest.mark.parametrize(
@@ -120,7 +114,8 @@ def interrupt(case: Case, step: str, signal: str) -> subprocess.Popen[bytes]:
 )
 def test_handover_is_killed(case: Case, step: str) -> None:
     with case.writer.running():
-        assert interrupt(case, step, "SIGKILL").wait(RETURNS_S) == -SIGKILL
+        process = interrupted_handover.start(guard_config(case), step, "SIGKILL")
+        assert process.wait(RETURNS_S) == -SIGKILL
         case.write()
     case.assert_nothing_lost()
 
@@ -128,14 +123,9 @@ def test_handover_is_killed(case: Case, step: str) -> None:
 @night
 @pytest.mark.parametrize("step", interrupted_handover.STEPS)
 def test_handover_freezes_until_a_master_takes_writes(case: Case, step: str) -> None:
-    with case.writer.running(), interrupt(case, step, "SIGSTOP") as process:
-        stat = Path(f"/proc/{process.pid}/stat")
-        try:
-            wait_until(lambda: is_stopped(stat.read_text()), what="it stops", timeout_s=RETURNS_S)
+    with case.writer.running():
+        with interrupted_handover.frozen(guard_config(case), step):
             case.write()
-        finally:
-            process.send_signal(SIGCONT)
-        assert process.wait(RETURNS_S) == 0
         case.write()
     case.assert_nothing_lost()
 

@@ -12,7 +12,8 @@ from signal import SIGCONT, SIGSTOP
 
 import pytest
 
-from redis_ha.cluster.client import send
+from redis_ha.cluster.reading.client import send
+from redis_ha.guard import mark
 from redis_ha.nodes.environment import opened
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import periods
@@ -20,10 +21,10 @@ from tests.comparison.clients import Clients
 from tests.servers import SERVERS
 from tests.soak.nodes import GUARD, HANDS_OVER_AFTER_S, MACHINE, MIB, REDIS, Nodes, Setup, started
 from tests.soak.writer import MSET_WHEN_FULL, RETURNS_S, Writer
-from tests.suites import uncooperative_sentinels as sentinels
-from tests.suites.bare_sets import provided
-from tests.suites.local_set import succeeded
-from tests.suites.test_guard import Case
+from tests.suites.support import uncooperative_sentinels
+from tests.suites.support.bare_sets import provided
+from tests.suites.support.guard_case import Case
+from tests.suites.support.local_set import succeeded
 
 pytestmark = pytest.mark.timeout(600)
 night = pytest.mark.night
@@ -165,14 +166,26 @@ def dump_of(nodes: Nodes, name: str) -> str:
     return nodes.ask(name, "FUNCTION", "DUMP", user="app")
 
 
+def wait_for_mark(nodes: Nodes, master: str, replicas: list[str]) -> None:
+    """Wait until the master has a mark, and the replicas have the same one."""
+    pause_until(now_s() + MARKS_S)
+    wait_until(
+        lambda: {nodes.ask(name, *mark.READ) for name in (master, *replicas)},
+        accept=lambda marks: len(marks) == 1 and None not in marks,
+        what="the master and its replicas have one mark",
+        timeout_s=RETURNS_S,
+    )
+
+
 def assert_failover_works_after(case: Case, *words: str) -> None:
     """An application runs a command that one replica misses, and then the master crashes."""
     nodes, absent = case.nodes, case.replicas[-1]
+    wait_for_mark(nodes, case.master, case.replicas)
     nodes.kill([absent], REDIS)
     case.write()
     assert nodes.ask(case.master, *words, user="app")
     case.write()
-    pause_until(now_s() + MARKS_S)
+    wait_for_mark(nodes, case.master, case.replicas[:-1])
     nodes.kill([case.master], REDIS)
     nodes.start([absent], REDIS)
     case.write()
@@ -214,10 +227,12 @@ def test_crash_right_after_function_flush_is_followed_by_a_failover(case: Case) 
 
 
 RESISTANCE = {
-    "refuse the vote": sentinels.in_later_epoch,
-    "ignore the announcement": sentinels.ignoring_announcements,
-    "forbid the vote": partial(sentinels.without_right, right=f"sentinel|{sentinels.VOTE}"),
-    "forbid the announcement": partial(sentinels.without_right, right="publish"),
+    "refuse the vote": uncooperative_sentinels.in_later_epoch,
+    "ignore the announcement": uncooperative_sentinels.ignoring_announcements,
+    "forbid the vote": partial(
+        uncooperative_sentinels.without_right, right=f"sentinel|{uncooperative_sentinels.VOTE}"
+    ),
+    "forbid the announcement": partial(uncooperative_sentinels.without_right, right="publish"),
 }
 RESISTANCE_BY_DAY = ("refuse the vote", "ignore the announcement")
 
@@ -247,8 +262,9 @@ def errors_of_a_switchover(case: Case) -> frozenset[str]:
 
 
 def test_new_master_has_a_replica_when_clients_find_it(case: Case) -> None:
-    """A busy machine may miss the limit of the guard's wait. `handover_rounds` allows no miss."""
-    assert any("NOREPLICAS" not in errors_of_a_switchover(case) for _ in range(4))
+    """A busy machine may miss the limit of the guard's wait. `handover_rounds` demands more."""
+    clean = sum("NOREPLICAS" not in errors_of_a_switchover(case) for _ in range(4))
+    assert clean >= 2
     case.assert_nothing_lost(may_alarm=False)
 
 

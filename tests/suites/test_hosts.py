@@ -6,8 +6,16 @@ import pytest
 
 from redis_ha.nodes import audit
 from tests.contract.inv import Inv
-from tests.suites.machines import NAME, PASSWORD, USER, Machines, container, docker, machines
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.machines import (
+    NAME,
+    PASSWORD,
+    USER,
+    Machines,
+    container,
+    docker,
+    machines,
+)
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 __all__ = ["machines"]
 

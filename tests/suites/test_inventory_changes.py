@@ -11,8 +11,8 @@ from random import Random
 import pytest
 
 from redis_ha import inventory
-from redis_ha.cluster import query
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import run_each
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node

@@ -4,24 +4,30 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from hashlib import sha256
-from pathlib import Path
 
 import pytest
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster import config_file, persist, query, restart, switchover, wait
-from redis_ha.cluster.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.changing import persist, restart, switchover, wait
+from redis_ha.cluster.reading import config_file, query
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files
 from redis_ha.provision.apply import provision_required
-from tests.suites.server_settings import differing_nodes, provision_servers, query_all, run_ids
+from tests.suites.support import FILES
+from tests.suites.support.server_settings import (
+    differing_nodes,
+    provision_servers,
+    query_all,
+    run_ids,
+)
 
 pytestmark = [pytest.mark.usefixtures("quick_sentinels"), pytest.mark.timeout(600)]
 
-MODULE = Path(__file__).with_name("others.c")
+MODULE = FILES / "others.c"
 PASSWORD = "a-password-of-others"
 RULES = ("on", f">{PASSWORD}", "~app:*", "+@read")
 SAVED = "only in memory and is saved now"

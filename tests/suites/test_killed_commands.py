@@ -5,14 +5,14 @@ from secrets import token_hex
 
 import pytest
 
-from redis_ha.cluster import handover
+from redis_ha.cluster.changing import handover
 from redis_ha.journal import SURVIVES_RESTART
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import wait_until
 from tests import periods
 from tests.contract.inv import Inv
-from tests.suites.killed_command import (
+from tests.suites.support.killed_command import (
     TEMPORARY,
     TIMEOUT_S,
     confirmed_writes,

@@ -11,7 +11,7 @@ from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.nodes.tls import TlsPhase
 from tests.contract.inv import Inv
-from tests.suites.killed_command import (
+from tests.suites.support.killed_command import (
     confirmed_writes,
     has_entries,
     journal_entries,

@@ -9,19 +9,21 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from random import Random
 
 import pytest
 import redis
 
-from redis_ha.cluster import wait
+from redis_ha.cluster.changing import wait
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s, poll, wait_until
-from tests.suites.local_set import LocalSet, started
-from tests.suites.test_undo import NETWORK, master, wait_for_history
+from tests.suites.support.local_set import LocalSet, started
+from tests.suites.support.undo import NETWORK, master, rewrite, wait_for_history
 
 pytestmark = pytest.mark.timeout(2400)
-TABLES = '[redis]\nmaxmemory = "2gb"\nmin_replicas_max_lag = 30\n[backup]\nhistory_hours = 1\n'
+LIMITS = '[redis]\nmaxmemory = "2gb"\nmin_replicas_max_lag = 30\n'
 """On a busy machine, replicas lag for seconds while the test fills the set."""
+TABLES = f"{LIMITS}[backup]\nhistory_hours = 1\n"
 CHUNK = 2000
 FILL = """
 for number = ARGV[1], ARGV[1] + ARGV[2] - 1 do
@@ -179,3 +181,50 @@ def test_second_run_adds_nothing_twice_after_ctrl_c_and_a_crash(tmp_path: Path) 
         with master(environment) as client:
             assert {*client.mget(f"n:{number}" for number in range(keys))} == {"101"}
             assert client.dbsize() == keys
+
+
+@pytest.mark.parametrize("interrupts", [False, True], ids=["at once", "interrupted"])
+def test_ten_deletions_of_200_mb_come_back_without_a_history(
+    tmp_path: Path, *, interrupts: bool
+) -> None:
+    groups, keys = "abcdefghij", 10_000
+    with started(tmp_path / "undo.toml", NETWORK, LIMITS) as nodes:
+        environment = nodes.environment
+        with master(environment) as client:
+            client.connection_pool.connection_kwargs["socket_timeout"] = REPLY_S
+            for values in pages(groups, keys):
+                client.pipeline(transaction=False).mset(values).wait(2, CONFIRMS_MS).execute()
+            rewrite(environment)
+            for group in groups:
+                client.unlink(*(f"{group}:{number}" for number in range(keys)))
+        ids = [deletion["id"] for deletion in nodes.run("history", "--json").record["deletions"]]
+        command = ("restore", "--without", ",".join(ids), "--yes")
+        assert len(ids) == len(groups)
+        if interrupts:
+            with nodes.inv.start(*command) as process, master(environment) as client:
+                wait_until(lambda: client.dbsize() > keys, what="some keys", timeout_s=900)
+                process.send_signal(signal.SIGINT)
+                assert re.search(r"at least [\d,]+ keys are done", process.communicate()[1])
+            rewrite(environment)
+            assert "an unfinished undo holds" in nodes.inv("status").out
+        rewrites = count_rewrites(environment)
+        with nodes.inv.start(*command) as process:  # twenty loads take long on a busy machine
+            output = process.communicate()
+        assert process.returncode == 0, output
+        assert interrupts or count_rewrites(environment) > rewrites
+        assert nodes.status()["held"] == []
+        with master(environment) as client:
+            assert client.dbsize() == len(groups) * keys
+            assert all(client.mget(values) == [*values.values()] for values in pages(groups, keys))
+
+
+def pages(groups: str, keys: int) -> Iterator[dict[str, str]]:
+    """Yield keys in portions, always with the same values of 2 kB that hardly compress."""
+    chance = Random(0)
+    for group, first in itertools.product(groups, range(0, keys, 500)):
+        yield {f"{group}:{n}": chance.randbytes(1000).hex() for n in range(first, first + 500)}
+
+
+def count_rewrites(environment: Environment) -> int:
+    with master(environment) as client:
+        return int(client.info("persistence")["aof_rewrites"])

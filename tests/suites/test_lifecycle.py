@@ -3,10 +3,10 @@
 import socket
 from pathlib import Path
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.wait import wait_until
-from tests.suites.local_set import LocalSet, started
+from tests.suites.support.local_set import LocalSet, started
 
 NETWORK = 40
 SAVED = {f"shop:{number}": f"saved {number}" for number in range(100)}

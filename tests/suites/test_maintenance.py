@@ -1,9 +1,10 @@
 """Maintenance on real servers: their guards and Sentinels follow it."""
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.rules import SENTINEL_S
-from tests.suites.local_set import started
+from tests.suites.support.local_set import started
 
 
 def test_no_node_in_maintenance_is_promoted(tmp_path):

@@ -4,18 +4,19 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from tests.contract.inv import Inv
-from tests.suites.local_set import LocalSet
-from tests.suites.test_failover import restart_by_systemd
-from tests.suites.writes_under_load import under_load
+from tests.suites.support import FILES
+from tests.suites.support.local_set import LocalSet
+from tests.suites.support.steps import restart_by_systemd
+from tests.suites.support.writes_under_load import under_load
 
 pytestmark = pytest.mark.timeout(1800)
 
-SCRIPT = Path(__file__).with_name("next-release.sh")
+SCRIPT = FILES / "next-release.sh"
 
 
 def next_release(node: Node, step: str) -> None:

@@ -12,7 +12,7 @@ from redis_ha.nodes.certificates import Store
 from redis_ha.operations.export import PAGE
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
-from tests.suites.machines import JUMP, Machines, machines
+from tests.suites.support.machines import JUMP, Machines, machines
 
 __all__ = ["machines"]
 pytestmark = pytest.mark.timeout(900)

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import query
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.errors import RedisHaError
 from redis_ha.memory import fill, rules, run
 from redis_ha.memory.model import Memory

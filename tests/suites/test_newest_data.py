@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cluster import query
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.nodes.environment import Environment, opened
 from tests.contract.inv import Inv
 

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import logs
+from redis_ha.cluster.reading import logs
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply, plan
 from redis_ha.wait import wait_until
-from tests.suites.server_settings import file_differences
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.server_settings import file_differences
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 SCRIPT = """#!/bin/sh
 printf '%s\\n' "$*" >>{file}
@@ -88,7 +88,10 @@ def check_scripts(with_scripts: Environment, *, handover: bool) -> None:
         what="the script of every Sentinel",
         timeout_s=TIMEOUT_S,
     )
-    assert f"{name} {'observer' if round_.by_handover else 'leader'} {arguments}" in reconfigs
+    # A leader is an observer too, if the guard announces the new master before it notices that.
+    roles = ("observer",) if round_.by_handover else ("observer", "leader")
+    calls = sum(reconfigs.count(f"{name} {role} {arguments}") for role in roles)
+    assert calls == len(with_scripts.sentinel_nodes), reconfigs
     log = logs.merge_logs(logs.log_sources(with_scripts, "sentinel"), 1000)
     switches = [
         event for event in logs.read_events(with_scripts, log) if event.event == "+switch-master"

@@ -6,15 +6,15 @@ from pathlib import Path
 import pytest
 
 from redis_ha import proc
-from redis_ha.cluster import wait
+from redis_ha.cluster.changing import wait
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from tests import servers
 from tests.contract.inv import Inv
-from tests.suites.local_set import LocalSet
-from tests.suites.machines import container
-from tests.suites.test_undo import undo_a_flush
+from tests.suites.support.local_set import LocalSet
+from tests.suites.support.machines import container
+from tests.suites.support.undo import undo_a_flush
 
 pytestmark = pytest.mark.timeout(900)
 

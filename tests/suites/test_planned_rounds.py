@@ -8,7 +8,7 @@ from statistics import median
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import switchover as switching
+from redis_ha.cluster.changing import switchover as switching
 from redis_ha.drill import run
 from redis_ha.drill.clients import NAIVE
 from redis_ha.drill.plan import DrillPlan
@@ -18,9 +18,9 @@ from redis_ha.memory import fill
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import wait_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.output import print_round
-from tests.suites.server_settings import file_differences
-from tests.suites.writes_under_load import FULL_LOAD
+from tests.suites.support.output import print_round
+from tests.suites.support.server_settings import file_differences
+from tests.suites.support.writes_under_load import FULL_LOAD
 
 pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 

@@ -5,8 +5,9 @@ from contextlib import suppress
 
 import pytest
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s, pause_until, wait_until

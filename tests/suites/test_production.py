@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from redis_ha import ports
-from redis_ha.services import web
+from redis_ha.nodes import pages
 from redis_ha.text import endpoint
 from tests.contract.inv import Inv
 from tests.skips import NEEDS
-from tests.suites.machines import JUMP, NAME, PASSWORD, Machines, machines
+from tests.suites.support.machines import JUMP, NAME, PASSWORD, Machines, machines
 
 __all__ = ["machines"]
 pytestmark = pytest.mark.timeout(1800)
@@ -85,7 +85,9 @@ def test_firewall_that_leaves_only_ssh_stops_only_drills(inv: Inv, machines: Mac
 
 @NEEDS_SITE
 def test_site_accepts_the_address_of_its_node(inv: Inv, machines: Machines) -> None:
-    with web.open_page(f"http://{endpoint(machines.addresses[JUMP], 8080)}/", timeout_s=60) as page:
+    with pages.open_page(
+        f"http://{endpoint(machines.addresses[JUMP], 8080)}/", timeout_s=60
+    ) as page:
         assert b"<html" in page.read()
 
 

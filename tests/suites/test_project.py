@@ -3,16 +3,16 @@
 import json
 import shutil
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from redis_ha.services.web import get_text
+from redis_ha.nodes.pages import get_text
 from tests.contract.conftest import one_node
 from tests.contract.inv import Inv
+from tests.suites.support import FILES
 
-PARTS = Path(__file__).parent / "project"
+PARTS = FILES / "project"
 SITE = """
 [[nodes]]
 name = "web1"
@@ -36,6 +36,9 @@ def copy(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureReques
     """Return `./inv` for an environment with a copy of the project beside its inventory."""
     folder = tmp_path_factory.mktemp("project")
     shutil.copytree(PARTS, folder, dirs_exist_ok=True)
+    # A name with an umlaut is not in git, because systems store it in different ways
+    (folder / "files").mkdir(exist_ok=True)
+    (folder / "files/Bild ä.svg").write_text("picture\n")
     (folder / "anonymous.sql").write_text(ANONYMOUS)
     inv = Inv(folder / "project-suite.toml", request.config.getoption("--provider"))
     inv.inventory.write_text(one_node("127.0.0.0/24") + SITE)
@@ -51,8 +54,8 @@ def copy(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureReques
 
 
 def page(inv: Inv, path: str) -> str:
-    url = next(line for line in inv("typo3.open").out.splitlines() if line.startswith("the site: "))
-    return get_text(f"{url.removeprefix('the site: ')}{path}") or ""
+    url, _login = inv("typo3.open").out.splitlines()
+    return get_text(f"{url}{path}") or ""
 
 
 def state(inv: Inv) -> Any:

@@ -10,8 +10,10 @@ import pytest
 
 from redis_ha import recover
 from redis_ha import report as report_module
-from redis_ha.cluster import config_file, processes, query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import processes
+from redis_ha.cluster.reading import config_file, query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import NotStarted, RedisHaError, Unreachable
@@ -21,23 +23,23 @@ from redis_ha.operations import checks, drift
 from redis_ha.providers import supervisor
 from redis_ha.provision import apply, plan
 from redis_ha.provision import files as provision_files
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.scripts import StepResult
 from redis_ha.wait import wait_until
 from tests.alike import addressed, elsewhere
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.usefixtures("quick_sentinels")
 
 Task = Callable[[Environment, Node], None]
 
 
-def provision(environment: Environment) -> list[Step]:
-    steps: list[Step] = []
+def provision(environment: Environment) -> list[StepResult]:
+    steps: list[StepResult] = []
     apply.provision(environment, plan.available_roles(environment), steps.append)
     return steps
 
 
-def changed_steps(steps: list[Step]) -> list[Step]:
+def changed_steps(steps: list[StepResult]) -> list[StepResult]:
     return [step for step in steps if step.result != "ok"]
 
 
@@ -119,16 +121,20 @@ def test_reset_master_makes_the_preferred_node_master(environment: Environment) 
 @pytest.mark.only_on(
     "docker", "vagrant", reason="only machines repair their append-only file when Redis starts"
 )
-def test_redis_starts_with_an_append_only_file_that_ends_in_zeros(environment: Environment) -> None:
+def test_redis_starts_with_a_file_that_a_power_cut_has_torn(environment: Environment) -> None:
     node = environment.node(query.read_snapshot(environment).replicas[0].name)
     folder = node.path("/var/lib/redis/appendonlydir")
     node.units.hold("redis")
     node.units.kill("redis")
     files = node.run("find", folder, "-name", "*.incr.aof", sudo=True).stdout.split()
     newest = max(files, key=lambda file: int(file.split(".")[-3]))
-    node.run("truncate", "-s", "+4096", newest, sudo=True)
+    torn = b"*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$1\r\na\r\n*2\r\n$3\r\nDE"
+    append = ("dd", f"of={newest}", "oflag=append", "conv=notrunc", "status=none")
+    node.feed(lambda file: file.write(torn + bytes(4096)), *append, sudo=True).checked(node.name)
     node.units.start("redis")
     assert wait.wait_healthy(environment).master
+    sizes = node.run("find", folder, "-name", "*.cut", "-printf", "%s\\n", sudo=True).stdout
+    assert str(len(torn)) in sizes.split()
 
 
 def damage_replica(environment: Environment, command: str) -> Node:

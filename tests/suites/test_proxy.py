@@ -9,23 +9,25 @@ from pathlib import Path
 import pytest
 
 from redis_ha import faults, inventory, proc, roles
-from redis_ha.cluster import logs, processes, query, switchover, wait
-from redis_ha.cluster.client import all_servers, send, server_connection
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.judging import processes
+from redis_ha.cluster.reading import logs, query
+from redis_ha.cluster.reading.client import all_servers, send, server_connection
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import provision as proxy_provision
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.proxy.role import CONFIG, Proxy
+from redis_ha.optional.proxy.service import ProxyStatus
 from redis_ha.providers import local
 from redis_ha.provision import apply, files
-from redis_ha.provision import proxy as proxy_files
-from redis_ha.roles.proxy import CONFIG, Proxy
 from redis_ha.secrets import Secrets
-from redis_ha.services import proxy
-from redis_ha.services.proxy import ProxyStatus
 from redis_ha.tool import locate
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.proxy_writers import (
+from tests.suites.support.proxy_writers import (
     KEPT,
     NEW,
     Connection,
@@ -134,7 +136,7 @@ def test_the_proxy_holds_new_connections_during_a_failover(
     results = figures(record, at_s, target.master)
     save_record("proxy", {"fault": fault, **results}, f"{fault}: {results}")
     # After a split vote the failover takes longer than the proxy holds connections.
-    held_until_s = fault_s + proxy.grace_s(environment.topology) - 1
+    held_until_s = fault_s + proxy_service.grace_s(environment.topology) - 1
     new, kept = (
         [write for write in record.failed(kind) if write.ended_s < held_until_s]
         for kind in (NEW, KEPT)
@@ -217,15 +219,15 @@ def test_a_reloaded_proxy_closes_old_connections_after_a_switchover(
 def test_without_a_majority_of_sentinels_the_proxy_first_holds_and_then_refuses_connections(
     environment: Environment, proxy_node: Node, save_record: SaveRecord
 ) -> None:
-    grace_s = proxy.grace_s(environment.topology)
-    stopped = environment.sentinel_nodes[: proxy.majority(environment.topology)]
+    grace_s = proxy_service.grace_s(environment.topology)
+    stopped = environment.sentinel_nodes[: proxy_service.majority(environment.topology)]
     try:
         for node in stopped:
             node.units.hold("sentinel")
             node.units.kill("sentinel")
         start_s = now_s()
         wait_until(
-            lambda: proxy.read_status(environment, proxy_node).master is None,
+            lambda: proxy_service.read_status(environment, proxy_node).master is None,
             what="a proxy without a master",
             timeout_s=30,
         )
@@ -286,7 +288,7 @@ def test_health_checks_of_the_proxy_leave_no_log_lines_and_no_connections(
 
 def test_health_checks_of_the_proxy_leave_few_sockets_in_time_wait(proxy_node: Node) -> None:
     """Sockets of an earlier proxy disappear after a minute."""
-    address = socket.inet_aton(proxy.address(proxy_node))[::-1].hex().upper()
+    address = socket.inet_aton(proxy_service.address(proxy_node))[::-1].hex().upper()
 
     def count() -> int:
         rows = (line.split() for line in proxy_node.run("cat", "/proc/net/tcp").stdout.splitlines())
@@ -318,7 +320,7 @@ def test_connections_stay_open_when_the_master_reaches_maxclients(
             assert b"max number of clients" in refused.recv(512)
         pause_until(now_s() + IDLE_S)
         assert connection_.send("PING") == "PONG"
-        assert proxy.read_status(environment, proxy_node).master == master.name
+        assert proxy_service.read_status(environment, proxy_node).master == master.name
 
 
 def test_the_log_of_the_proxy_has_no_passwords(environment: Environment, proxy_node: Node) -> None:
@@ -347,7 +349,7 @@ PASSWORDS = {
 def test_the_proxy_accepts_passwords_with_special_characters(
     environment: Environment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, password: str
 ) -> None:
-    monkeypatch.setattr(proxy_files, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
+    monkeypatch.setattr(proxy_provision, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
     unstarted = unstarted_environment(tmp_path, Secrets({"redis": password, "sentinel": "another"}))
     web, server = unstarted.node("web1"), unstarted.node("redis1")
     for file in files.read_files(unstarted, web, "redis1", [roles.registry()["proxy"]]):
@@ -371,7 +373,7 @@ def test_the_proxy_accepts_passwords_with_special_characters(
 def test_the_proxy_ignores_a_master_that_loads_its_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(proxy_files, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
+    monkeypatch.setattr(proxy_provision, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
     unstarted = unstarted_environment(tmp_path, Secrets({"redis": "one", "sentinel": "another"}))
     web, server = unstarted.node("web1"), unstarted.node("redis1")
     for file in files.read_files(unstarted, web, "redis1", [roles.registry()["proxy"]]):
@@ -432,6 +434,6 @@ def write_file(node: Node, path: str, text: str) -> str:
 
 def proxy_status(environment: Environment, node: Node) -> ProxyStatus | None:
     try:
-        return proxy.read_status(environment, node)
+        return proxy_service.read_status(environment, node)
     except RedisHaError:
         return None

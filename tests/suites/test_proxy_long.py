@@ -3,15 +3,16 @@
 import pytest
 
 from redis_ha import faults, roles
-from redis_ha.cluster import query, wait
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
 from redis_ha.faults import target
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.provision import apply
-from redis_ha.services import proxy
 from redis_ha.wait import now_s, pause_until
-from tests.suites import proxy_overhead
 from tests.suites.conftest import SaveRecord
-from tests.suites.proxy_writers import KEPT, NEW, writing
+from tests.suites.support import proxy_overhead
+from tests.suites.support.proxy_writers import KEPT, NEW, writing
 
 DOWN_S = 40.0
 REFUSED_WITHIN_S = 2.0
@@ -41,7 +42,7 @@ def test_the_proxy_refuses_connections_at_once_in_a_long_outage(
             pause_until(at_s + DOWN_S)
         wait.wait_healthy(environment)
         pause_until(now_s() + RECONNECT_S)
-    late_s = at_s + proxy.grace_s(environment.topology) + MARGIN_S
+    late_s = at_s + proxy_service.grace_s(environment.topology) + MARGIN_S
     refused = [
         write.took_s for write in record.failed(NEW) if late_s < write.began_s < at_s + DOWN_S
     ]

@@ -3,16 +3,18 @@
 import pytest
 
 from redis_ha import faults, roles
-from redis_ha.cluster import processes, query, wait
-from redis_ha.cluster.processes import ProcessState
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import processes
+from redis_ha.cluster.judging.processes import ProcessState
+from redis_ha.cluster.reading import query
 from redis_ha.doctor.settings import read_settings
-from redis_ha.doctor.web import sentinel_majority
 from redis_ha.faults import target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.pages import open_page
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.proxy.doctor import sentinel_majority
 from redis_ha.provision import apply, files
-from redis_ha.services import proxy
-from redis_ha.services.web import open_page
 from redis_ha.wait import wait_until
 
 PROBLEM = (
@@ -29,7 +31,7 @@ def proxy_state(environment: Environment) -> ProcessState:
 
 def status_page(node: Node) -> str:
     with (
-        node.forwarded(proxy.address(node), 8404) as (host, port),
+        node.forwarded(proxy_service.address(node), 8404) as (host, port),
         open_page(f"http://{host}:{port}/", timeout_s=5) as answer,
     ):
         return str(answer.read().decode())

@@ -4,13 +4,13 @@ import sys
 
 import pytest
 
-from redis_ha.cluster import wait
+from redis_ha.cluster.changing import wait
 from redis_ha.nodes.environment import opened
 from redis_ha.providers import PowerControl
 from redis_ha.wait import now_s
 from tests.contract.inv import Inv
-from tests.suites.local_set import NODES, succeeded
-from tests.suites.test_replacement import on_master
+from tests.suites.support.local_set import NODES, succeeded
+from tests.suites.support.steps import on_master
 
 pytestmark = pytest.mark.timeout(900)
 NETWORKS = '\n[local]\nnetwork = "127.0.204.0/24"\n[docker]\nsubnet = "10.205.0.0/16"\n'

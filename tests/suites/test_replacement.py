@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
 from redis_ha.nodes.environment import opened
 from redis_ha.wait import now_s
-from tests.suites.local_set import succeeded
-from tests.suites.machines import JUMP, container, docker, machines
+from tests.suites.support.local_set import succeeded
+from tests.suites.support.machines import JUMP, container, docker, machines
+from tests.suites.support.steps import on_master
 
 __all__ = ["machines"]
 pytestmark = pytest.mark.timeout(1800)
@@ -29,13 +29,6 @@ def up(machines, *numbers):
     assert {node["address"] for node in status["nodes"]} == {*addresses.values()}
     assert status["strangers"] == []
     return inv, result.err
-
-
-def on_master(inv, *command):
-    with opened(str(inv.inventory), inv.provider) as environment:
-        master = environment.node(query.read_snapshot(environment).master)
-        with redis_client(environment, master) as client:
-            return client.execute_command(*command)
 
 
 def test_a_living_master_and_a_dead_replica_are_replaced(machines):

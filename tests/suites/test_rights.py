@@ -15,8 +15,9 @@ import redis
 from redis.sentinel import Sentinel
 
 from redis_ha import proc
-from redis_ha.cluster import acl, wait
-from redis_ha.cluster.client import (
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import acl
+from redis_ha.cluster.reading.client import (
     all_servers,
     connect,
     redis_client,
@@ -29,10 +30,11 @@ from redis_ha.operations.status import read_status
 from redis_ha.wait import wait_until
 from tests import prometheus
 from tests.contract.inv import Result, run
+from tests.suites.support import FILES
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("quick_sentinels")]
 
-CLIENTS = Path(__file__).with_name("rights")
+CLIENTS = FILES / "rights"
 NODE_LIBRARIES = ("ioredis", "node-redis")
 SENTINEL_PORT = 26379
 

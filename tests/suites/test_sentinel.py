@@ -8,8 +8,10 @@ import pytest
 import redis
 
 from redis_ha import faults, recover
-from redis_ha.cluster import health, peers, query, restart, switchover, wait
-from redis_ha.cluster.client import connect, redis_client, send
+from redis_ha.cluster.changing import restart, switchover, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import peers, query
+from redis_ha.cluster.reading.client import connect, redis_client, send
 from redis_ha.cluster.state import Snapshot, UnexpectedServer
 from redis_ha.faults import target
 from redis_ha.nodes import Node, uploaded

@@ -9,8 +9,9 @@ import pytest
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster import acl, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import acl
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.nodes.accounts import hashed
 from redis_ha.nodes.start_failure import relevant_line
 from redis_ha.places import PROJECT
@@ -19,7 +20,7 @@ from redis_ha.version import Version
 from redis_ha.wait import wait_until
 from tests import servers
 from tests.servers import SERVERS, Server
-from tests.suites.local_set import LocalSet, started, succeeded
+from tests.suites.support.local_set import LocalSet, started, succeeded
 
 FIRST_NETWORK = 41
 ACCESS = {

@@ -13,21 +13,23 @@ from statistics import median
 import pytest
 
 from redis_ha import faults
-from redis_ha.cluster import logs, query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import logs, query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.proxy.role import ROLE as PROXY
+from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.role import ROLE as WEB
+from redis_ha.optional.web.role import Web
 from redis_ha.provision import apply
-from redis_ha.roles.proxy import ROLE as PROXY
-from redis_ha.roles.web import ROLE as WEB
-from redis_ha.roles.web import Web
-from redis_ha.services import proxy, web
 from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.suites import visitors
 from tests.suites.conftest import SaveRecord
-from tests.suites.visitors import Response, Visitor, Visits, visiting
+from tests.suites.support import visitors
+from tests.suites.support.visitors import Response, Visitor, Visits, visiting
 
 SESSION_ERROR = re.compile(r"redis-ha: a session .*")
 PAGES = ("builtin.php", "counter.php", "plain.php")
@@ -54,7 +56,7 @@ def urls(environment: Environment) -> Iterator[list[str]]:
         for node in nodes:
             install_pages(node, files)
             stack.callback(remove_pages, node)
-        yield [stack.enter_context(web.tunnel(environment, node)) for node in nodes]
+        yield [stack.enter_context(web_service.tunnel(environment, node)) for node in nodes]
 
 
 def install_pages(node: Node, files: dict[str, bytes]) -> None:
@@ -148,7 +150,7 @@ def test_without_redis_pages_first_wait_and_then_fail_at_once(
     environment: Environment, urls: list[str], save_record: SaveRecord
 ) -> None:
     visitor_ = visitor(urls)
-    grace_s = proxy.grace_s(environment.topology)
+    grace_s = proxy_service.grace_s(environment.topology)
     with faults.inject("kill", make_target(environment, "kill", "all")) as at_s:
         first = visitor_.visit(urls[0])
         assert (first.status, first.retry_after, first.cookie) == (503, "2", None)

@@ -7,15 +7,16 @@ import pytest
 import redis
 
 from redis_ha import inventory
-from redis_ha.cluster import config_file, query, switchover, wait
-from redis_ha.cluster.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.reading import config_file, query
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.doctor import run as doctor
 from redis_ha.doctor.rules import Finding
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files
-from tests.suites.server_settings import (
+from tests.suites.support.server_settings import (
     differing_nodes,
     provision_servers,
     run_ids,

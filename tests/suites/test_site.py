@@ -10,16 +10,14 @@ from pathlib import Path
 import pytest
 
 from redis_ha import roles, tool
-from redis_ha.cluster import client, query
+from redis_ha.cluster.reading import client, query
 from redis_ha.errors import NotApplicable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import Ssh
-from redis_ha.provision import apply
-from redis_ha.provision import typo3 as provision_typo3
-from redis_ha.provision.typo3 import DIGEST, STATE_FOLDER
-from redis_ha.provision.typo3_settings import databases
-from redis_ha.roles.typo3 import (
+from redis_ha.optional.typo3 import provision as typo3_provision
+from redis_ha.optional.typo3 import service as typo3_service
+from redis_ha.optional.typo3.provision import DIGEST, STATE_FOLDER
+from redis_ha.optional.typo3.role import (
     CONSOLE,
     NAME,
     PASSWORD_FILE,
@@ -28,11 +26,14 @@ from redis_ha.roles.typo3 import (
     VISITOR,
     Typo3,
 )
-from redis_ha.roles.web import ACCOUNT, SITE
-from redis_ha.services import typo3, web
+from redis_ha.optional.typo3.settings import databases
+from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.role import ACCOUNT, SITE
+from redis_ha.providers import Ssh
+from redis_ha.provision import apply
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, Result
-from tests.suites.typo3_user import Typo3User
+from tests.suites.support.typo3_user import Typo3User
 from tests.unit.builders import program
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.needs("TYPO3")]
@@ -70,7 +71,7 @@ def node(running: Environment) -> Node:
 
 @pytest.fixture
 def base(running: Environment, node: Node) -> Iterator[str]:
-    with web.tunnel(running, node) as url:
+    with web_service.tunnel(running, node) as url:
         yield url
 
 
@@ -120,7 +121,7 @@ def test_up_prints_the_address_and_the_login_of_the_site(inv: Inv, base: str) ->
     result = inv("up")
     assert result.status == 0, result.err
     assert re.search(r"^the site: http://\S+:8080/$", result.out, re.MULTILINE)
-    assert "/typo3/, user admin, password: `typo3` in " in result.out
+    assert "/typo3/, user admin; `typo3.open --password` prints" in result.out
     assert Typo3User(base).request("nowhere")[0] == 404
 
 
@@ -383,10 +384,11 @@ def check(inv: Inv, *place: str) -> Result:
 
 
 def test_typo3_check_finds_only_a_wrong_setting(running: Environment, inv: Inv, node: Node) -> None:
-    address = typo3.url(running, node)
+    address = typo3_service.url(running, node)
     results = [check(inv), check(inv, address), check(inv, f"{address}typo3/")]
     assert {result.status for result in results} == {0}
-    assert len({result.out for result in results}) == 1
+    # The scheduler may run that task for the first time between two checks.
+    assert len({frozenset(finding_names(result) - {GARBAGE_TASK}) for result in results}) == 1
     assert finding_names(results[0]) <= ALWAYS_REPORTED
     put(node, f"{SYSTEM}/own.php", SHARED_DATABASE)
     try:
@@ -431,7 +433,7 @@ def test_missing_packages_are_an_error_and_the_site_keeps_working(
 ) -> None:
     folder = tmp_path_factory.mktemp("nothing")
     (folder / "packages.json").write_text('{"packages": []}')
-    monkeypatch.setenv(provision_typo3.REPOSITORY_VARIABLE, str(folder))
+    monkeypatch.setenv(typo3_provision.REPOSITORY_VARIABLE, str(folder))
     changed = running.topology.with_tables(Typo3(packages=("b13/distributed-locks",)))
     with pytest.raises(NotApplicable, match=r"has no TYPO3 13\.4"):
         apply.provision(replace(running, topology=changed), [roles.registry()[NAME]], print)

@@ -5,26 +5,28 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from redis_ha import faults, report, roles
-from redis_ha.cluster import query, switchover, wait
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.reading import query
+from redis_ha.drill import load as drill_load
 from redis_ha.drill import run as drill_run
 from redis_ha.drill import web_clients
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload
-from redis_ha.drill.site_mode import with_mode
 from redis_ha.faults import target
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase
+from redis_ha.optional.typo3.drill import with_mode
+from redis_ha.optional.typo3.role import NAME, SENTINEL, Typo3, asks_sentinels
+from redis_ha.optional.web.role import Web
 from redis_ha.provision import apply
 from redis_ha.provision.access import certificates
-from redis_ha.roles.typo3 import NAME, SENTINEL, Typo3, asks_sentinels
-from redis_ha.roles.web import Web
 from redis_ha.wait import now_s, pause_until
-from tests.suites import site_drills
 from tests.suites.conftest import SaveRecord
-from tests.suites.site_drills import SiteRound
-from tests.suites.test_tls import provision
+from tests.suites.support import site_drills
+from tests.suites.support.site_drills import SiteRound
+from tests.suites.support.steps import provision
 
 pytestmark = [
     pytest.mark.usefixtures("settled"),
@@ -92,7 +94,7 @@ def test_a_site_recovers_after_an_outage_of_all_redis_servers(
 ) -> None:
     before = wait.wait_settled(site)
     target_ = target.make_target(site, "all", faults.named("kill").affects, str(before.master))
-    clients = web_clients.visitor_config(site, site_drills.CLIENTS)
+    clients = drill_load.visitor_config(site, site_drills.CLIENTS)
     file = report.HISTORIES / f"site-all-down-{title(site).replace(' ', '-')}-{number}.csv"
     with Workload(site, file, share=site_drills.LOAD, web_loads=clients) as load:
         load.wait_warm()
@@ -165,7 +167,7 @@ def test_a_site_and_php_sessions_use_tls_and_acl_users(environment: Environment)
 def failed_pages(site: Environment, action: Callable[[], object]) -> list[tuple[str, str | None]]:
     """Return kind and error of each request that fails around an action."""
     kinds = (web_clients.PAGE, web_clients.VISITOR, web_clients.SESSION)
-    clients = web_clients.visitor_config(site, kinds, requests_per_s=5)
+    clients = drill_load.visitor_config(site, kinds, requests_per_s=5)
     file, either = report.HISTORIES / "site-tls.csv", site.with_tls(TlsPhase.ADDING)
     with Workload(either, file, share=site_drills.LOAD, web_loads=clients) as load:
         load.wait_warm()

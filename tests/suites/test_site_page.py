@@ -7,16 +7,17 @@ import pytest
 from playwright.sync_api import FrameLocator, Page, expect
 
 from redis_ha import faults
-from redis_ha.cluster import logs, switchover, wait
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.reading import logs
 from redis_ha.faults import target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.typo3 import EDITOR
-from redis_ha.services import web
-from redis_ha.services.web import get_text
+from redis_ha.nodes.pages import get_text
+from redis_ha.optional.typo3.role import EDITOR
+from redis_ha.optional.web import service as web_service
 from redis_ha.wait import wait_until
-from tests.suites import browser
 from tests.suites.conftest import SaveRecord
+from tests.suites.support import browser
 
 pytestmark = [
     pytest.mark.usefixtures("site"),
@@ -39,7 +40,7 @@ def node(environment: Environment) -> Node:
 
 @pytest.fixture(scope="module")
 def url(environment: Environment, node: Node) -> Iterator[str]:
-    with web.tunnel(environment, node) as root:
+    with web_service.tunnel(environment, node) as root:
         yield root
 
 

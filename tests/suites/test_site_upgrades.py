@@ -14,11 +14,11 @@ from redis_ha import roles
 from redis_ha.errors import ConfirmationNeeded, NotApplicable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.typo3.role import CONSOLE, NAME, VISITOR, Typo3
+from redis_ha.optional.web import service as web_service
 from redis_ha.provision import apply
-from redis_ha.roles.typo3 import CONSOLE, NAME, VISITOR, Typo3
-from redis_ha.services import web
 from redis_ha.wait import ticks
-from tests.suites.typo3_user import Typo3User
+from tests.suites.support.typo3_user import Typo3User
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.needs("TYPO3")]
 VERSIONS = ("12.4", "13.4", "14.3")
@@ -37,7 +37,7 @@ def site_url(environment: Environment, web_node: None, node: Node) -> Iterator[s
     """Install a site of the oldest version; yield its URL."""
     del web_node
     upgrade_to(environment, VERSIONS[0])
-    with web.tunnel(environment, node) as url:
+    with web_service.tunnel(environment, node) as url:
         yield url
 
 

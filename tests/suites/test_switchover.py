@@ -3,8 +3,10 @@
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import health, query, switchover, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill import run
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.plan import DrillPlan
@@ -12,8 +14,8 @@ from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s
 from tests.suites.conftest import SaveRecord
-from tests.suites.output import print_round
-from tests.suites.server_settings import file_differences
+from tests.suites.support.output import print_round
+from tests.suites.support.server_settings import file_differences
 
 WRITES_PER_ERROR = 200
 """One of so many writes may fail during a live change, as on a busy machine without a change."""

@@ -1,7 +1,8 @@
 """Two state folders take random turns on one set with TLS, users and the firewall. Nightly.
 
-No client may be locked out, and nothing older may replace something newer. `--seed` selects the
-turns. The job for CI in the manual runs on the same set.
+No client may be locked out, and nothing older may replace something newer. Inventories may be old,
+and changes may be refused or fail. `--seed` selects the turns. The job for CI in the manual runs on
+the same set.
 """
 
 import base64
@@ -9,6 +10,7 @@ import random
 import subprocess
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 
 import pytest
@@ -16,13 +18,13 @@ import yaml
 
 from tests.contract.inv import environment
 from tests.manual.reader import blocks
-from tests.suites.machines import Machines, machines
-from tests.suites.team import NAME, Ledger, Operator, Team, succeeded
+from tests.suites.support.machines import NODE, Machines, machines
+from tests.suites.support.team import NAME, Ledger, Operator, Team, succeeded
 from tests.unit.docs.pages import page
 
 __all__ = ["machines"]
 pytestmark = pytest.mark.timeout(5400)
-TURNS = 30
+TURNS = 33
 PULLS = 0.5
 """The share of turns that begin with the latest inventory."""
 CONFIRM = ("--confirm", NAME)
@@ -108,6 +110,38 @@ def restore(team: Team, operator: Operator) -> None:
         team.run(operator, "restore", file, *CONFIRM)
 
 
+def refuse_change(team: Team, operator: Operator) -> None:
+    """The colleague goes on without a question."""
+    other = team.ben if operator is team.anna else team.anna
+    more = 'appendfsync = "always"\ndirectives = { maxclient = 1 }'
+    operator.pull(replace(team.inventory, more=more))
+    assert "refuses its configuration" in team.attempt(operator, "provision").error
+    for each in (operator, other):
+        each.pull(team.inventory)
+    assert "appendfsync" not in team.run(other, "provision").err
+
+
+def add_server(team: Team, operator: Operator, *, fails: bool = False) -> None:
+    """The colleague's old inventory removes the server only with a confirmation."""
+    other, file = team.ben if operator is team.anna else team.anna, "/etc/redis/guard.conf"
+    operator.pull(team.inventory)
+    renew(team, operator)  # the new node needs the key of the CA
+    address = team.machines.addresses[team.spare.name]
+    operator.pull(team.inventory, NODE.format(number=4, address=address))
+    if fails:
+        team.servers[0].run("mount", "--bind", file, file, sudo=True)  # it cannot be replaced
+    status = operator("up").status
+    team.servers[0].run("umount", file, sudo=True, check=fails)
+    assert (bool(status), team.has_fourth_server) == (fails, True)
+    other.import_from(operator)
+    for command in ("up", "provision", "secrets.rotate"):
+        assert "it removes redis4" in other(command).error
+    assert team.has_fourth_server
+    for each in (operator, other):
+        each.pull(team.inventory)
+    succeeded(operator("up") if fails else other("up", "--yes"))
+
+
 ALL_TURNS = {
     **{
         line: commands(line)
@@ -123,6 +157,9 @@ ALL_TURNS = {
     "monitor.services": Turn(Team.hand_out),
     "restore": Turn(restore),
     "a saved plan": Turn(apply_plan),
+    "a refused change": Turn(refuse_change),
+    "another server": Turn(add_server, ("certificate", "CA")),
+    "a failed addition": Turn(partial(add_server, fails=True), ("certificate", "CA")),
     "another network": Turn(replace_network, ("network",)),
     "another user": Turn(replace_user, ("password",)),
     "secrets.rotate": Turn(rotate, ("password",)),
@@ -175,10 +212,7 @@ def test_random_turns(team: Team, pytestconfig: pytest.Config) -> None:
         team.run(operator, "provision")
         team.run(operator, "status")
     team.check(())
-    with team.application.pause:
-        confirmed = team.application.confirmed
-        assert team.application.send(("EXISTS", *confirmed)) == [len(confirmed)]
-    print(f"all {len(confirmed)} confirmed writes are there")  # noqa: T201
+    team.application.require_all_writes()
 
 
 def test_ledger_refuses_a_return_and_an_unexpected_removal() -> None:

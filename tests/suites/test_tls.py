@@ -7,9 +7,9 @@ import pytest
 import redis
 
 from redis_ha import roles
-from redis_ha.cluster import query
-from redis_ha.cluster.certificates import served_certificates
-from redis_ha.cluster.client import Server, all_servers, connect
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.certificates import served_certificates
+from redis_ha.cluster.reading.client import Server, all_servers, connect
 from redis_ha.drill.checks import Writes
 from redis_ha.errors import CheckFailed, ConfirmationNeeded
 from redis_ha.inventory.access import Access
@@ -17,11 +17,11 @@ from redis_ha.nodes.certificates import new_authority, pem
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import TlsPhase, client_context
 from redis_ha.operations import renewal
+from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.provision import apply, plan
 from redis_ha.provision.access import certificates, tls
-from redis_ha.services import proxy
-from tests.suites.test_users import kill_master
-from tests.suites.writes_under_load import under_load
+from tests.suites.support.steps import kill_master, provision
+from tests.suites.support.writes_under_load import under_load
 
 PING = r"""
 exec 3<>"/dev/tcp/$0/6379"
@@ -29,19 +29,6 @@ printf 'PING\r\n' >&3
 read -r -t 10 reply <&3
 echo "$reply"
 """
-
-
-def provision(environment: Environment) -> list[str]:
-    """Apply the inventory with all roles; return the results of its steps."""
-    results: list[str] = []
-    apply.provision(
-        environment,
-        plan.available_roles(environment),
-        lambda step: results.append(step.result),
-        print,
-        confirm_tls=lambda _: True,
-    )
-    return results
 
 
 def load(environment: Environment, action: Callable[[], object], name: str) -> Writes:
@@ -101,8 +88,11 @@ def test_only_clients_with_tls_and_the_ca_can_connect(changed: tuple[Environment
 def test_proxy_forwards_plain_connections(changed: tuple[Environment, Writes]) -> None:
     environment, _ = changed
     node = environment.node("web1")
-    assert proxy.read_status(environment, node).master == query.read_snapshot(environment).master
-    assert node.run("bash", "-c", PING, proxy.address(node)).stdout.startswith("-NOAUTH")
+    assert (
+        proxy_service.read_status(environment, node).master
+        == query.read_snapshot(environment).master
+    )
+    assert node.run("bash", "-c", PING, proxy_service.address(node)).stdout.startswith("-NOAUTH")
 
 
 def test_new_certificates_and_a_new_ca_lose_no_write(changed: tuple[Environment, Writes]) -> None:

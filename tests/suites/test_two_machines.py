@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.contract.inv import Inv
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 pytestmark = pytest.mark.timeout(900)
 INVENTORY = """

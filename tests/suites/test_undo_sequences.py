@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.servers import SERVERS, Server
-from tests.suites.bare_sets import provided
+from tests.suites.support.bare_sets import provided
 from tests.unit.backup.merge.bench import running
 from tests.unit.backup.merge.sequences import differences
 

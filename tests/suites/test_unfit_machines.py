@@ -10,7 +10,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import audit
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv
-from tests.suites.machines import USER, Machines, machines
+from tests.suites.support.machines import USER, Machines, machines
 
 __all__ = ["machines"]
 pytestmark = pytest.mark.timeout(900)

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from redis_ha.cluster import wait
+from redis_ha.cluster.changing import wait
 from redis_ha.guard.watchdog import HANG_S
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment

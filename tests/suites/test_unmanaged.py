@@ -7,14 +7,15 @@ from dataclasses import dataclass, replace
 import pytest
 import redis
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.drift import FileDrift
 from redis_ha.provision import files as provision_files
 from tests import periods
-from tests.suites.server_settings import provision_servers, run_ids, server_files
+from tests.suites.support.server_settings import provision_servers, run_ids, server_files
 
 MakeChange = Callable[[Environment, Node], None]
 

@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -104,4 +105,5 @@ def test_power_cuts_lose_no_confirmed_write_with_always(tmp_path: Path) -> None:
 def test_the_same_power_cuts_lose_some_with_everysec(tmp_path: Path) -> None:
     with on_disks("everysec", tmp_path) as (nodes, disks):
         writer = Writer(nodes)
-        assert any(write_until_cut(writer, disks) for _ in range(CUTS))
+        lost = [set(), *(write_until_cut(writer, disks) for _ in range(CUTS))]
+    assert sum(bool(after - before) for before, after in pairwise(lost)) > CUTS // 2

@@ -1,12 +1,13 @@
 """`upgrade` installs newer packages node by node, and stops at a node with a broken package."""
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from redis_ha import report
-from redis_ha.cluster import health, query, restart, wait
+from redis_ha.cluster.changing import restart, wait
+from redis_ha.cluster.judging import health
+from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.drill import run as drill_run
 from redis_ha.drill.plan import DrillPlan
@@ -14,14 +15,15 @@ from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import upgrade
-from redis_ha.provision.scripts import Step
+from redis_ha.provision.scripts import StepResult
 from tests.suites.conftest import SaveRecord
-from tests.suites.server_settings import file_differences, query_all
-from tests.suites.writes_under_load import under_load
+from tests.suites.support import FILES
+from tests.suites.support.server_settings import file_differences, query_all
+from tests.suites.support.writes_under_load import under_load
 
 pytestmark = pytest.mark.usefixtures("quick_sentinels")
 USER = "application"
-REPACK = Path(__file__).with_name("repack.sh")
+REPACK = FILES / "repack.sh"
 TIMEOUT_S = 300
 """Three emulated machines on two cores need 90 s."""
 
@@ -50,7 +52,7 @@ def versions(nodes: list[Node]) -> dict[str, str]:
     return {name: result.stdout for name, result in results.items()}
 
 
-def run_upgrade(environment: Environment, steps: list[Step]) -> None:
+def run_upgrade(environment: Environment, steps: list[StepResult]) -> None:
     upgrade.run(environment, upgrade.pending(environment), steps.append, print)
 
 
@@ -61,7 +63,7 @@ def test_upgrade_changes_the_master_last_and_loses_no_write(
     before, old_versions = wait.wait_settled(environment), versions(nodes)
     repack(nodes, "offer", "+ha1")
     query_all(environment, "ACL", "SETUSER", USER, "on", "nopass", "+@read")  # in memory only
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     writes = under_load(environment, lambda: run_upgrade(environment, steps), "upgrade")
     save_record("upgrade", {"writes": vars(writes)})
     assert (writes.lost, writes.verdict) == (0, "valid")
@@ -94,7 +96,7 @@ def test_upgrade_without_newer_packages_changes_nothing(
 ) -> None:
     master = query.read_snapshot(environment).master
     assert upgrade.pending(environment) == {}
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     upgrade.run(environment, {}, steps.append, print)
     assert steps == []
     assert query.read_snapshot(environment).master == master
@@ -111,7 +113,7 @@ def test_upgrade_stops_at_a_broken_package_and_continues_with_a_fixed_one(
     others = [node for node in nodes if node is not first]
     repack([first], "offer", suffix, defect)
     repack(others, "offer", suffix)
-    steps: list[Step] = []
+    steps: list[StepResult] = []
     with pytest.raises(CheckFailed, match=f"^stopped at {first.name}: .*; left alone: ") as error:
         run_upgrade(environment, steps)
     assert all(node.name in str(error.value) for node in others)

@@ -10,22 +10,24 @@ from typing import Any
 import pytest
 
 from redis_ha import report, state
-from redis_ha.cluster import guards, query, wait
-from redis_ha.cluster.client import redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.judging import guards
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.run import run_drill
 from redis_ha.guard.heir import YOUNG_S
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import Restarting
-from redis_ha.provision import apply, plan, stages
+from redis_ha.provision import apply, plan, rollout
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import OLD_NOTE
 from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until
 from tests.contract import places
 from tests.contract.places import Checkout
-from tests.suites.output import print_round
-from tests.suites.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
+from tests.suites.support.output import print_round
+from tests.suites.support.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
 pytestmark = pytest.mark.timeout(3000)
 
@@ -33,6 +35,7 @@ RELEASES = (
     "b455d34a6106d288a28c8dfa9a09f70109435f62",
     "558b76efaccde0407f10118a68cacd7dd48554ee",
     "98fba64d77f1fa2a52f95d57a325de53500e6b25",
+    "07adac83dc35677bea621be77a232dfe5e86efcc",
 )
 OLD_FILES = (OLD_NOTE, "/usr/local/lib/redis-ha/guard.sh", "/usr/local/lib/redis-ha/check-data.sh")
 INVENTORY = """\
@@ -139,14 +142,14 @@ def test_up_upgrades_an_environment_of_a_release(
 
 def upgrade_only(environment: Environment, names: frozenset[str]) -> None:
     """Provision, and interrupt that when only these nodes have their new files."""
-    install = stages.install
+    install = rollout.install
 
     def install_some(run: ScriptRun, *arguments: Any) -> None:
         install(replace(run, only_on=names), *arguments)
         raise KeyboardInterrupt
 
     with pytest.MonkeyPatch.context() as patch, environment.changing():
-        patch.setattr(stages, "install", install_some)
+        patch.setattr(rollout, "install", install_some)
         with pytest.raises(KeyboardInterrupt):
             apply.provision(environment, plan.required_roles(), lambda _: None)
 
@@ -157,7 +160,7 @@ ON_MACHINES = pytest.mark.only_on("docker", reason="local nodes get their first 
 @pytest.mark.parametrize("upgraded", ["masters", "replicas"])
 @pytest.mark.parametrize(
     "checkout",
-    [pytest.param(RELEASES[1], marks=ON_MACHINES), RELEASES[2]],
+    [pytest.param(RELEASES[1], marks=ON_MACHINES), *RELEASES[2:]],
     ids=lambda commit: commit[:7],
     indirect=True,
 )
@@ -167,7 +170,7 @@ def test_old_and_new_guards_work_together(
     """The second kill hits a master with the other kind of guard."""
     servers = getattr(wait.wait_settled(environment), upgraded)
     upgrade_only(environment, frozenset(server.name for server in servers))
-    for fault in ("kill", "kill", "switchover"):
+    for fault in ("kill", "kill", "hang", "hang", "switchover"):
         pause_until(now_s() + YOUNG_S)  # the guard of a younger master does not hand over
         with environment.changing():
             drill_plan = DrillPlan(fault, report.HISTORIES, load=LIGHT_LOAD)

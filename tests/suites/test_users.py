@@ -11,9 +11,8 @@ import redis
 from redis.exceptions import AuthenticationError, NoPermissionError
 
 from redis_ha import secrets
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import connect, connection, redis_client, send
-from redis_ha.doctor.verdict import read_verdict
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import connect, connection, redis_client, send
 from redis_ha.drill.checks import Writes
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes.accounts import Phase
@@ -21,14 +20,14 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import rotation
 from redis_ha.operations.rotation import Rotation
 from redis_ha.provision.apply import provision_required
-from redis_ha.provision.scripts import OnStep, Step
+from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles import users
+from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
-from tests.suites.writes_under_load import under_load
+from tests.suites.support.steps import acl_log, kill_master
+from tests.suites.support.writes_under_load import under_load
 
 ODD = """a,b+c#d&e%f$HOME "g'"""
-TAKES_OVER_S = 60
-"""After an election without a winner, Sentinel repeats it 20 s later."""
 
 
 @dataclass(frozen=True)
@@ -42,31 +41,6 @@ class Result:
     environment: Environment
     writes: Writes
     refused: list[str]
-
-
-def acl_log(environment: Environment, *words: str) -> list[str]:
-    """Return the refused logins and commands of all servers, without those of held ones."""
-    entries = []
-    for node in environment.redis_nodes:
-        for role, port in (("redis", 6379), ("sentinel", node.spec.sentinels[0])):
-            options = environment.client_options(role)
-            with connection(node.name, node.address, port, **options) as client:
-                reply = send(client, "ACL", "LOG", *words)
-                entries += [f"{node.name} {role}: {entry}" for entry in reply if entry != "O"]
-    return [] if words else [entry for entry in entries if "'username', 'held" not in entry]
-
-
-def kill_master(environment: Environment) -> None:
-    """Kill the master, and start it again when another node has taken over."""
-    old = environment.node(str(query.read_snapshot(environment).master))
-    old.units.hold("redis")
-    old.units.kill("redis")
-    snapshot = wait.wait_for(
-        environment, lambda now: now.master not in (None, old.name), TAKES_OVER_S
-    )
-    old.units.start("redis")
-    assert snapshot.master not in (None, old.name)
-    wait.wait_healthy(environment)
 
 
 @pytest.fixture(scope="module")
@@ -251,7 +225,7 @@ def test_rotation_keeps_an_old_password_that_is_in_use(
     shop = connect(address, 6379, before["user_shop"], name=None, user="shop")
     late_client = Thread(target=read_until_refused, args=(shop,), daemon=True)
 
-    def connect_late(step: Step) -> None:
+    def connect_late(step: StepResult) -> None:
         if (step.node, step.step) == ("redis1", "guard") and not late_client.ident:
             late_client.start()
 

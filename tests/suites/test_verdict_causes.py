@@ -10,14 +10,22 @@ from pathlib import Path
 import pytest
 import redis
 
-from redis_ha.cluster import replication
+from redis_ha.cluster.judging import replication
 from redis_ha.cluster.state import RedisState
 from redis_ha.errors import Diagnosis
 from redis_ha.version import Version
 from redis_ha.wait import wait_until
 from tests.contract.existing_servers import ONE_PASSWORD, PORT, start_server
 from tests.servers import SERVERS, WITH_CONDA, Server, from_conda_forge
-from tests.suites.bare_sets import ALL, FAVOURITE, FOLLOWER, MASTER, NETWORK, BareSet, running
+from tests.suites.support.bare_sets import (
+    ALL,
+    FAVOURITE,
+    FOLLOWER,
+    MASTER,
+    NETWORK,
+    BareSet,
+    running,
+)
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(300)]
 

@@ -8,20 +8,30 @@ from pathlib import Path
 import pytest
 
 from redis_ha.cluster.state import HEARD_S
-from redis_ha.doctor.verdict import Verdict
+from redis_ha.verdict.model import Verdict
 from redis_ha.wait import poll
 from tests.contract.existing_servers import (
     AUTH_PASS,
     ONE_PASSWORD,
+    OPERATOR,
     PORT,
     SENTINEL,
     SENTINEL_PORT,
+    SENTINEL_USERS,
     SOUND,
+    USERS,
     run_id,
 )
-from tests.contract.test_existing_servers import OPERATOR, SENTINEL_USERS, USERS
 from tests.servers import SERVERS
-from tests.suites.bare_sets import ALL, FAVOURITE, FOLLOWER, MASTER, NETWORK, BareSet, running
+from tests.suites.support.bare_sets import (
+    ALL,
+    FAVOURITE,
+    FOLLOWER,
+    MASTER,
+    NETWORK,
+    BareSet,
+    running,
+)
 
 pytestmark = pytest.mark.timeout(300)
 

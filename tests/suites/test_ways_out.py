@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from redis_ha import secrets
-from redis_ha.cluster import wait
-from redis_ha.cluster.client import connection, redis_client
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading.client import connection, redis_client
 from redis_ha.nodes import identity
 from redis_ha.nodes.tls import CERTIFICATES
 from tests import servers
-from tests.suites.local_set import LocalSet, started
-from tests.suites.writes_under_load import under_load
+from tests.suites.support.local_set import LocalSet, started
+from tests.suites.support.writes_under_load import under_load
 
 pytestmark = pytest.mark.timeout(300)
 NETWORK = 61

@@ -14,17 +14,18 @@ from typing import Any
 import pytest
 
 from redis_ha import roles
-from redis_ha.cluster import logs, query
+from redis_ha.cluster.reading import logs, query
 from redis_ha.inventory.networks import Docker
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.pages import open_page
+from redis_ha.optional.typo3 import settings as typo3_settings
+from redis_ha.optional.typo3.role import PASSWORD_FILE
+from redis_ha.optional.typo3.versions import VERSIONS as SUPPORTED
+from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.role import ACCOUNT, FOLDER, Web
 from redis_ha.providers import PowerControl
-from redis_ha.provision import apply, typo3_settings
-from redis_ha.roles.typo3 import PASSWORD_FILE
-from redis_ha.roles.web import ACCOUNT, FOLDER, Web
-from redis_ha.services import web
-from redis_ha.services.web import open_page
-from redis_ha.typo3.versions import VERSIONS as SUPPORTED
+from redis_ha.provision import apply
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv
 
@@ -271,9 +272,9 @@ def test_the_status_page_needs_a_password_from_other_machines(
 ) -> None:
     login = base64.b64encode(f"operator:{running.secrets['web']}".encode()).decode()
     wrong_login = base64.b64encode(b"operator:guess").decode()
-    with web.tunnel(running, node) as local_url:
+    with web_service.tunnel(running, node) as local_url:
         assert load(f"{local_url}ha/")[0] == 200
-        assert load(f"{local_url}{web.PING}")[:2] == (200, "pong")
+        assert load(f"{local_url}{web_service.PING}")[:2] == (200, "pong")
         assert load(f"{local_url}ha/../../../etc/passwd")[0] in {400, 404}
         assert load(f"{local_url}ha/no-such.php")[0] == 404
     assert load(f"{base}/ha/", Authorization=f"Basic {login}")[0] == 200
@@ -281,7 +282,7 @@ def test_the_status_page_needs_a_password_from_other_machines(
     assert expected == (
         load(f"{base}/ha/")[0],
         load(f"{base}/ha/", Authorization=f"Basic {wrong_login}")[0],
-        load(f"{base}/{web.PING}")[0],
+        load(f"{base}/{web_service.PING}")[0],
     )
 
 
@@ -436,7 +437,7 @@ def installed_watcher(environment: Environment, node: Node) -> Iterator[None]:
     with node.upload(files) as folder:
         node.run("install", "-D", f"{folder}/typo3", f"{site}/vendor/bin/typo3", sudo=True)
         node.run("install", "-D", "-m", "600", f"{folder}/password", PASSWORD_FILE, sudo=True)
-        php = f"PHP={web.php(node)}"
+        php = f"PHP={web_service.php(node)}"
         # Some servers create private files by default.
         script = f"umask 077; cd {site}; env {php} bash {folder}/watch.sh . {ACCOUNT}"
         node.run("bash", "-c", script, sudo=True)
@@ -469,7 +470,7 @@ def test_all_services_start_after_a_reboot(running: Environment, node: Node, bas
     provider.cut_power([node.name])
     provider.restore_power([node.name])
     node.close()
-    web.wait_ready(running, node)
+    web_service.wait_ready(running, node)
     names = node.processes.names
     assert {"proxy", "php", "nginx", "mariadb"} == {*names}
     wait_until(

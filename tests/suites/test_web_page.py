@@ -11,17 +11,18 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from redis_ha import faults
-from redis_ha.cluster import handover, switchover, wait
+from redis_ha.cluster.changing import handover, switchover, wait
 from redis_ha.faults import target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import role as proxy_role
+from redis_ha.optional.web import role as web_role
+from redis_ha.optional.web import service as web_service
 from redis_ha.provision import apply
-from redis_ha.roles import proxy, web
-from redis_ha.services import web as services_web
 from redis_ha.wait import wait_until
 from tests.pages import accessibility
-from tests.suites import browser
 from tests.suites.conftest import SaveRecord
+from tests.suites.support import browser
 
 pytestmark = pytest.mark.timeout(300)
 TIMEOUT_S = 60
@@ -36,14 +37,14 @@ OUTAGE_S = {
 
 @pytest.fixture(scope="module")
 def node(environment: Environment) -> Node:
-    roles = [proxy.ROLE, web.ROLE]
+    roles = [proxy_role.ROLE, web_role.ROLE]
     apply.provision(environment, roles, lambda step: None, print)
     return environment.nodes_with("web")[0]
 
 
 @pytest.fixture(scope="module")
 def url(environment: Environment, node: Node) -> Iterator[str]:
-    with services_web.tunnel(environment, node) as root:
+    with web_service.tunnel(environment, node) as root:
         yield f"{root}ha/"
 
 
@@ -150,10 +151,10 @@ def test_the_status_page_has_no_passwords(environment: Environment, url: str) ->
 def test_the_status_page_needs_a_password_from_other_machines(
     environment: Environment, node: Node
 ) -> None:
-    url = str(services_web.direct_url(environment, node))
+    url = str(web_service.direct_url(environment, node))
     assert status(url) == http.client.UNAUTHORIZED
-    assert status(url, f"{services_web.USER}:not-this-one") == http.client.UNAUTHORIZED
-    assert status(url, f"{services_web.USER}:{environment.secrets['web']}") == http.client.OK
+    assert status(url, f"{web_service.USER}:not-this-one") == http.client.UNAUTHORIZED
+    assert status(url, f"{web_service.USER}:{environment.secrets['web']}") == http.client.OK
     assert status(f"{url}state.php") == http.client.UNAUTHORIZED
     assert status(f"{url}page.js") == http.client.UNAUTHORIZED
 
@@ -162,8 +163,8 @@ def test_the_status_page_needs_a_password_from_other_machines(
 def test_the_status_page_of_local_nodes_has_a_loopback_address(
     environment: Environment, node: Node
 ) -> None:
-    assert services_web.direct_url(environment, node) is None
-    with services_web.tunnel(environment, node) as url:
+    assert web_service.direct_url(environment, node) is None
+    with web_service.tunnel(environment, node) as url:
         assert url.startswith("http://127.")
 
 

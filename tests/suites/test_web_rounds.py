@@ -12,7 +12,9 @@ from statistics import median
 import pytest
 
 from redis_ha import faults, report, roles
-from redis_ha.cluster import query, wait
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.drill import load as drill_load
 from redis_ha.drill import web_clients
 from redis_ha.drill.checks import LATE_S
 from redis_ha.drill.clients import CONFIRMED
@@ -20,14 +22,15 @@ from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import Workload
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.role import Web
 from redis_ha.provision import apply
-from redis_ha.roles.web import Web
-from redis_ha.services import proxy, web
 from redis_ha.wait import now_s, pause_until, ticks
-from tests.suites import visitor_drills
 from tests.suites.conftest import SaveRecord
-from tests.suites.visitor_drills import VisitorRound
-from tests.suites.writes_under_load import LIGHT_LOAD
+from tests.suites.support import visitor_drills
+from tests.suites.support.visitor_drills import VisitorRound
+from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 pytestmark = [pytest.mark.usefixtures("web_node", "settled"), pytest.mark.timeout(3600)]
 
@@ -143,7 +146,7 @@ def loading_static_page(environment: Environment) -> Iterator[StaticPage]:
     """Load a page without PHP twice a second during the block."""
     page, ended = StaticPage(), threading.Event()
     (node, *_) = web_clients.require_site(environment, web_clients.OF_PAGE)
-    with web.tunnel(environment, node) as url, ExitStack() as stack:
+    with web_service.tunnel(environment, node) as url, ExitStack() as stack:
 
         def load_repeatedly() -> None:
             for _ in ticks(0.5):
@@ -171,7 +174,7 @@ def test_without_redis_pages_fail_at_once_and_work_again_with_it(
     target_ = faults_target.make_target(
         environment, "all", faults.named("kill").affects, str(before.master)
     )
-    clients = web_clients.visitor_config(
+    clients = drill_load.visitor_config(
         environment, (web_clients.SESSION,), web_clients.REQUESTS_PER_S
     )
     file = report.HISTORIES / "all-down.csv"
@@ -188,7 +191,7 @@ def test_without_redis_pages_fail_at_once_and_work_again_with_it(
         )
         pause_until(now_s() + 5)
     wait.wait_healthy(environment)
-    grace_s = proxy.grace_s(environment.topology)
+    grace_s = proxy_service.grace_s(environment.topology)
     requests = load.history.writes(web_clients.SESSION)
     failed = [
         request

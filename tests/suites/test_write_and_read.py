@@ -2,13 +2,14 @@
 
 import pytest
 
-from redis_ha.cluster import query, wait
-from redis_ha.cluster.client import redis_client, send
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import TimedOut
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import checks
 from tests.suites.conftest import SaveRecord
-from tests.suites.without_guards import without_guards
+from tests.suites.support.without_guards import without_guards
 
 
 def test_write_and_read_measures_every_replica(

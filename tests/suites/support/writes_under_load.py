@@ -1,0 +1,52 @@
+"""Run an action while clients write, and compare their writes with the remaining keys."""
+
+from collections.abc import Callable
+
+from redis_ha import archive, report
+from redis_ha.cluster.changing import wait
+from redis_ha.drill import run as drill_run
+from redis_ha.drill.checks import Writes, account_for, availability
+from redis_ha.drill.clients import CONFIRMED
+from redis_ha.drill.history import History
+from redis_ha.drill.load import Workload, load_share
+from redis_ha.nodes.environment import Environment
+from redis_ha.wait import now_s
+
+LIGHT_LOAD = 0.2
+"""A share of the full load, about 500 writes/s: visitors and other tests need the machine too."""
+FULL_LOAD = 1.0
+
+
+def under_load(
+    environment: Environment,
+    action: Callable[[], object],
+    name: str,
+    confirmations: int | None = None,
+    share: float = LIGHT_LOAD,
+) -> Writes:
+    """Run an action while clients write; return the result of the writes with WAIT.
+
+    Args:
+        name: the name of the file for the history.
+        confirmations: as in `Workload`.
+        share: the share of the full load; slow nodes get less.
+    """
+    master = str(wait.wait_healthy(environment).master)
+    min_replicas = environment.topology.redis.min_replicas_to_write
+    share = min(share, load_share(environment, environment.node(master), min_replicas))
+    history = report.HISTORIES / f"{name}.csv"
+    with Workload(environment, history, share=share, confirmations=confirmations) as load:
+        load.wait_warm()
+        action()
+        end_s = now_s()
+        assert load.wait_for(lambda history: history.acknowledged_after(end_s), "a write", 30)
+    snapshot = wait.wait_healthy(environment)
+    remaining = drill_run.find_remaining(environment, snapshot, load)
+    return account_for(load.history.writes(CONFIRMED), remaining.survivors[str(snapshot.master)])
+
+
+def longest_pause_s(name: str) -> float:
+    """Return the longest time without an acknowledged write in a history of `under_load`."""
+    history = History()
+    history.read(archive.read_packed(report.HISTORIES / f"{name}.csv.gz").decode().splitlines())
+    return availability(history.writes(CONFIRMED), 0).longest_gap_s or 0.0

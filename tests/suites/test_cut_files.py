@@ -1,0 +1,144 @@
+"""After a power cut at any byte, each transaction is whole or absent, and later writes stay."""
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+import pytest
+import redis
+
+from redis_ha import proc
+from redis_ha.backup.merge.protocol import encode
+from redis_ha.templates import PROJECT
+from redis_ha.wait import wait_until
+from tests.php.servers import free_port
+from tests.servers import SERVERS, Server
+from tests.suites.support.bare_sets import provided
+
+MEND = str(PROJECT / "files/redis/mend-aof.sh")
+DATABASES, CUTS_PER_FILE = 3, 10
+BAIT = encode([("MULTI",), ("SELECT", 1), ("SET", "a", "b"), ("EXEC",)]).decode()
+SCRIPT = """
+for at = 1, #ARGV, 3 do
+  redis.call('SELECT', ARGV[at])
+  redis.call('SET', ARGV[at + 1], ARGV[at + 2])
+end"""
+Write = dict[tuple[int, str], str]
+"""The values that one command, transaction or script sets, by database and key."""
+
+
+@dataclass(frozen=True)
+class Machine:
+    """A server that starts as its unit starts it."""
+
+    server: Server
+    folder: Path
+    mends: bool
+
+    @property
+    def file(self) -> Path:
+        return self.folder / "appendonlydir/appendonly.aof.1.incr.aof"
+
+    @contextmanager
+    def running(self) -> Iterator[redis.Redis]:
+        if self.mends:
+            proc.run("bash", MEND, str(self.folder))
+        port, program = free_port(), str(self.server.folder / "bin/redis-server")
+        place = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder))
+        files = ("--appendonly", "yes", "--appendfsync", "no", "--save", "", "--hz", "200")
+
+        def connect() -> redis.Redis | None:
+            with suppress(redis.ConnectionError):
+                client = redis.Redis("127.0.0.1", port, decode_responses=True, retry=None)
+                return client if client.dbsize() >= 0 else None
+            return None
+
+        with (
+            proc.background(program, *place, *files),
+            wait_until(connect, what="the server", timeout_s=60, interval_s=0.01) as client,
+        ):
+            yield client
+
+
+def write(client: redis.Redis, chance: Random) -> Write:
+    """Send a transaction, a script or a single command."""
+    values = (
+        *("short", "x" * chance.randrange(300), BAIT[chance.randrange(9) :], "\0" * 9),
+        "y" * chance.choice([1] * 30 + [50_000]),
+    )
+    kind = chance.choice(["transaction", "script", "command"])
+    new = {
+        (chance.randrange(DATABASES), chance.randbytes(8).hex()): chance.choice(values)
+        for _ in range(1 if kind == "command" else chance.randint(2, 6))
+    }
+    if kind == "script":
+        client.eval(SCRIPT, 0, *(word for place, value in new.items() for word in (*place, value)))
+        return new
+    pipeline = client.pipeline(transaction=kind == "transaction")
+    for (database, key), value in new.items():
+        pipeline.execute_command("SELECT", database).set(key, value)
+    pipeline.execute()
+    return new
+
+
+def read(client: redis.Redis) -> Write:
+    found: Write = {}
+    for database in range(DATABASES):
+        keys = client.pipeline(transaction=False).select(database).keys().execute()[-1]
+        found |= {
+            (database, key): value for key, value in zip(keys, client.mget(keys), strict=True)
+        }
+    return found
+
+
+def faults(machine: Machine, chance: Random) -> Iterator[str]:
+    """Write, cut, start, write and start again, several times; yield what is wrong."""
+    expected: Write = {}
+    for number in range(CUTS_PER_FILE + 1):
+        with machine.running() as client:
+            if read(client) != expected:
+                yield "the second start has other data than the server had"
+                return
+            if number == CUTS_PER_FILE:
+                return
+            start = machine.file.stat().st_size
+            ends = [
+                (write(client, chance), machine.file.stat().st_size)
+                for _ in range(chance.randint(1, 5))
+            ]
+        cut = chance.randrange(start, ends[-1][1])
+        os.truncate(machine.file, cut)
+        os.truncate(machine.file, cut + chance.choice([0, 0, 100]) * machine.mends)  # zeros
+        for values, end in ends:
+            expected |= values if end <= cut else {}
+        with machine.running() as client:
+            if read(client) != expected:
+                yield f"the first start after a cut at {cut} has not just the whole transactions"
+            for _ in range(chance.randint(1, 3)):
+                expected |= write(client, chance)
+
+
+@pytest.fixture
+def machine_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    def make(server: Server, seed: int, *, mends: bool = True) -> Machine:
+        for name, value in provided(server).items():
+            monkeypatch.setenv(name, value)
+        (folder := tmp_path / str(seed)).mkdir()
+        return Machine(server, folder, mends)
+
+    return make
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("cuts", [10, pytest.param(500, marks=pytest.mark.night)])
+@pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
+def test_transactions_are_whole_or_absent(machine_of, server: Server, cuts: int) -> None:
+    for seed in range(cuts // CUTS_PER_FILE):
+        assert [*faults(machine_of(server, seed), Random(seed))] == [], f"seed {seed}"
+
+
+def test_server_alone_applies_half_a_transaction_or_drops_writes(machine_of) -> None:
+    assert [*faults(machine_of(SERVERS[0], 0, mends=False), Random(0))]
