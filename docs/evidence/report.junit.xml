@@ -90,7 +90,7 @@
       <property name="handover" value="True" />
     </properties>
     <testcase classname="docker.kill.master" name="round 1" time="0.059">
-      <system-out>for comparison only: valid; 0 of 1,090 acknowledged writes lost; recovery 0.06</system-out>
+      <system-out>for comparison only: valid; 0 of 1,090 confirmed writes lost; recovery 0.06</system-out>
     </testcase>
   </testsuite>
   <testsuite name="partition master on docker" timestamp="2026-12-26T20:37:19+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.525">
@@ -118,7 +118,7 @@
       <property name="handover" value="True" />
     </properties>
     <testcase classname="docker.partition.master" name="round 1" time="25.479">
-      <system-out>for comparison only: invalid; 4,580 of 5,156 acknowledged writes lost; recovery 25.48</system-out>
+      <system-out>for comparison only: invalid; 4,580 of 5,156 confirmed writes lost; recovery 25.48</system-out>
     </testcase>
   </testsuite>
   <testsuite name="partition-groups minority on docker" timestamp="2026-12-26T20:37:31+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.745">
