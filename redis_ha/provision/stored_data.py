@@ -33,7 +33,7 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
     settings = {server.name: server.settings for server in snapshot.nodes}
 
     def close(node: Node) -> None:
-        if gaps.exist(node, settings.get(node.name, {})):
+        if gaps.exist(node, settings.get(node.name, {}), run.log):
             run.step(node, GAP_STEP, partial(gaps.close, run.environment, node, run.log))
 
     if run.has_servers:

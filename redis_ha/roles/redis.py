@@ -1,6 +1,7 @@
 """Redis: one master and its replicas."""
 
 from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
@@ -253,8 +254,12 @@ DAMAGED_DATA = (
     ),
 )
 """Damages of the append-only file and its base file."""
+TRANSACTIONS_SOURCE = Path(__file__).parents[1] / "backup/transactions.py"
 TRANSACTIONS = File(
-    "redis/transactions.py", "/usr/local/lib/redis-ha/transactions.py", only_machines=True
+    "",
+    "/usr/local/lib/redis-ha/transactions.py",
+    only_machines=True,
+    made=lambda _: TRANSACTIONS_SOURCE.read_text(encoding="utf-8"),
 )
 """The program with which mend-aof.sh removes an unfinished transaction."""
 

@@ -4,6 +4,11 @@
 
 load stubs
 
+# A node has both files in one folder
+setup_file() {
+	cp "$BATS_TEST_DIRNAME"/../../{files/redis/mend-aof.sh,redis_ha/backup/transactions.py} "$BATS_FILE_TMPDIR"
+}
+
 # aof TEXT - create an append-only folder whose last file has this text, which is a format of printf
 aof() {
 	aof=$BATS_TEST_TMPDIR/data/appendonlydir
@@ -15,7 +20,7 @@ aof() {
 }
 
 mend() {
-	run bash "$BATS_TEST_DIRNAME/../../files/redis/mend-aof.sh" "$BATS_TEST_TMPDIR/data"
+	run bash "$BATS_FILE_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR/data"
 	[ "$status" -eq 0 ]
 }
 
@@ -50,7 +55,7 @@ mend() {
 		name=${entry%|*}
 		printf 'file %s seq 1 type i\n' "${entry#*|}" >"$folder/$name.manifest"
 		printf 'text\0\0' >"$folder/$name.1.incr.aof"
-		run bash "$BATS_TEST_DIRNAME/../../files/redis/mend-aof.sh" "$BATS_TEST_TMPDIR/data" 'my files' "$name"
+		run bash "$BATS_FILE_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR/data" 'my files' "$name"
 		[ "$status" -eq 0 ]
 		printf text | cmp - "$folder/$name.1.incr.aof"
 	done

@@ -1,6 +1,7 @@
 """After a power cut at any byte, each transaction is whole or absent, and later writes stay."""
 
 import os
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -12,13 +13,14 @@ import redis
 
 from redis_ha import proc
 from redis_ha.backup.merge.protocol import encode
+from redis_ha.roles.redis import TRANSACTIONS_SOURCE
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.php.servers import free_port
 from tests.servers import SERVERS, Server
 from tests.suites.support.bare_sets import provided
 
-MEND = str(PROJECT / "files/redis/mend-aof.sh")
+MEND = PROJECT / "files/redis/mend-aof.sh"
 DATABASES, CUTS_PER_FILE = 3, 10
 BAIT = encode([("MULTI",), ("SELECT", 1), ("SET", "a", "b"), ("EXEC",)]).decode()
 SCRIPT = """
@@ -45,7 +47,8 @@ class Machine:
     @contextmanager
     def running(self) -> Iterator[redis.Redis]:
         if self.mends:
-            proc.run("bash", MEND, str(self.folder))
+            shutil.copy(TRANSACTIONS_SOURCE, self.folder)  # a node has it beside the script
+            proc.run("bash", shutil.copy(MEND, self.folder), str(self.folder))
         port, program = free_port(), str(self.server.folder / "bin/redis-server")
         place = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder))
         files = ("--appendonly", "yes", "--appendfsync", "no", "--save", "", "--hz", "200")

@@ -14,12 +14,12 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.python import run_python
 from redis_ha.providers import Log
-from redis_ha.roles.redis import TRANSACTIONS
-from redis_ha.templates import read_source
+from redis_ha.roles.redis import TRANSACTIONS, TRANSACTIONS_SOURCE
+from redis_ha.text import last_line
 
 
-def exist(node: Node, settings: Mapping[str, str]) -> bool:
-    """Say whether the files of a running Redis have a gap.
+def exist(node: Node, settings: Mapping[str, str], log: Log) -> bool:
+    """Say whether the files of a running Redis have a gap. Warn if the node cannot check them.
 
     Args:
         settings: its reply to CONFIG GET.
@@ -34,8 +34,15 @@ def exist(node: Node, settings: Mapping[str, str]) -> bool:
     files = [str(folder / name) for name, _, kind in entries if kind == "i"]
     if texts[installed] or not files:
         return False
-    with node.upload({"gaps.py": read_source(TRANSACTIONS.source).encode()}) as upload:
-        return bool(run_python(node, f"{upload}/gaps.py", "gaps", *files).stdout)
+    with node.upload({"gaps.py": TRANSACTIONS_SOURCE.read_bytes()}) as upload:
+        result = run_python(node, f"{upload}/gaps.py", "gaps", *files)
+    if not result.ok:
+        log(
+            f"warning: {node.name} cannot check its append-only file for half a transaction "
+            f"({last_line(result.stderr)}); if it has had a power cut, run BGREWRITEAOF there "
+            "before a restart"
+        )
+    return bool(result.stdout)
 
 
 def close(environment: Environment, node: Node, log: Log) -> None:

@@ -266,7 +266,7 @@ def _persist(environment: Environment, node: Node, process: Process, log: Log) -
         with _connected(environment, node, process) as client:
             server = _read_server(node, process, client)
             save = _save_redis if server.settings else _save_sentinel
-            if gaps.exist(node, server.settings):
+            if gaps.exist(node, server.settings, log):
                 gaps.close(environment, node, log)
             saved = list(save(server, log))
     except (ServerRefused, Unreachable) as error:

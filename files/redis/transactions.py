@@ -1,1 +1,0 @@
-../../redis_ha/backup/transactions.py
