@@ -116,7 +116,8 @@ def _as_master(view: View, own: Server) -> Action:
         return _as_source(view, own)
     is_named = view.named == own.address
     is_replaced = view.has_majority and not is_named
-    if has_replicas(view, own) and (not is_replaced or _has_followers(view, own)):
+    is_former = is_replaced or (compare.has_newer(view, own) and not terms.has_term(view, own))
+    if has_replicas(view, own) and (not is_former or _has_followers(view, own)):
         return _with_replicas(view, own)
     if is_replaced and _may_intervene(view, ELECTED_S):
         return _without_name(view, own)
@@ -378,8 +379,15 @@ def _newest_names(view: View) -> set[str]:
 
 
 def _is_passed_over(view: View, master: str) -> bool:
-    """Say whether a Sentinel keeps naming another master in the newest epoch."""
-    return view.steady_s >= SENTINEL_S and bool(_newest_names(view) - {master})
+    """Say whether a Sentinel keeps naming another master in the newest epoch.
+
+    A leader lists the old master in `SENTINEL MASTERS`, which redis-py reads, until its failover
+    ends. If a replica hangs, that takes `failover-timeout`.
+    """
+    names = _newest_names(view)
+    if view.hands_over:
+        names |= {sentinel.replaces for sentinel in view.sentinels if sentinel.is_leader}
+    return view.steady_s >= SENTINEL_S and bool(names - {master})
 
 
 def _is_reachable(view: View, address: str) -> bool:

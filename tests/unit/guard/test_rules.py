@@ -76,6 +76,8 @@ DOWN = naming("a", is_down=True, down_s=LONG_S, unreachable=("a",))
 JUST_DOWN = naming("a", is_down=True, down_s=1, unreachable=("a",))
 SPLIT = naming("a", "a", "c")
 PROMOTING = first(DOWN, replaces="a", promoted="b")
+UNFINISHED = first(AGREED, replaces="c", promoted="a")
+NEXT_EPOCH = naming("a", epoch=EPOCH + 1)
 FIVE = {"size": 5, "min_replicas": 2, "sentinel_count": 5}
 PASSES = {"state": PASSING, "is_eligible": False}
 
@@ -88,6 +90,12 @@ def with_replicas(sentinels, *servers, **changes):
     ("all is well", with_replicas(naming("a")), Step.LEAD),
     ("a Sentinel names another", with_replicas(SPLIT), Step.ANNOUNCE),
     ("but only for a moment", with_replicas(SPLIT, steady_s=1), Step.LEAD),
+    ("a leader lists the old master", with_replicas(UNFINISHED, hands_over=True), Step.ANNOUNCE),
+    ("without the hand-over it may finish", with_replicas(UNFINISHED), Step.LEAD),
+    ("a former master is named", with_replicas(NEXT_EPOCH, replica("b", NEW)), Step.STEP_DOWN),
+    ("but a replica follows it", with_replicas(NEXT_EPOCH, replica("b", NEW), LINKED_C), Step.LEAD),
+    ("but it has begun its term", with_replicas(AGREED, replica("b", NEW)), Step.LEAD),
+    ("but no server is newer", with_replicas(NEXT_EPOCH, B), Step.LEAD),
     ("in an earlier epoch", with_replicas(first(naming("c", "a", "a"), epoch=3)), Step.LEAD),
     ("no replica follows", with_replicas(SPLIT, B, C), Step.LEAD),
     ("announcements are ignored", with_replicas(SPLIT, may_announce=False), Step.LEAD),
