@@ -14,14 +14,13 @@ KEPT = "a kept connection writes again"
 
 
 def summary(measured: str) -> str:
-    """Return both sets side by side, with those figures that the run has measured."""
+    """Return both sets side by side."""
     head, _, *lines = (_cells(line) for line in measured.splitlines())
     rows = [dict(zip(head, line, strict=True)) for line in lines]
     faults = [*zip(rows[::2], rows[1::2], strict=True)]
-    figures = [name for name in FIGURES if name in head]
-    columns = [f"{name}: {kind}" for name in figures for kind in ("guards", "plain")]
+    columns = [f"{name}: {kind}" for name in FIGURES for kind in ("guards", "plain")]
     cells = [
-        (sets[0]["fault"], *(one[name] for name in figures for one in sets)) for sets in faults
+        (sets[0]["fault"], *(one[name] for name in FIGURES for one in sets)) for sets in faults
     ]
     stranded = [
         f"{sets[0]['fault']} ({one['set']})" for sets in faults for one in sets if one[KEPT] == "no"
