@@ -105,6 +105,7 @@ def test_tools_go_on_without_the_first_machine(
     master = "redis1" if role == "master" else "redis2"
     if wait.wait_settled(nodes.environment).master != master:
         nodes.run("switchover", master)
+    nodes.run("heal")  # Valkey keeps the votes of the last failover, and the monitor warns of them
     nodes.status()
     usual_s = times_s(nodes, {})
     with lost(nodes.environment, "redis1"):
