@@ -146,7 +146,7 @@ def _write_problems(analysis: Analysis) -> Iterator[str]:
             yield SPLIT_VOTE
         yield f"no other node took a write while the fault lasted{_last_reply(analysis)}"
     if analysis.history.acknowledged_after(evidence.healed_s, {CONFIRMED}) is None:
-        yield f"no write was acknowledged after the fault had healed{_last_reply(analysis)}"
+        yield f"no write was confirmed after the fault had healed{_last_reply(analysis)}"
     if analysis.expected in (Expected.REFUSES, Expected.OUTAGE):
         from_s = evidence.fault_s + evidence.strike.max_lag_s + STOPS_S
         if count := sum(

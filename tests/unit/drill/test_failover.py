@@ -331,7 +331,7 @@ PROBLEMS = {
     "no failover": "redis1 is still master: there was no failover",
     "two masters": "redis1 acknowledged 1 writes after redis2 had begun to",
     "a replica lacks writes": "redis3 lacks 1 writes that redis2 has",
-    "no writes at the end": "no write was acknowledged after the fault had healed",
+    "no writes at the end": "no write was confirmed after the fault had healed",
 }
 
 

@@ -99,7 +99,7 @@ WRONG: dict[str, tuple[Evidence, Spoil, str]] = {
     "silence in the end": (
         failover_evidence(),
         until_healed,
-        "no write was acknowledged after the fault had healed",
+        "no write was confirmed after the fault had healed",
     ),
     "nobody takes over, and a node said why": (
         failover_evidence(),
@@ -109,7 +109,7 @@ WRONG: dict[str, tuple[Evidence, Spoil, str]] = {
     "silence in the end, and a node said why": (
         failover_evidence(),
         lambda history: [*until_healed(history), refused(107.0, "OOM"), refused(108.0, NO_MASTER)],
-        "no write was acknowledged after the fault had healed: redis2 replied OOM",
+        "no write was confirmed after the fault had healed: redis2 replied OOM",
     ),
     "two masters": (
         failover_evidence(),
