@@ -21,8 +21,8 @@ from redis_ha.roles.role import Role
 from redis_ha.templates import scripts
 from redis_ha.wait import now_s
 
-SCRIPT_TIMEOUT_S = 1800
-"""An emulated machine needs more than ten minutes for the packages of a web node."""
+SCRIPT_TIMEOUT_S = 3600
+"""An emulated machine can need more than half an hour for the packages of a web node."""
 KERNEL = "provision/common/kernel.sh"
 REPLACED = "provision/common/replaced.sh"
 
