@@ -26,6 +26,7 @@ from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until
 from tests.contract import places
 from tests.contract.places import Checkout
+from tests.suites.support import undo
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
@@ -138,6 +139,35 @@ def test_up_upgrades_an_environment_of_a_release(
     assert [bool(one.mark and one.report) for one in guarded.servers.values()] == [True] * 3
     for node in environment.redis_nodes:
         assert set(node.read(*map(node.path, OLD_FILES)).values()) == {None}
+
+
+@pytest.mark.parametrize("checkout", RELEASES[-1:], ids=lambda commit: commit[:7], indirect=True)
+def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
+    environment: Environment, checkout: Checkout, options: tuple[str, ...]
+) -> None:
+    with_history = f"{INVENTORY}\n[backup]\nhistory_hours = 1\n"
+    (checkout.root / "inventories" / "release.toml").write_text(with_history)
+    succeed(checkout, "up", *options)
+    undo.wait_for_history(environment)
+    master = environment.node(str(query.read_snapshot(environment).master))
+    with redis_client(environment, master) as client:
+        client.mset({f"release:{number}": number for number in range(KEYS)})
+        backup = checkout("backup", "--json", *options).record
+        client.set("after the backup", 1)
+        client.flushdb()
+    undo.rewrite(environment)  # now only the history has the keys
+    (flush,) = checkout("history", "--json", *options).record["deletions"]
+    replace_code(checkout.root)
+
+    def upgrade_and_undo() -> None:
+        succeed(checkout, "up", *options)
+        succeed(checkout, "restore", "--without", flush["id"], "--yes", *options)
+
+    writes = under_load(environment, upgrade_and_undo, "release-history")
+    assert (writes.lost, writes.verdict) == (0, "valid")
+    assert key_counts(environment) == [KEYS + 1] * 3
+    succeed(checkout, "restore", backup["path"], "--yes", *options)
+    assert key_counts(environment) == [KEYS] * 3
 
 
 def upgrade_only(environment: Environment, names: frozenset[str]) -> None:
