@@ -255,13 +255,17 @@ def _delete_entry(environment: Environment, entry: UnfinishedChange) -> None:
         environment.journal.forget(entry.path)
 
 
-def undo(environment: Environment, log: Log) -> None:
-    """Undo all unfinished changes except those that `up` continues.
+def undo(environment: Environment, log: Log, *, may_postpone: bool = False) -> bool:
+    """Undo all unfinished changes except those that `up` continues; say whether none is postponed.
+
+    Args:
+        may_postpone: leave the change of a server that does not answer. It may need new files.
 
     Raises:
         RedisHaError: a change could not be undone; all others were.
     """
     changes, errors = find_unfinished(environment), []
+    is_complete = True
     for entry in changes:
         if KINDS[entry.change.kind].brings_back:  # not before the failover has ended
             lost_s = now_s() - _age_s(entry.change)
@@ -275,12 +279,16 @@ def undo(environment: Environment, log: Log) -> None:
         try:
             undo_change(Place(environment, environment.node(entry.change.node), entry.change))
         except RedisHaError as error:
-            errors.append(f"{entry} ({error})")
+            if may_postpone and isinstance(error, Unreachable):
+                is_complete = False
+            else:
+                errors.append(f"{entry} ({error})")
             continue
         log(f"undone: {entry}")
         _delete_entry(environment, entry)
     if errors:
         raise RedisHaError(f"could not be undone: {'; '.join(errors)}")
+    return is_complete
 
 
 def _age_s(change: Change) -> float:

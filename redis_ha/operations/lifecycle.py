@@ -107,6 +107,7 @@ def up(
         team.require_agreement(environment, log, confirm)
         removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
+        is_undone = recover.undo(environment, log, may_postpone=True)
         environment = handover_switch.decide(environment)
         if file:
             data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
@@ -115,6 +116,8 @@ def up(
         snapshot = apply.provision_required(
             environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
         )
+        if not is_undone:
+            recover.undo(environment, log)
         snapshot = replacement.finish(environment, removal, snapshot, log)
         environment.journal.forget()
         inventory_changes.save_applied(environment)
@@ -149,14 +152,13 @@ def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list
 
 
 def _start_nodes(environment: Environment, log: Log) -> None:
-    """Start the nodes, and revert what killed commands have left on them."""
+    """Start the nodes, and remember their provider."""
     if isinstance(environment.provider, Restarting) and environment.provider.needs_restart():
         identity.require_own(environment)
         persist.persist_all(environment, log)
     environment.provider.up(log)
     release.require_not_newer(environment)  # machines that were stopped show it only now
     state.remember(environment.topology.name, environment.choice.name)
-    recover.undo(environment, log)
 
 
 def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:

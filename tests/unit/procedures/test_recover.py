@@ -12,6 +12,7 @@ from redis_ha.cluster.changing import restart
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import loading
 from redis_ha.journal import FOLDER, SURVIVES_RESTART, Change
+from redis_ha.operations import lifecycle
 from tests.unit.procedures.sets import KEYS
 
 LONG_AGO = "2026-01-02T03:04:05+00:00"
@@ -206,6 +207,20 @@ def test_change_of_a_server_that_does_not_answer_stays_in_the_journal(fake):
     with pytest.raises(RedisHaError, match=r"could not be undone: .* does not answer"):
         recover.undo(fake.environment, pytest.fail)
     assert len(fake.environment.journal.unfinished()) == 1
+
+
+@pytest.mark.parametrize(
+    ("kind", "process"), [("reboot-period", "sentinel"), ("min-replicas", "redis")]
+)
+def test_up_repairs_a_server_that_cannot_start_and_then_undoes_its_change(fake, kind, process):
+    CHANGES[kind](fake)
+    mark(fake, change_of(kind).as_text())
+    machine = fake.machine("redis1")
+    machine.stop(process)
+    del machine.files[machine.config_path(process)]
+    lifecycle.up(fake.environment, lambda _: None)
+    assert not marks(fake)
+    assert (fake.problems(), fake.master.keys) == ([], KEYS)
 
 
 def test_power_is_undone_first(fake):
