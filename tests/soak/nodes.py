@@ -26,6 +26,7 @@ from supervisor.xmlrpc import SupervisorTransport
 from redis_ha.cluster.reading.client import connect, send
 from redis_ha.errors import TimedOut
 from redis_ha.nodes import is_stopped
+from redis_ha.nodes.accounts import Phase, read_phase
 from redis_ha.nodes.tls import client_context
 from redis_ha.places import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
@@ -174,7 +175,7 @@ class Nodes:
     ) -> redis.Redis:
         """Return a client. It also works while the set changes its passwords, users or TLS."""
         secrets = json.loads((self.folder / "secrets.json").read_text())
-        has_users = (self.folder / "users").exists()
+        has_users = read_phase(self.folder) in (Phase.ADDING, Phase.USERS)
         authority = self.folder / "certificates" / "ca.crt"
         return connect(
             self.address(name),

@@ -202,9 +202,10 @@ def crash_and(number: Signals) -> Action:
 
 
 def hand_over(trial: Trial, names: list[str]) -> None:
-    """Do what systemd does before it stops Redis."""
+    """Do what systemd does before it stops Redis. Some machines have only a Sentinel."""
     for name in names:
-        trial.nodes.hand_over(name)
+        if name in trial.nodes.names:
+            trial.nodes.hand_over(name)
 
 
 def pad(trial: Trial, _: list[str]) -> None:
