@@ -178,10 +178,10 @@ def finish(run: ScriptRun) -> None:
         run.log(f"last: `default` {last}")
         return
     snapshot = query.read_snapshot(environment)
-    silent = [server.name for server in snapshot.nodes if server.has_error]
-    silent += [sentinel.name for sentinel in snapshot.sentinels if sentinel.error]
-    if silent:
-        run.log(f"{', '.join(silent)}: no answer; `{CMD} provision` ends the change of users")
+    failing = [server.name for server in snapshot.nodes if server.has_error]
+    failing += [sentinel.name for sentinel in snapshot.sentinels if sentinel.error]
+    if failing:
+        run.log(f"{', '.join(failing)}: not healthy; `{CMD} provision` ends the change of users")
         return
     servers, end = _servers(environment, snapshot), Phase.ONE_PASSWORD
     commands: dict[str, Commands] = {}
