@@ -166,7 +166,7 @@ def terminate(*roles: str) -> Action:
 
 
 def hang(*roles: str) -> Action:
-    return lambda trial, names: trial.nodes.signal(SIGSTOP, names, *roles)
+    return lambda trial, names: trial.freeze(names, *roles)
 
 
 def resume(trial: Trial, names: list[str]) -> None:

@@ -48,6 +48,15 @@ def test_only_the_destruction_of_the_last_copy_excuses_a_write(trial: Trial) -> 
     trial.check_up()
 
 
+def test_frozen_server_without_a_file_still_has_its_writes(trial: Trial) -> None:
+    take(trial, "appendonly-no:master")
+    assert trial.writer.write(1)
+    take(trial, "hang:master")
+    assert trial.holdings()["redis1"] >= trial.writer.confirmed
+    take(trial, "crash:redis1")
+    assert trial.excused & trial.writer.confirmed == {max(trial.writer.confirmed)}
+
+
 def test_up_that_fails_does_not_end_the_state(trial: Trial) -> None:
     trial.nodes.kill(["redis1"], REDIS)
     with (

@@ -3,9 +3,9 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from itertools import combinations
-from signal import SIGCONT
+from signal import SIGCONT, SIGSTOP
 
 from redis_ha.wait import poll
 from tests.contract.inv import Result
@@ -49,6 +49,7 @@ class Trial:
         self.excused: set[int] = set()
         self.damaged: set[str] = set()
         self.in_maintenance: set[str] = set()
+        self._unsaved: dict[int, set[int]] = {}
         self.remember_disks()
 
     def remember_disks(self) -> None:
@@ -58,11 +59,23 @@ class Trial:
 
     def holdings(self) -> dict[str, set[int]]:
         """Return the writes that each node has on its disk or in memory."""
-        answering = self.nodes.answering(REDIS)
-        return {
-            name: disk.numbers() | (in_memory(self.nodes, name) if name in answering else set())
-            for name, disk in self.disks.items()
-        }
+        return {name: disk.numbers() | self._memory(name) for name, disk in self.disks.items()}
+
+    def _memory(self, name: str) -> set[int]:
+        if name in self.nodes.answering(REDIS):
+            return in_memory(self.nodes, name)
+        pids = self.nodes.pids([name], REDIS)
+        return {number for pid in pids for number in self._unsaved.get(pid, ())}
+
+    def freeze(self, names: list[str], *roles: str) -> None:
+        """Stop processes. Note the writes of a Redis without a file: it cannot be asked later."""
+        nodes = self.nodes
+        running = set(names) & set(nodes.answering(REDIS))
+        without_file = [name for name in running if nodes.info(name).get("aof_enabled") == 0]
+        with self.writer.pause if without_file else nullcontext():
+            for name in without_file:
+                self._unsaved |= dict.fromkeys(nodes.pids([name], REDIS), in_memory(nodes, name))
+            nodes.signal(SIGSTOP, names, *roles)
 
     @contextmanager
     def destroying(self, *, with_note: bool = False) -> Iterator[None]:
