@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Self
 
-from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError, Unreachable
 from redis_ha.kinds import Kind
 from redis_ha.monitor.reading import Reading
 from redis_ha.text import printable
@@ -37,7 +37,7 @@ class Check:
         verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
         disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
         figures = (f"problems={len(verdict.problems)}", *disks)
-        planned = [str(warning) for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
+        planned = [warning for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
         if planned and verdict.takes_writes:
             return cls._planned(reading, planned, figures)
         if not (verdict.takes_writes and verdict.is_ready):
@@ -48,17 +48,15 @@ class Check:
         return cls(State.OK, f"healthy: {verdict.failover_text}", figures)
 
     @classmethod
-    def _planned(cls, reading: Reading, planned: list[str], figures: tuple[str, ...]) -> Self:
-        """Return WARNING only for what a stopped server does not explain, as the alerts do."""
-        lost = (
-            problem for problem in reading.verdict.problems if problem.kind == Kind.REPLACED_DATA
+    def _planned(cls, reading: Reading, planned: list[Diagnosis], figures: tuple[str, ...]) -> Self:
+        """Return WARNING only for what the stop of a node in maintenance does not explain."""
+        problems = (
+            problem for problem in reading.verdict.problems if _is_unplanned(problem, planned)
         )
-        others = [
-            str(warning)
-            for warning in (*lost, *reading.warnings)
-            if warning.kind != Kind.MAINTENANCE
-        ]
-        return cls(State.WARNING if others else State.OK, "; ".join([*others, *planned]), figures)
+        warnings = (warning for warning in reading.warnings if warning.kind != Kind.MAINTENANCE)
+        others = [*problems, *warnings]
+        text = "; ".join(map(str, [*others, *planned]))
+        return cls(State.WARNING if others else State.OK, text, figures)
 
     @classmethod
     def failed(cls, error: RedisHaError) -> Self:
@@ -71,3 +69,9 @@ class Check:
         text = printable(self.text).replace("|", "¦")  # the figures begin at the first one
         figures = f" | {' '.join(self.figures)}" if self.figures else ""
         return f"REDIS-HA {self.state.name} - {text}{figures}"
+
+
+def _is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
+    """A maintenance without a node is that of the whole set."""
+    may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
+    return problem.kind == Kind.REPLACED_DATA or (problem.kind == Kind.DOWN and not may_stop)

@@ -90,6 +90,14 @@ def test_monitor_knows_the_maintenance_of_a_node_that_is_down(fake):
     assert Check.of(reading.read(fake.environment)).state is State.CRITICAL
 
 
+@pytest.mark.parametrize(("target", "state"), [("redis3", State.WARNING), ("all", State.OK)])
+def test_maintenance_of_one_node_does_not_hide_the_loss_of_another(fake, target, state):
+    begin(fake, target)
+    lose(fake, "redis2")
+    check = Check.of(reading.read(fake.environment))
+    assert (check.state, "redis2 is down" in check.text) == (state, state is State.WARNING)
+
+
 def test_maintenance_does_not_begin_without_a_guard(fake):
     fake.machine("redis3").stop("guard")
     with pytest.raises(TimedOut, match="the guard of redis3 does not report it"):
