@@ -90,11 +90,7 @@ def up(
     """
     if backup and data_from:
         raise RedisHaError("name only one of `--from` and `--data-from`")
-    inventory_changes.confirm_new_environment(environment, confirm)
-    if isinstance(environment.provider, ExistingMachines):
-        environment.provider.log_in()
-    if not only_required:
-        _require_sources(environment)
+    _check_start(environment, confirm, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
     with opened as file, environment.changing(), display:
         if file:
@@ -132,6 +128,15 @@ def up(
         states = processes.follow_processes(environment, snapshot, missing)
     problems = [*processes.process_problems(states), *_essential(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
+
+
+def _check_start(environment: Environment, confirm: Confirm, *, only_required: bool) -> None:
+    """Ask the operator, and log in, before the lock is taken and the progress is shown."""
+    inventory_changes.confirm_new_environment(environment, confirm)
+    if isinstance(environment.provider, ExistingMachines):
+        environment.provider.log_in()
+    if not only_required:
+        _require_sources(environment)
 
 
 def _require_sources(environment: Environment) -> None:
