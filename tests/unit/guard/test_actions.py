@@ -61,6 +61,12 @@ def test_limit_of_a_full_master_is_lifted_once_a_second(bench, fault):
     assert 3 <= len(bench.sent(master, LIFT)) <= 5
 
 
+def test_mark_that_is_refused_for_another_reason_is_logged(bench):
+    faults.fill_disk(master := bench.nodes[0])
+    master.redis.changes += 1
+    bench.run_until(lambda: bench.sent(master, "^cannot go on: MISCONF"))
+
+
 def test_replica_lifts_no_limit_while_it_copies(start):
     bench = start(is_large=True)
     faults.fill_up(bench.nodes[0])
@@ -74,12 +80,14 @@ def test_replica_lifts_no_limit_while_it_copies(start):
 @pytest.mark.parametrize("fault", [faults.wait, faults.fill_up])
 def test_replica_writes_the_first_mark_of_a_term(start, fault):
     bench = start(hands_over=True)
-    old, new, _ = bench.nodes
+    old, new, replica = bench.nodes
     fault(old)
     bench.before(old, "REPLICAOF NO ONE", lambda: faults.hang_guard(new))
     faults.crash(old)
     bench.pause_s()
     assert Mark.parse(new.redis.data.mark).master_id == new.redis.run_id
+    bench.run(0.5)
+    assert bool(bench.sent(replica, LIFT)) is (fault is faults.fill_up)
 
 
 @pytest.mark.parametrize(("risk", "joins"), [(Risk.UNCONFIRMED, True), (Risk.CONFIRMED, False)])
@@ -89,6 +97,12 @@ def test_confirmed_writes_that_cannot_be_kept_are_not_replaced(bench, risk, join
     with suppress(OSError):
         carry_out(bench, replica, Action(Step.JOIN, target=master.address, risk=risk))
     assert bool(bench.sent(replica, JOIN)) is joins
+
+
+def test_join_without_a_risk_keeps_no_files(bench):
+    master, replica, _ = bench.nodes
+    carry_out(bench, replica, Action(Step.JOIN, target=master.address))
+    assert not replica.kept_files.writes
 
 
 def test_same_data_are_kept_once(bench):
@@ -152,6 +166,16 @@ def test_slow_handshake_gets_more_time(bench):
     ]
 
 
+def test_handshake_that_succeeds_does_not_lengthen_the_next_release(bench):
+    master, replica, _ = bench.nodes
+    bench.before(replica, "masteruser held", lambda: faults.hang(master))
+    bench.world.is_idle = True
+    bench.run(0.5)
+    carry_out(bench, replica, *[Action(Step.JOIN, target=master.address)] * 2)
+    released, held = bench.sent(replica, JOIN)[1], bench.sent(replica, "masteruser held")[1]
+    assert round(held.at_s - released.at_s) == 1
+
+
 def test_announcement_ends_the_failover_of_a_leader_that_replaces_the_server(bench):
     old, new, other = bench.nodes
     for node in (new, other):
@@ -182,6 +206,14 @@ def test_replica_forgets_a_downtime_for_which_sentinel_refuses_it(bench, down_s,
     replica.redis.link_down_s = bench.clock.now - down_s
     carry_out(bench, replica, Action(Step.ASK, target=replica.sentinel.name))
     assert (replica.redis.link_down_s is None) is forgets
+
+
+def test_replica_keeps_its_role_while_the_failover_that_it_asked_for_runs(bench):
+    replica = bench.nodes[1]
+    replica.redis.follow(None)
+    replica.redis.link_down_s = bench.clock.now - 60
+    carry_out(bench, replica, Action(Step.ASK, target=replica.sentinel.name))
+    assert not bench.sent(replica, "REPLICAOF")
 
 
 @pytest.mark.parametrize(("is_demoted", "replicas"), [(True, 0), (False, 2)])

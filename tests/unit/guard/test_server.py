@@ -62,6 +62,45 @@ def test_handshake_that_does_not_end_is_held_again(bench):
     assert replica.redis.is_held
 
 
+@pytest.mark.parametrize(
+    "interfere",
+    [lambda redis, other: redis.follow(other), lambda redis, _: redis.drop_clients()],
+    ids=["another master", "closed connection"],
+)
+def test_server_is_held_at_once_if_a_sentinel_interrupts_its_handshake(bench, interfere):
+    master, replica, other = bench.nodes
+    faults.hang(master)
+    faults.hang(other)
+    bench.clock.after(0.1, interfere, replica.redis, other)
+    start_s = bench.clock.now
+    bench.in_place_of_guard(
+        replica, lambda guard: guard.own.join(master.address, guard.own.read(), 1)
+    )
+    assert replica.redis.is_held
+    assert bench.clock.now - start_s < 0.5
+
+
+def replace_reply(redis, words, reply):
+    """Let a server give another reply, or an error, to the commands that begin with these words."""
+    answer = redis.answer
+
+    def other_answer(stream, command):
+        if command[: len(words)] != words:
+            return answer(stream, command)
+        if isinstance(reply, Refused):
+            raise reply
+        return reply
+
+    redis.answer = other_answer
+
+
+def test_refusal_is_not_read_as_a_state(bench):
+    master = bench.nodes[0]
+    replace_reply(master.redis, ("CONFIG", "GET"), Refused("BUSY Redis is busy running a script"))
+    with pytest.raises(Refused, match="BUSY"):
+        bench.in_place_of_guard(master, lambda guard: guard.own.read())
+
+
 def test_server_without_a_password_is_held_and_released(bench):
     replica = bench.nodes[1]
     settings = replica.redis.settings
@@ -112,6 +151,27 @@ def test_connections_of_applications_are_closed_and_those_of_guards_stay(bench):
     assert [packet.text for packet in bench.sent(replica, "KILL")] == ["CLIENT KILL ID 1"]
 
 
+@pytest.mark.parametrize(
+    ("client", "is_closed"),
+    [
+        ("name=redis-ha age=5 flags=N cmd=info", False),
+        ("name=sentinel-1-cmd age=5 flags=N cmd=ping", False),
+        ("name= age=5 flags=M cmd=set", False),
+        ("name= age=5 flags=S cmd=replconf", False),
+        ("name= age=0 flags=N cmd=auth", False),
+        ("name= age=5 flags=N cmd=auth", True),
+        ("name= age=0 flags=N cmd=set", True),
+    ],
+)
+def test_links_and_logins_are_no_applications(bench, client, is_closed):
+    replica = bench.nodes[1]
+    replace_reply(replica.redis, ("CLIENT", "LIST"), f"id=1 addr= {client}\n")
+    bench.in_place_of_guard(
+        replica, lambda guard: (guard.own.read(), guard.own.drop_applications())
+    )
+    assert bool(bench.sent(replica, "KILL ID")) is is_closed
+
+
 def mark(guard):
     guard.own.read()
     guard.own.write_mark(MARK)
@@ -158,6 +218,9 @@ def test_master_that_is_cut_off_stops_before_redis_would_count(start, hands_over
     faults.cut_off(master)
     assert (bench.run_until(master.redis.refusal) < 2.9) is is_early
     assert master.redis.settings["min-replicas-max-lag"] == "2"
+    bench.packets.clear()
+    bench.run(3)
+    assert not bench.sent(master, "SET min-replicas-max-lag")
 
 
 def test_replicas_that_are_late_for_a_moment_stop_no_write(bench):
