@@ -23,6 +23,7 @@ def _hand_over() -> None:
 if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exists():
     _hand_over()
 
+import logging
 import re
 import shlex
 from collections.abc import Callable
@@ -222,6 +223,8 @@ def job(session: nox.Session) -> None:
     runs = workflows.jobs(workflow)[name]
     for task in workflows.installers(runs) if "--install" in session.posargs else ():
         session.run("./inv", task, external=True)
+    for library in ("docker", "urllib3"):  # Nox would print their debug messages
+        logging.getLogger(library).setLevel(logging.WARNING)
     measures_time = workflow != "checks"
     if measures_time:
         os.environ["PYTEST_ADDOPTS"] = "--night"
