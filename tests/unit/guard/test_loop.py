@@ -2,10 +2,12 @@
 
 import pytest
 
-from redis_ha.guard.disk import NOTE
-from redis_ha.guard.loop import Guard
+from redis_ha.guard import rules
+from redis_ha.guard.disk import CHOSEN, NOTE
+from redis_ha.guard.loop import WITNESS_S, Guard
 from redis_ha.guard.view import Report
 from tests.unit.guard.simulation import faults
+from tests.unit.guard.simulation.clock import sleep
 
 JOIN, PROMOTE = "REPLICAOF 10", "REPLICAOF NO ONE"
 
@@ -223,3 +225,99 @@ def test_closed_connection_to_a_working_master_begins_no_hand_over(start):
     bench.run(1.5)
     assert bench.sent(master, "^cannot go on")
     assert not bench.sent(master, "^(hands over|leaves)")
+
+
+def test_readers_of_a_replica_keep_their_connections_while_its_master_is_silent(bench):
+    master, replica, _ = bench.nodes
+    faults.tilt_sentinels(master)
+    faults.hang(master)
+    bench.world.is_idle = True
+    bench.world.kept_connection = replica.redis, replica.redis.client_kills
+    bench.run(4)
+    assert bench.sent(replica, "CLIENT LIST")
+    assert not bench.sent(replica, "KILL ID")
+
+
+@pytest.mark.parametrize("frozen", [0, 3], ids=["Sentinels name it", "none answers"])
+def test_clients_of_a_former_master_stay_while_they_might_come_back(bench, frozen):
+    old, new, _ = bench.nodes
+    bench.world.is_idle = True
+    for node in bench.nodes:
+        faults.kill_guard(node)
+    for node in bench.nodes[:frozen]:
+        node.sentinel.is_frozen = True
+    new.redis.promote()
+    old.redis.follow(None)
+
+    def follow_another(parts):
+        guard = Guard(old.config, parts.system)
+        guard.tick()
+        old.redis.follow(new)
+        bench.world.kept_connection = old.redis, old.redis.client_kills
+        guard.tick()
+
+    bench.in_place_of_guard(old, follow_another)
+    assert not bench.sent(old, "KILL ID")
+
+
+def test_master_that_loses_a_replica_surveys_at_once_and_as_long_as_it_has_a_rival(bench):
+    master, rival, _ = bench.nodes
+    bench.run_until(lambda: bench.sent(master, "SENTINEL MASTER"))
+    bench.run(0.2)
+    faults.kill_guard(rival)
+    rival.redis.promote()
+    bench.run(0.5)
+    bench.packets.clear()
+    assert bench.run_until(lambda: bench.sent(master, "SENTINEL MASTER")) < 0.3
+
+
+def test_chosen_server_is_a_candidate_although_it_is_excluded(start):
+    bench = start(excluded="redis2")
+    master, chosen, _ = bench.nodes
+    chosen.files[CHOSEN] = ""
+    faults.hang(master)
+    restart(chosen)
+    assert bench.run_until(lambda: bench.sent(chosen, "replica-priority 1")) < 5
+
+
+@pytest.fixture
+def view_after(bench, monkeypatch):
+    """Return what redis2's guard sees some time after a first look. The master has crashed."""
+    views, decide = [], rules.decide
+    monkeypatch.setattr(rules, "decide", lambda view: views.append(view) or decide(view))
+    master, replica, _ = bench.nodes
+    faults.tilt_sentinels(master)
+    faults.crash(master)
+    bench.run(0.3)
+
+    def look_again(seconds, change=lambda _: None, looks=1):
+        def work(parts):
+            guard = Guard(replica.config, parts.system)
+            guard.tick()
+            for _ in range(looks):
+                sleep(seconds)
+                change(replica.redis)
+                guard.tick()
+            return [view for view in views if view.address == replica.address][-1]
+
+        return bench.in_place_of_guard(replica, work)
+
+    return look_again
+
+
+@pytest.mark.parametrize(("seconds", "counts"), [(0.1, True), (WITNESS_S, False)])
+def test_witness_counts_only_for_less_time_than_a_reboot_takes(view_after, seconds, counts):
+    assert bool(view_after(seconds).last_witnesses) is counts
+
+
+def test_waits_begin_again_with_a_new_role(view_after):
+    assert view_after(0.5, lambda redis: redis.promote()).waited_s < 0.1
+
+
+def test_waits_begin_again_when_the_server_loads(view_after):
+    assert view_after(0.5, lambda redis: setattr(redis, "loaded_s", 10**6)).waited_s < 0.1
+
+
+def test_successor_is_not_overdue_while_it_may_not_act(view_after):
+    view = view_after(0.1, looks=10)
+    assert view.overdue_s < 0.3 < view.waited_s
