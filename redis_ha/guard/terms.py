@@ -86,10 +86,14 @@ def _first_epoch(view: View, master: Server, base: Mark) -> int:
 
 
 def _tail(view: View, master: Server) -> int:
-    """Return a lower limit for the master's tail. Its own guard may not have measured it yet."""
+    """Return a lower limit for the master's tail. Its own guard may not have measured it yet.
+
+    No guard measures a linked replica. A tail in its report is that of the data before its copy.
+    """
     tails = (
         other.details.tail
         for other in view.servers
+        if not other.is_linked
         if other.mark == master.mark and compare.by_offsets(master, other) is Offsets.COVERS
     )
     return max(master.details.tail, master.details.min_tail, *tails)

@@ -130,6 +130,8 @@ def test_simulation_finds_a_planted_bug(plant, sequence, violation, monkeypatch)
         play_saved(sequence)
 
 
-@pytest.mark.parametrize("name", ["power-cut-and-a-stale-replica", "copy-is-no-proof"])
+@pytest.mark.parametrize(
+    "name", ["power-cut-and-a-stale-replica", "copy-is-no-proof", "report-from-before-a-copy"]
+)
 def test_loss_within_the_limits_is_counted_and_raises_the_alarm(name):
     assert +play_saved(f"limits/{name}").outcomes == {"lost: unnoticed": 1}
