@@ -103,6 +103,10 @@ def is_proven(view: View, server: Server) -> bool:
     """Say whether a server is backed by servers from which no power cut has taken writes."""
     if server.is_chosen or (server.is_master and not server.is_complete):
         return False
+    return _has_witnesses(view, server)
+
+
+def _has_witnesses(view: View, server: Server) -> bool:
     return len(witnesses(view, server)) >= enough(view.size, view.min_replicas)
 
 
@@ -211,8 +215,10 @@ def _best(view: View, candidates: list[Server]) -> Server | None:
 
     def rank(server: Server) -> tuple[object, ...]:
         covered = sum(covers(server, other) for other in view.servers if not other.is_loading)
+        # While a tail is not measured yet, neither of two servers covers the other.
+        data = covered, _has_witnesses(view, server)
         # An older version cannot load a full copy from a newer one.
         age = [-number for number in server.version]
-        return covered, server.address == named, server.has_replicated, age, server.details.tail
+        return data, server.address == named, server.has_replicated, age, server.details.tail
 
     return max(candidates, key=rank, default=None)
