@@ -14,7 +14,7 @@ NPM_INSTALL = (
     *("npm", "ci", "--omit=dev", "--omit=optional", "--ignore-scripts"),
     *("--no-audit", "--no-fund", "--no-update-notifier"),
 )
-NPM_REACH_S = 15
+NPM_REACH_S = 60
 """The timeout for a first request to the registry. Without a network, npm would take minutes to
 fail for all packages."""
 NPM_REACH = ("npm", "view", "--fetch-retries=0", "--no-update-notifier")
