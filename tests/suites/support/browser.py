@@ -1,11 +1,14 @@
 """Opens pages in the Chromium of this machine, without a window."""
 
+import atexit
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 
-from playwright.sync_api import Error, Locator, Page, TimeoutError, sync_playwright  # noqa: A004
+from playwright.sync_api import Browser, Error, Locator, Page, sync_playwright
+from playwright.sync_api import TimeoutError as PageTimeout
 
 from redis_ha import report
 from redis_ha.wait import wait_until
@@ -18,21 +21,30 @@ NETWORK_CHANGED = "net::ERR_NETWORK_CHANGED"
 """Chromium aborts its requests when a network interface appears, as for another suite's nodes."""
 
 
-@contextmanager
-def page(url: str, *, width: int = 1280, scheme: str = "light") -> Iterator[Page]:
-    """Open a page with a width in pixels and a colour scheme, `light` or `dark`."""
+@cache
+def _browser() -> Browser:
+    """Start one Chromium for all tests: its start takes longer than most of them."""
     chromium = programs()["browser"].path()
     root = ["--no-sandbox"] if os.geteuid() == 0 else []  # Chromium needs it to run as root
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=chromium, args=[*OPTIONS, *root])
-        viewport = {"width": width, "height": 800}
-        tab = browser.new_page(viewport=viewport, color_scheme=scheme)
-        tab.set_default_timeout(TIMEOUT_MS)
-        try:
-            wait_until(lambda: _load(tab, url), what=f"{url} loads", timeout_s=TIMEOUT_MS / 1000)
-            yield tab
-        finally:
-            browser.close()
+    playwright = sync_playwright().start()
+    atexit.register(playwright.stop)
+    return playwright.chromium.launch(executable_path=chromium, args=[*OPTIONS, *root])
+
+
+@contextmanager
+def page(url: str, *, width: int = 1280, scheme: str = "light") -> Iterator[Page]:
+    """Open a page with a width in pixels and a colour scheme, `light` or `dark`.
+
+    It shares no cookies and no cache with other pages.
+    """
+    tab = _browser().new_page(viewport={"width": width, "height": 800}, color_scheme=scheme)
+    tab.set_default_timeout(TIMEOUT_MS)
+    try:
+        wait_until(lambda: _load(tab, url), what=f"{url} loads", timeout_s=TIMEOUT_MS / 1000)
+        yield tab
+    finally:
+        tab.unroute_all(behavior="ignoreErrors")  # a late reply would fail the next test
+        tab.close()
 
 
 def _load(page: Page, url: str) -> bool:
@@ -86,7 +98,7 @@ def wait_for_branch(page: Page, keys: str) -> None:
     def has_branch() -> bool:
         try:
             branch(page, keys).wait_for(timeout=5 * SHORT_TIMEOUT_MS)
-        except TimeoutError:
+        except PageTimeout:
             page.reload()
             return False
         return True
@@ -108,6 +120,6 @@ def is_connected_to(page: Page, run_id: str) -> bool:
         )  # a click on a selected node does nothing
         server_node(page).click()
         page.locator("#body").get_by_text(run_id).first.wait_for(timeout=SHORT_TIMEOUT_MS)
-    except TimeoutError:
+    except PageTimeout:
         return False
     return True
