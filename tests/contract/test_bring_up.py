@@ -39,7 +39,10 @@ def test_up_works_after_supervisord_was_killed_and_only_purge_deletes_passwords(
     assert not bare.folder.exists()
 
 
-@pytest.mark.parametrize("step", ["supervisord runs", "redis1 redis, sentinel, guard: "])
+@pytest.mark.parametrize(
+    "step",
+    [pytest.param("supervisord runs", marks=pytest.mark.night), "redis1 redis, sentinel, guard: "],
+)
 def test_up_continues_after_an_interruption(step: str, bare: Inv) -> None:
     with bare.start("up") as process:
         assert process.stderr

@@ -48,7 +48,7 @@ def server(request: pytest.FixtureRequest) -> Server:
     return request.param
 
 
-@pytest.mark.parametrize("access", ACCESS)
+@pytest.mark.parametrize("access", [pytest.param("password", marks=pytest.mark.night), "users"])
 def test_set_changes_its_master_and_loses_no_write(
     server: Server, access: str, tmp_path: Path
 ) -> None:

@@ -23,7 +23,12 @@ WRITES_PER_ERROR = 200
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
-    ("fault", "rounds"), [("switchover", 2), ("rolling-restart", 1), ("setting-restart", 1)]
+    ("fault", "rounds"),
+    [
+        ("switchover", 2),
+        ("rolling-restart", 1),
+        pytest.param("setting-restart", 1, marks=pytest.mark.night),
+    ],
 )
 def test_no_client_loses_an_acknowledged_write(
     environment: Environment, save_record: SaveRecord, fault: str, rounds: int, light_load: float

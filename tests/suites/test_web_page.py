@@ -59,7 +59,15 @@ def master(environment: Environment, node: Node, quick_sentinels: None) -> str:
     return str(wait.wait_settled(environment, TIMEOUT_S).master)
 
 
-@pytest.mark.parametrize("look", [(390, "light"), (390, "dark"), (1280, "light"), (1280, "dark")])
+@pytest.mark.parametrize(
+    "look",
+    [
+        (390, "light"),
+        pytest.param((390, "dark"), marks=pytest.mark.night),
+        pytest.param((1280, "light"), marks=pytest.mark.night),
+        (1280, "dark"),
+    ],
+)
 def test_the_status_page_shows_the_master_and_a_counter(
     environment: Environment, url: str, master: str, axe: str, look: tuple[int, str]
 ) -> None:

@@ -55,6 +55,7 @@ def read(words: list[str]) -> ParseResult:
     return ParseResult(status, out.getvalue(), err.getvalue())
 
 
+@pytest.mark.slow
 @given(st.lists(WORDS, max_size=6))
 @example(["failover", "--rounds", "nan"])
 @example(["status", "\x1b[31m\nredis-ha: healthy"])

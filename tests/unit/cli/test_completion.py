@@ -90,6 +90,7 @@ def bash_completions(typed: str, folder: Path) -> list[str]:
         ("shell nosuch", []),
     ],
 )
+@pytest.mark.slow
 def test_bash_shows_completions(typed: str, offered: list[str], tmp_path: Path) -> None:
     assert bash_completions(typed, tmp_path) == offered
 

@@ -28,6 +28,7 @@ def test_task_list_imports_no_slow_library(imported: set[str]) -> None:
     assert imported & set(SLOW) == set()
 
 
+@pytest.mark.slow
 def test_modules_of_tasks_are_compiled_once(tmp_path: Path) -> None:
     variables = {"PYTHONPYCACHEPREFIX": str(tmp_path), "PYTHONDONTWRITEBYTECODE": ""}
     command = ("-m", "redis_ha.cli.program", "--search-root", str(PROJECT), "schema", "--keys")

@@ -30,6 +30,7 @@ def test_reference_run_is_small_enough_for_the_repository() -> None:
 
 
 @pytest.mark.parametrize("folder", [FOLDER, *OLD_FOLDERS], ids=lambda folder: folder.name)
+@pytest.mark.slow
 def test_verdicts_match_the_records(folder: Path) -> None:
     row = judged(folder)
     assert [outcomes(result.today) for result in row.rechecks] == [
@@ -38,6 +39,7 @@ def test_verdicts_match_the_records(folder: Path) -> None:
     assert row.is_valid
 
 
+@pytest.mark.slow
 def test_judge_finds_no_changed_figure() -> None:
     assert [one.changes(0) for one in judged(FOLDER).rechecks if one.changes(0)] == []
 

@@ -124,6 +124,7 @@ def data_are_not_passed_on(patch):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
+@pytest.mark.slow
 def test_simulation_finds_a_planted_bug(plant, sequence, violation, monkeypatch):
     plant(monkeypatch.setattr)
     with pytest.raises(Violation, match=violation):

@@ -34,6 +34,7 @@ def sampled(sizes: list[int]) -> Sample:
 
 
 @pytest.mark.parametrize("deviation", [0.0, 0.5, 1.0])
+@pytest.mark.slow
 def test_estimate_is_within_its_error(deviation: float) -> None:
     within = 0
     for seed in range(10):

@@ -53,6 +53,7 @@ def everything(fake):
 
 
 @pytest.mark.parametrize("procedure", WITH_CHECK.values(), ids=WITH_CHECK)
+@pytest.mark.slow
 def test_check_changes_nothing(empty, procedure):
     """Neither before the procedure, nor in the middle of it."""
     start = procedure.prepare(empty)
@@ -106,7 +107,7 @@ def end_of(fake):
 
 
 def moments():
-    """Each event of a long procedure costs a third of a second, so the quick tier tries some."""
+    """Each event of a long procedure costs a third of a second, so a pull request tries some."""
     for name, procedure in PROCEDURES.items():
         if name in LONG:
             yield pytest.param(procedure, 13, id=f"{name}, every 13th event")
@@ -114,6 +115,7 @@ def moments():
 
 
 @pytest.mark.parametrize(("procedure", "interval"), list(moments()))
+@pytest.mark.slow
 def test_second_run_after_ctrl_c_reaches_the_same_end(empty, procedure, interval):
     start = procedure.prepare(empty)
     procedure.run(empty)

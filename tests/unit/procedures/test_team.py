@@ -179,6 +179,7 @@ CHANGES = {
 
 
 @pytest.mark.parametrize("make_change", CHANGES.values(), ids=CHANGES)
+@pytest.mark.slow
 def test_old_folder_stops_until_it_has_a_new_export(team, empty, make_change, tmp_path):
     anna, ben = team
     old_export = ben.export()
@@ -313,6 +314,7 @@ def test_firewall_keeps_the_address_of_each_operator(team, empty):
         ({"default": False}, "`default` from false to true"),
     ],
 )
+@pytest.mark.slow
 def test_old_inventory_needs_a_confirmation(team, empty, keys, difference):
     anna, ben = team
     old_plan = ben.plan()

@@ -47,6 +47,7 @@ def small_pieces(monkeypatch):
     monkeypatch.setattr(rules, "PIECE_ITEMS", 2)
 
 
+@pytest.mark.slow
 def test_random_sequences_agree_with_the_table(server, monkeypatch):
     assert sequences.differences(server, range(50), monkeypatch) == []
 
