@@ -25,7 +25,7 @@ from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
-from redis_ha.providers.ssh_login import CONNECT_TIMEOUT_S, Stream, connection_errors
+from redis_ha.providers.ssh_login import Stream, connection_errors
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import Processes
 from redis_ha.text import endpoint, last_line
@@ -35,6 +35,8 @@ UPLOAD_TIMEOUT_S = 60
 """The longest time for which a node may accept no data of an upload."""
 CHUNK = 1 << 20
 """Bytes per call of Paramiko, which copies the rest of its buffer after each packet."""
+TUNNEL_TIMEOUT_S = 60
+"""A tunnel needs a login of its own, which takes more than 10 s on a busy emulated machine."""
 END_S = 5
 """The timeout of the command that ends another one."""
 CLOSE_S = 0.1
@@ -373,7 +375,7 @@ class SshNode(Node):
             wait_until(
                 lambda: tunnel.has_ended() or tunnel.last_error_line() == TUNNEL_READY,
                 what=f"{self.name}: a tunnel to {target}",
-                timeout_s=2 * CONNECT_TIMEOUT_S,
+                timeout_s=TUNNEL_TIMEOUT_S,
             )
             yield tunnel.last_error_line()
 
