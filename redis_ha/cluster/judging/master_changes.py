@@ -51,11 +51,22 @@ def _cause(old: str, before: list[SentinelEvent], after: list[SentinelEvent]) ->
     of_old = [event for event in (*before, *after) if event.sentinel == old]
     names = {event.event for event in before} - {"+sdown", "guard-hands"}
     names |= {event.event for event in of_old if event.event == "guard-hands"}
-    if _was_down(before):
+    if _was_down(_before_failover(before)):
         names.add("+sdown")
     causes = (cause for name, cause in CAUSES.items() if name in names)
     details = (event.says for event in of_old if event.event in DETAILS)
     return "; ".join([next(causes, "the logs do not show the cause"), *details])
+
+
+def _before_failover(events: list[SentinelEvent]) -> list[SentinelEvent]:
+    """Return what a Sentinel logged before it began the last failover, or else all events.
+
+    A failover continues if the master answers again during the election.
+    """
+    for index, start in reversed(list(enumerate(events))):
+        if start.event == "+try-failover":
+            return [event for event in events[:index] if event.sentinel == start.sentinel]
+    return events
 
 
 def _was_down(events: list[SentinelEvent]) -> bool:

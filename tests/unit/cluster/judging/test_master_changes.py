@@ -37,6 +37,12 @@ def test_change_has_its_cause(lines: list[str], cause: str) -> None:
     assert changes(*lines, SWITCH) == [("redis1", "redis2", CAUSES[cause])]
 
 
+@pytest.mark.parametrize("reply", ["27 redis3", "29 redis2"])
+def test_late_reply_of_the_master_does_not_change_the_cause(reply: str) -> None:
+    lines = (f"26 redis2 +sdown {MASTER}", f"28 redis2 +try-failover {MASTER}")
+    assert changes(*lines, f"{reply} -sdown {MASTER}", SWITCH)[0][2] == CAUSES["+sdown"]
+
+
 def test_change_that_all_sentinels_log_has_one_line() -> None:
     late = "50 redis1 +switch-master m redis1 6379 redis2 6379"
     assert changes(SWITCH, late) == [("redis1", "redis2", "the logs do not show the cause")]
