@@ -1,6 +1,7 @@
 """Settings of every run of pytest in this project."""
 
 import gc
+import os
 from collections.abc import Callable
 
 import pytest
@@ -9,6 +10,7 @@ from tests.runner.workflows import slack
 from tests.skips import MARKERS, Skips
 
 gc.set_threshold(50_000)  # with the default of 700, collections take a tenth of the time
+os.environ.pop("PYTHONUNBUFFERED", None)  # commands must buffer their output, as they do for users
 
 EXCEEDED = "over its limit"
 """A property of a test. It reaches the report also from a worker of pytest-xdist."""

@@ -359,16 +359,28 @@ def main() -> None:
     prepare_streams()
     gc.set_threshold(GC_OBJECTS)
     try:
-        CommandLine(name=NAME, binary="inv", config_class=Settings).run()
-    except RedisHaError as error:  # the tasks cannot be loaded
-        sys.exit(print_error(error))
-    except OSError as error:  # the last output cannot be written
-        sys.exit(print_error(RedisHaError(error.strerror)))
+        status = _run_tasks()
     finally:
         gc.freeze()  # otherwise Python searches all modules for garbage at exit
         give_to_user()
-        if failure := flush_output():
-            sys.exit(print_error(RedisHaError(failure.strerror)))
+    has_error_line = status == RedisHaError.exit_status
+    if (failure := flush_output()) and not has_error_line:
+        status = print_error(RedisHaError(failure.strerror))
+        flush_output()  # stderr may be on the same full disk
+    sys.exit(status)
+
+
+def _run_tasks() -> int | str | None:
+    """Run the tasks, and return the argument for `sys.exit`."""
+    try:
+        CommandLine(name=NAME, binary="inv", config_class=Settings).run()
+    except SystemExit as end:
+        return end.code
+    except RedisHaError as error:  # the tasks cannot be loaded
+        return print_error(error)
+    except OSError as error:  # the last output cannot be written
+        return print_error(RedisHaError(error.strerror))
+    return 0
 
 
 if __name__ == "__main__":
