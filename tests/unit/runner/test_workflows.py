@@ -50,7 +50,9 @@ def test_a_job_uses_no_program_of_the_runner() -> None:
 
 def test_only_jobs_with_vagrant_install_it() -> None:
     tasks = {name: workflows.installers(runs) for name, runs in workflows.jobs("weekly").items()}
-    assert tasks["failover on vagrant"] == tasks["vagrant"] == ["engine.install", "vagrant.install"]
+    assert (
+        tasks["failover on vagrant"] == tasks["machines"] == ["engine.install", "vagrant.install"]
+    )
     assert tasks["failover"] == tasks["failover on docker"] == ["engine.install"]
 
 
