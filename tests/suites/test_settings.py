@@ -1,6 +1,6 @@
 """Changed settings of running servers are reported and restored without a restart."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 import pytest
@@ -80,19 +80,27 @@ def set_error(environment: Environment, node: Node, name: str, value: str) -> st
     return ""
 
 
+def together_and_alone(settings: Mapping[str, str]) -> Iterator[object]:
+    """Yield the cases of a test: all settings at once, and at night each one alone."""
+    yield pytest.param(settings, id="all")
+    for name, value in settings.items():
+        yield pytest.param({name: value}, id=name, marks=pytest.mark.night)
+
+
 REDIS_SETTINGS = {
     name: value for name, value in redis_settings() if name not in (*UNCHANGED, *START_ONLY)
 }
 
 
-@pytest.mark.parametrize(("name", "value"), REDIS_SETTINGS.items(), ids=str)
-def test_a_changed_setting_of_redis_is_reported_and_restored(
-    environment: Environment, name: str, value: str
+@pytest.mark.parametrize("settings", list(together_and_alone(REDIS_SETTINGS)))
+def test_changed_settings_of_redis_are_reported_and_restored(
+    environment: Environment, settings: Mapping[str, str]
 ) -> None:
     node = environment.node(query.read_snapshot(environment).replicas[0].name)
     assert runtime_changes(environment) == []
-    assert set_error(environment, node, name, other_value(name, value)) == ""
-    assert runtime_changes(environment) == [f"{node.name} {name}"]
+    for name, value in settings.items():
+        assert set_error(environment, node, name, other_value(name, value)) == ""
+    assert sorted(runtime_changes(environment)) == sorted(f"{node.name} {key}" for key in settings)
     assert differing_nodes(environment) == [node.name]
     assert provision_servers(environment)[0] == [f"{node.name} settings"]
     assert differing_nodes(environment) == []
@@ -148,16 +156,17 @@ SENTINEL_SETTINGS = {
 }
 
 
-@pytest.mark.parametrize(("name", "value"), SENTINEL_SETTINGS.items(), ids=str)
-def test_a_changed_setting_of_sentinel_is_reported_and_restored(
-    environment: Environment, name: str, value: str
+@pytest.mark.parametrize("settings", list(together_and_alone(SENTINEL_SETTINGS)))
+def test_changed_settings_of_sentinel_are_reported_and_restored(
+    environment: Environment, settings: Mapping[str, str]
 ) -> None:
     node, ids = environment.sentinel_nodes[-1], sentinel_run_ids(environment)
     assert differing_nodes(environment) == []
-    assert not sentinel_refuses(environment, node, name, other_value(name, value))
+    for name, value in settings.items():
+        assert not sentinel_refuses(environment, node, name, other_value(name, value))
     files = [str(file) for file in server_files(environment) if file.differences or file.running]
     assert len(files) == 1
-    assert name in files[0]
+    assert [name for name in settings if name not in files[0]] == []
     assert f"{node.name} settings" in provision_servers(environment)[0]
     wait.wait_healthy(environment)
     assert differing_nodes(environment) == []

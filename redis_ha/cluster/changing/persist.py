@@ -51,7 +51,7 @@ class ConfigFile:
     included: str = field(default="", repr=False)
 
     @property
-    def settings(self) -> dict[Key, config_file.Values]:
+    def settings(self) -> Mapping[Key, config_file.Values]:
         """Return all settings, those of included files first."""
         return config_file.parse_config(f"{self.included}\n{self.text}")
 

@@ -205,7 +205,8 @@ class SettingDiff:
         return f"{' '.join(self.key)}: {current} instead of {expected}"
 
 
-def parse_config(text: str) -> dict[Key, Values]:
+@lru_cache(maxsize=64)  # one `provision` compares each file many times
+def parse_config(text: str) -> Mapping[Key, Values]:
     """Return every setting with its normalized values, one for each line."""
     config: dict[Key, Values] = {}
     for line in text.splitlines():
@@ -374,7 +375,7 @@ def _unescape(match: re.Match[str]) -> str:
     return bytes.fromhex(match[0].replace("\\x", "")).decode(errors="replace")
 
 
-@lru_cache(maxsize=2048)  # one `provision` reads each line hundreds of times
+@lru_cache(maxsize=2048)  # the files of a set have most lines in common
 def _parse_line(line: str) -> Sequence[tuple[Key, tuple[str, ...]]]:
     """Return the settings of a line; buffer limits may have several, one for each client class."""
     stripped = line.strip()
