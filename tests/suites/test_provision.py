@@ -10,7 +10,7 @@ import pytest
 
 from redis_ha import recover
 from redis_ha import report as report_module
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import config_file, query
 from redis_ha.cluster.reading.client import redis_client, send
@@ -24,7 +24,7 @@ from redis_ha.providers import supervisor
 from redis_ha.provision import apply, plan
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.scripts import StepResult
-from redis_ha.wait import wait_until
+from redis_ha.wait import poll, wait_until
 from tests.alike import addressed, elsewhere
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
@@ -140,6 +140,9 @@ def test_redis_starts_with_a_file_that_a_power_cut_has_torn(environment: Environ
 def damage_replica(environment: Environment, command: str) -> Node:
     """Stop Redis on a replica, and run a command that damages its newest data file, `FILE`."""
     node = environment.node(wait.wait_healthy(environment).replicas[0].name)
+    # Other suites may have left a long file. Redis would count as started while it loads that.
+    with redis_client(environment, node) as client:
+        data_files.write(client, node, data_files.REWRITE)
     folder = node.path("/var/lib/redis/appendonlydir")
     node.units.hold("redis")
     node.units.kill("redis")
@@ -197,6 +200,25 @@ def test_damaged_data_are_reported_with_the_error_of_redis_and_the_fix(
     node.run("bash", "-c", f"yes | {fix_command}")
     provision(environment)
     assert wait.wait_healthy(environment).master != node.name
+
+
+SLOW_COMMAND = r"*3\r\n$5\r\nDEBUG\r\n$5\r\nSLEEP\r\n$1\r\n3\r\n"
+
+
+@pytest.mark.only_on("local", reason="systemd waits for the load, so the start itself fails")
+def test_redis_stays_stopped_after_damage_at_the_end_of_a_long_load(
+    environment: Environment,
+) -> None:
+    node = damage_replica(environment, f"printf '{SLOW_COMMAND}GARBAGE\\r\\n' >>FILE")
+    try:
+        node.units.start("redis")
+        wait_until(lambda: not node.units.pid("redis"), what="the end of Redis", timeout_s=60)
+        assert not poll(lambda: node.units.pid("redis"), timeout_s=2)
+        (reason,) = processes.diagnose_stops(environment, query.read_snapshot(environment))
+        assert "Bad file format" in str(reason)
+    finally:
+        node.run("rm", "-r", node.path("/var/lib/redis/appendonlydir"))
+        provision(environment)
 
 
 STOP_TIMEOUT_S = 3

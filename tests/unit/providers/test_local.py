@@ -138,6 +138,16 @@ def test_changed_comment_restarts_nothing(started: tuple[LocalProvider, list[str
     assert len(calls) == 1
 
 
+def test_exit_statuses_of_an_earlier_release_restart_nothing(
+    started: tuple[LocalProvider, list[str]],
+) -> None:
+    provider, _ = started
+    config = provider._config.read_text()
+    assert config.count("exitcodes = 0,1") == 3
+    provider._config.write_text(config.replace("exitcodes = 0,1", "exitcodes = 0"))
+    assert not provider.needs_restart()
+
+
 def test_changed_processes_restart_supervisord(
     started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
