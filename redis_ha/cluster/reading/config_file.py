@@ -240,7 +240,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
         ignored |= {("requirepass",)}
     return [
         SettingDiff(key, new.get(key), old.get(key))
-        for key in sorted(new | old)
+        for key in sorted({*new, *old})
         if key[:2] not in LEARNED and key not in ignored
         if not _same_value(key, new.get(key), old.get(key))
     ]
