@@ -28,6 +28,7 @@ def test_up_with_a_taken_port_fails_and_writes_no_files(bare: Inv) -> None:
     assert not (bare.folder / "redis1").exists()
 
 
+@pytest.mark.night
 def test_up_works_after_supervisord_was_killed_and_only_purge_deletes_passwords(bare: Inv) -> None:
     assert bare("up").status == 0
     secrets = bare.secrets
@@ -39,10 +40,8 @@ def test_up_works_after_supervisord_was_killed_and_only_purge_deletes_passwords(
     assert not bare.folder.exists()
 
 
-@pytest.mark.parametrize(
-    "step",
-    [pytest.param("supervisord runs", marks=pytest.mark.night), "redis1 redis, sentinel, guard: "],
-)
+@pytest.mark.parametrize("step", ["supervisord runs", "redis1 redis, sentinel, guard: "])
+@pytest.mark.night
 def test_up_continues_after_an_interruption(step: str, bare: Inv) -> None:
     with bare.start("up") as process:
         assert process.stderr

@@ -94,6 +94,7 @@ def test_failover_reverts_the_fault_after_sigterm(inv: Inv) -> None:
     assert inv("heal").status == 0
 
 
+@pytest.mark.night
 def test_heal_reverts_the_fault_of_a_killed_drill(inv: Inv) -> None:
     with inv.start("failover", "--fault", "hang", *LOAD) as process:
         wait_until(

@@ -76,6 +76,7 @@ def page(inv: Inv) -> dict[str, str]:
 
 
 @pytest.mark.needs("a site")
+@pytest.mark.night
 def test_site_changes_from_the_proxy_to_the_extension_and_back(site: Inv) -> None:
     before = page(site)
     assert before["sessions"].endswith("RedisSessionBackend")

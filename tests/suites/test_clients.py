@@ -78,6 +78,7 @@ def wait_for_writes(load: Workload, node: str) -> None:
 
 @pytest.mark.timeout(300)
 @pytest.mark.usefixtures("web_node", "quick_sentinels")
+@pytest.mark.night
 def test_a_drill_records_third_party_clients(
     environment: Environment, save_record: SaveRecord
 ) -> None:

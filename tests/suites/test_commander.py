@@ -165,7 +165,7 @@ def test_console_shows_a_key_and_refuses_writes(
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("fault", ["kill", "switchover"])
+@pytest.mark.parametrize("fault", ["kill", pytest.param("switchover", marks=pytest.mark.night)])
 def test_an_open_page_shows_the_new_master_after_a_failover(
     environment: Environment,
     node: Node,

@@ -122,6 +122,7 @@ def test_an_invalid_directive_is_an_error_and_changes_nothing(
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.night
 def test_a_directive_that_needs_a_restart_restarts_all_servers(environment: Environment) -> None:
     changed, ids = with_directives(environment, RESTARTS), run_ids(environment)
     provision_servers(changed)

@@ -72,6 +72,7 @@ def test_second_operator_is_refused_and_changes_are_logged(inv: Inv, machines: M
     assert (last["result"], last["changes"]) == ("failed", {"redis1": [], "redis3": []})
 
 
+@pytest.mark.night
 def test_restore_works_with_a_password_for_sudo(inv: Inv, tmp_path: Path) -> None:
     file = inv("backup", "--to", str(tmp_path), "--json").record["path"]
     result = inv("restore", file, "--yes")
@@ -95,6 +96,7 @@ def test_allowed_drill_loses_no_write(inv: Inv) -> None:
     assert result.status == 0, result.err
 
 
+@pytest.mark.night
 def test_machine_that_is_down_has_one_line(inv: Inv, machines: Machines) -> None:
     down = container(machines.environment, machines.environment.node("server3"))
     assert docker("pause", down)

@@ -33,13 +33,14 @@ KINDS = {
 """The kind of change during which each command is killed."""
 MACHINE_KINDS = {"provision", "cut"}
 """The kinds that differ on machines. The suite `killed_everywhere` has all kinds there."""
+AT_NIGHT = {("provision.redis",), ("restart", "--rolling"), ("failover", "--fault", "kill")}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "words" in metafunc.fixturenames:
         on_machines = metafunc.config.getoption("--provider") != "local"
         commands = [
-            words
+            pytest.param(words, marks=[pytest.mark.night] if words in AT_NIGHT else [])
             for words, kind in KINDS.items()
             if (kind in MACHINE_KINDS if on_machines else kind != "cut")
         ]

@@ -122,6 +122,7 @@ class Killed(Exception):
     """The command ends in the middle of the change."""
 
 
+@pytest.mark.night
 def test_interrupted_way_back_loses_no_write(
     changed: tuple[Environment, Writes], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -295,7 +295,12 @@ def test_second_provision_changes_nothing(inv: Inv) -> None:
     ("file", "edit", "process"),
     [
         ("nginx.conf", "s/keepalive_timeout 65s/keepalive_timeout 66s/", "nginx"),
-        ("pool.conf", "s/pm.max_requests = 1000/pm.max_requests = 999/", "php"),
+        pytest.param(
+            "pool.conf",
+            "s/pm.max_requests = 1000/pm.max_requests = 999/",
+            "php",
+            marks=pytest.mark.night,
+        ),
     ],
 )
 def test_provision_restores_an_edited_file_with_a_reload(
@@ -386,6 +391,7 @@ def blocked_server(node: Node, address: str, port: int) -> Iterator[None]:
 
 
 @machines_only
+@pytest.mark.night
 def test_a_web_node_that_cannot_reach_the_master_is_reported_with_a_fix(
     inv: Inv, running: Environment, node: Node
 ) -> None:
@@ -405,6 +411,7 @@ def test_a_web_node_that_cannot_reach_the_master_is_reported_with_a_fix(
 
 
 @machines_only
+@pytest.mark.night
 def test_logs_work_while_a_node_is_down(inv: Inv, running: Environment) -> None:
     provider = running.provider
     assert isinstance(provider, PowerControl)

@@ -88,7 +88,7 @@ def test_the_status_page_shows_the_master_and_a_counter(
     [
         "switchover",
         "kill",
-        "hang",
+        pytest.param("hang", marks=pytest.mark.night),
         pytest.param(
             "partition",
             marks=pytest.mark.only_on(

@@ -66,6 +66,7 @@ def test_vagrantfile_is_valid_for_every_hypervisor(name: str, driver: str, tmp_p
     ],
     ids=["Enterprise Linux", "box", "bridge"],
 )
+@pytest.mark.night
 def test_vagrantfile_is_valid_for_every_setting(
     settings: dict[str, Any], command: tuple[str, ...], tmp_path: Path
 ) -> None:
@@ -91,6 +92,7 @@ def up_with_a_box_file(folder: Path, checksum: str) -> str:
 
 
 @pytest.mark.parametrize("checksum", ["", "0" * 64], ids=["right", "wrong"])
+@pytest.mark.night
 def test_vagrant_adds_a_box_file_only_with_its_checksum(
     checksum: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

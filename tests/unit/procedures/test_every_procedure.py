@@ -17,6 +17,8 @@ from tests.unit.procedures.table import (
 HALF_DONE = 5
 """The number of an event at which no procedure has ended."""
 LONG = (
+    "first provision",
+    "up from a backup",
     "restart",
     "restart in place",
     "down and up",

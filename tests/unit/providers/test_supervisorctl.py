@@ -26,6 +26,7 @@ programs = good,bad
 command = sleep 60
 autostart = false
 startsecs = 0
+stopsignal = KILL
 [program:bad]
 command = false
 autostart = false
