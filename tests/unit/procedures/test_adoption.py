@@ -14,6 +14,8 @@ from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
 from tests.unit.procedures.sets import KEYS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def foreign(empty):

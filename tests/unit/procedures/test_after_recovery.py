@@ -9,6 +9,8 @@ from redis_ha.roles.guard import ADOPTED_CONFIG
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import folder_of, lose_folder, recover
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("line", "saved", "expected"),

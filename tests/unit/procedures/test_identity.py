@@ -26,6 +26,8 @@ from tests.unit.procedures.state_folders import (
 )
 from tests.unit.procedures.steps import Machines
 
+pytestmark = pytest.mark.slow
+
 
 def lose_passwords(fake):
     (folder_of(fake) / secrets.FILE).unlink()

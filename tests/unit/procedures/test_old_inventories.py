@@ -23,6 +23,8 @@ from redis_ha.provision.access import firewall
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider
 
+pytestmark = pytest.mark.slow
+
 NETWORK = (ip_network("203.0.113.0/24"),)
 FIVE = (1, 2, 3, 4, 5)
 

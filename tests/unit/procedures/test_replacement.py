@@ -14,6 +14,8 @@ from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import lose
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def existing_machines(monkeypatch, empty):

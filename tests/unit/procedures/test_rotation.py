@@ -9,6 +9,8 @@ from redis_ha.operations import drift, rotation
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import APPLICATION
 
+pytestmark = pytest.mark.slow
+
 
 def rotate(fake, only="app", **options):
     return rotation.rotate(fake.environment, only, fake.on_step, fake.log, **options)

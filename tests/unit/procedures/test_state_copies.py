@@ -12,6 +12,8 @@ from redis_ha.operations import rotation, secrets_export
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import FOREIGN, OUTDATED, add_user, folder_of, rotate, up
 
+pytestmark = pytest.mark.slow
+
 VARIABLE = "REDIS_HA_USER_APP_PASSWORD"
 
 

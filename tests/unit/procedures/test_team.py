@@ -26,6 +26,8 @@ from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
 from tests.unit.procedures.steps import Machines
 
+pytestmark = pytest.mark.slow
+
 SHOP = (ApplicationUser(name="shop"),)
 
 
@@ -179,7 +181,6 @@ CHANGES = {
 
 
 @pytest.mark.parametrize("make_change", CHANGES.values(), ids=CHANGES)
-@pytest.mark.slow
 def test_old_folder_stops_until_it_has_a_new_export(team, empty, make_change, tmp_path):
     anna, ben = team
     old_export = ben.export()
@@ -314,7 +315,6 @@ def test_firewall_keeps_the_address_of_each_operator(team, empty):
         ({"default": False}, "`default` from false to true"),
     ],
 )
-@pytest.mark.slow
 def test_old_inventory_needs_a_confirmation(team, empty, keys, difference):
     anna, ben = team
     old_plan = ben.plan()
