@@ -94,7 +94,8 @@ def bare(tmp_path: Path) -> Iterator[Inv]:
     try:
         yield inv
     finally:
-        inv("down", "--purge")
+        if inv.folder.exists():
+            inv("down", "--purge")
         inv.inventory.unlink()  # the next test reuses the name
 
 
