@@ -61,6 +61,13 @@ class Prometheus:
         url = f"http://{self.address}/api/v1/{kind}?{urlencode({'query': expression, **span})}"
         return json.loads(get(url))["data"]["result"]
 
+    def last_values(self, selector: str) -> list[float]:
+        """Return the last value of each series, also if the last scrape has failed.
+
+        A scrape fails if it takes longer than its interval. `query` then finds no series.
+        """
+        return [float(one["value"][1]) for one in self.query(f"last_over_time({selector}[5m])")]
+
     def fired(self, since_s: float | None = None) -> set[str]:
         """Return the names of the alerts that fire, or have fired since a time."""
         series = self.query('ALERTS{alertstate="firing"}', since_s)

@@ -162,16 +162,14 @@ def test_every_alert_has_a_case():
 
 def test_guards_report_the_disk(watched):
     space = shutil.disk_usage(watched.environment.folder)
-    ratios = [
-        float(one["value"][1]) for one in watched.prometheus.query("redis_ha_disk_free_ratio")
-    ]
+    ratios = watched.prometheus.last_values("redis_ha_disk_free_ratio")
     assert ratios == pytest.approx([space.free / (space.free + space.used)] * 3, abs=0.05)
 
 
 def test_switchover_is_no_failover(watched):
     watched.run("switchover")
     watched.until('redis_ha_master_changes_total{kind="switchover"} == 1')
-    assert watched.prometheus.query('redis_ha_master_changes_total{kind="failover"} == 0')
+    assert watched.prometheus.last_values('redis_ha_master_changes_total{kind="failover"}') == [0]
 
 
 def test_scrape_ends_while_a_node_hangs(watched, time_limit):
@@ -245,7 +243,7 @@ def test_every_query_of_the_dashboard_has_a_result(watched):
     dashboard = json.loads(read_source("monitor/dashboard.json"))
     queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     metric, label = re.findall(r"\w+", dashboard["templating"]["list"][1]["query"])[1:]
-    (name,) = {one["metric"][label] for one in watched.prometheus.query(metric)}
+    (name,) = {one["metric"][label] for one in watched.until(metric)}
     with conditions.backup_of_two_days_ago(watched):
         for query in queries:
             watched.until(query.replace("$set", name).replace("$__range", "1h"))

@@ -48,8 +48,9 @@ class Watched(LocalSet):
         with redis_client(self.environment, node, database=database) as client:
             return send(client, *words)
 
-    def until(self, expression: str) -> None:
-        wait_until(lambda: self.prometheus.query(expression), what=expression, **PATIENCE)
+    def until(self, expression: str) -> list[dict]:
+        """Wait until an expression has series, and return them."""
+        return wait_until(lambda: self.prometheus.query(expression), what=expression, **PATIENCE)
 
     def back_up(self, after: str = "true") -> Result:
         """Take a backup as the timer does."""
@@ -176,8 +177,8 @@ def crashes(watched: Watched) -> Iterator[None]:
     node = watched.replicas[0]
     uptime = f'redis_ha_uptime_seconds{{server="{node.name}"}}'
     for count in range(1, 5):
-        (now,) = watched.prometheus.query(f"last_over_time({uptime}[5m])")
-        watched.until(f"{uptime} > {now['value'][1]} + 1")
+        (uptime_s,) = watched.prometheus.last_values(uptime)
+        watched.until(f"{uptime} > {uptime_s} + 1")
         node.units.crash("redis")
         watched.until(f"resets({uptime}[15m]) >= {count}")
     yield
