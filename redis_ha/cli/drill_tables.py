@@ -79,7 +79,7 @@ def drill_notes(drill: Drill) -> Iterator[str]:
     if unconfirmed := phrases.unconfirmed_text([drill]):
         yield f"without WAIT: {unconfirmed}; the verdict does not count them"
     others = [client for client in figures[1:] if client.kind not in phrases.WITHOUT_WAIT]
-    if losses := [f"{client.kind} {lost}" for client in others if (lost := client.total("lost"))]:
+    if losses := [f"{client.kind} {lost:,}" for client in others if (lost := client.total("lost"))]:
         yield f"lost by other clients, which the verdict does not count: {', '.join(losses)}"
 
 
@@ -322,8 +322,8 @@ def live_lines(status: RoundStatus) -> dict[str, str]:
 def write_counts(status: RoundStatus) -> str:
     """Return the numbers of writes so far."""
     return (
-        f"{status.acknowledged} writes acknowledged, {status.refused} refused, "
-        f"{status.unanswered} unanswered"
+        f"{status.acknowledged:,} writes acknowledged, {status.refused:,} refused, "
+        f"{status.unanswered:,} unanswered"
     )
 
 

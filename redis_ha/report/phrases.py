@@ -131,7 +131,7 @@ def unknown_text(number: int) -> str:
 def lost_text(writes: Writes | Drill) -> str:
     """Return how many writes of the clients with WAIT are lost."""
     return (
-        f"{writes.lost} of {writes.acknowledged} confirmed writes lost"
+        f"{writes.lost:,} of {writes.acknowledged:,} confirmed writes lost"
         f"{unknown_text(writes.unknown)}"
     )
 

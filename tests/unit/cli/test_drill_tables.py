@@ -31,6 +31,11 @@ LINES = {
         "redis1 -> no single master: no recovery (predicted 3.30 s), 0 of 900 confirmed writes "
         "lost, 20 unknown: unknown",
     ),
+    "thousands of writes": (
+        drill_round(writes=replace(WRITES, acknowledged=4740)),
+        "redis1 -> redis2: writes again after 3.30 s (predicted 3.30 s), "
+        "0 of 4,740 confirmed writes lost: valid",
+    ),
     "nothing happened": (
         drill_round(rto_s=0.0, new_master="redis1", predicted_s=None, band_s=None),
         "redis1: writes never stopped, 0 of 900 confirmed writes lost: valid",

@@ -21,7 +21,7 @@ def test_status_before_fault_is_one_line() -> None:
 
 
 def test_phase_line_has_write_counts() -> None:
-    counts = "(1000 writes acknowledged, 20 refused, 3 unanswered)"
+    counts = "(1,000 writes acknowledged, 20 refused, 3 unanswered)"
     assert list(drill_tables.live_lines(DURING).values()) == [
         f"+0.00 s fault {counts}",
         f"+2.10 s s-down {counts}",
@@ -45,7 +45,7 @@ def test_live_view_fits_80_columns(status: RoundStatus) -> None:
     assert max(map(len, lines)) <= 80
     words = " ".join(lines).split()
     assert {"fault", "s-down", "o-down", "elected", "promoted", "visible", "first"} <= set(words)
-    assert f"{status.acknowledged} writes acknowledged" in lines[-1]
+    assert f"{status.acknowledged:,} writes acknowledged" in lines[-1]
 
 
 def test_pipe_gets_no_line_twice(capsys: pytest.CaptureFixture[str]) -> None:
