@@ -8,10 +8,10 @@ from typing import Protocol
 
 from redis_ha import interrupt, inventory, roles
 from redis_ha.concurrency import run_each
-from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.errors import CommandFailed, Diagnosis, RedisHaError
 from redis_ha.journal import Journal
 from redis_ha.nodes import start_failure
-from redis_ha.proc import Input, OnLine, Result
+from redis_ha.proc import LATE, Input, OnLine, Result
 from redis_ha.roles.process import Processes
 from redis_ha.templates import scripts
 
@@ -195,6 +195,10 @@ class Node(Protocol):
             CommandFailed: the exit status is not 0 and `check` is set.
         """
         result = self.execute(Command(argv, sudo, timeout_s, on_line))
+        if check and result.status == LATE:  # `timeout` has ended it on the node, without a word
+            output = (result.stderr or result.stdout).rstrip()
+            reason = f"{output}\nstill running after {timeout_s:g} s"
+            raise CommandFailed(self.name, argv, LATE, reason)
         return result.checked(self.name) if check else result
 
     def feed(

@@ -107,7 +107,7 @@ def test_error_has_node_command_status_and_output(node: SshNode) -> None:
 
 def test_command_that_times_out_is_ended_on_the_node(node: SshNode, tmp_path: Path) -> None:
     pid = tmp_path / "pid"
-    with pytest.raises(CommandFailed) as caught:
+    with pytest.raises(CommandFailed, match=r"status 124: still running after 0\.2 s$") as caught:
         node.run("sh", "-c", f"echo $$ >'{pid}'; exec sleep 20", timeout_s=0.2)
     assert caught.value.status == 124
     assert not Path(f"/proc/{pid.read_text().strip()}").exists()
