@@ -8,15 +8,14 @@ from dataclasses import replace
 from pathlib import Path
 from secrets import token_hex
 from tempfile import TemporaryDirectory
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 from redis_ha import inventory, roles
 from redis_ha.errors import Unreachable
+from redis_ha.faults import disk
 from redis_ha.nodes import NodeMarks
 from redis_ha.nodes.environment import Environment
 from redis_ha.proc import Result
-from redis_ha.wait import now_s
 from tests.unit import builders
 from tests.unit.builders import StaticProvider
 
@@ -72,32 +71,24 @@ class Units:
 
 
 class MachineNode:
-    """A simulated machine.
-
-    Args:
-        says: the output of scripts, by command.
-    """
+    """A simulated machine."""
 
     is_machine = True
 
     def __init__(
-        self,
-        spec: inventory.NodeSpec,
-        topology: inventory.Inventory,
-        blows: Blows,
-        says: Mapping[str, str],
+        self, spec: inventory.NodeSpec, topology: inventory.Inventory, blows: Blows
     ) -> None:
         self.processes = self.servers = topology.processes(spec).of(*roles.clustered())
         self.spec, self.name, self.address = spec, spec.name, f"10.0.0.{spec.host}"
         self.marks: dict[str, str] = {}
-        self.units, self._blows, self._says = Units(spec.name, blows), blows, says
+        self.units, self._blows = Units(spec.name, blows), blows
 
     def run(
         self, *argv: str, sudo: bool = False, check: bool = True, timeout_s: float = 60, **_: object
     ) -> Result:
         words = " ".join(argv).removeprefix("bash /upload/provision/faults/")
         self._blows.note(f"{self.name}: {words}")
-        return Result(argv, 0, self._says.get(words, f":: struck {time.time()}"))
+        return Result(argv, 0, f":: struck {time.time()}")
 
     def path(self, absolute: str) -> str:
         return absolute
@@ -121,6 +112,25 @@ class MachineNode:
 
 class FolderNode(MachineNode):
     is_machine = False
+
+
+class HealthyRedis:
+    """A connection to a Redis that takes every command, and has the clock of this machine."""
+
+    def __init__(self, *address: object, **options: object) -> None:
+        pass
+
+    def info(self, section: str) -> dict[str, object]:
+        return disk.HEALTHY | disk.FLUSHED
+
+    def time(self) -> tuple[float, float]:
+        return divmod(time.time() * 1e6, 1e6)
+
+    def execute_command(self, *words: str) -> None:
+        pass
+
+    def close(self) -> None:
+        pass
 
 
 class PoweredProvider(StaticProvider):
@@ -151,7 +161,6 @@ def environment(
     *,
     machines: bool = True,
     topology: inventory.Inventory | None = None,
-    says: Mapping[str, str] | None = None,
 ) -> Environment:
     """Return an environment of simulated machines, or of simulated local nodes."""
     built = builders.folders(Path(STATES.name, token_hex(8)), topology)
@@ -159,10 +168,8 @@ def environment(
     kind = MachineNode if machines else FolderNode
     built = replace(
         built,
-        given_nodes={
-            spec.name: kind(spec, built.topology, blows, says or {})
-            for spec in built.topology.nodes
-        },
+        connect=HealthyRedis,
+        given_nodes={spec.name: kind(spec, built.topology, blows) for spec in built.topology.nodes},
     )
     if machines:
         built = replace(built, provider=PoweredProvider(blows))
@@ -174,12 +181,3 @@ def sized(count: int, **changes: object) -> inventory.Inventory:
     nodes = [NODE(f"redis{n}", 10 + n, ("redis",), 100 - n, (26379,)) for n in range(1, count + 1)]
     nodes.append(NODE("web1", 99, ("web",)))
     return builders.changed(inventory.load("default"), nodes=tuple(nodes), **changes)
-
-
-def offsets_s(built: Environment) -> dict[str, float]:
-    """Return the clock offsets of nodes that run on this machine."""
-    return dict.fromkeys(built.nodes, now_s() - time.time())
-
-
-def as_namespace(**values: object) -> Any:
-    return cast(Any, SimpleNamespace(**values))

@@ -1,23 +1,19 @@
 """Every fault injects and heals."""
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
 from redis_ha import faults, inventory, journal, recover
-from redis_ha.cluster.reading import logs
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
-from redis_ha.faults import FAULTS, disk, inject, loading, named
+from redis_ha.faults import FAULTS, inject, named
 from redis_ha.faults import target as faults_target
 from redis_ha.faults.target import Target
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s
 from tests.unit import builders
-from tests.unit.faults.doubles import Blows, as_namespace, environment, offsets_s
+from tests.unit.faults.doubles import Blows, environment
 
 OTHERS = "--others 10.0.0.12,10.0.0.13"
 CUT = "network.sh cut " + OTHERS
@@ -59,18 +55,8 @@ PLANNED = {  # they need a real cluster
 
 
 @pytest.fixture(autouse=True)
-def _healthy_servers(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Simulate healthy servers and skip pauses."""
-
-    @contextmanager
-    def redis_of(*_: object) -> Iterator[Any]:
-        persistence = disk.HEALTHY | disk.FLUSHED
-        yield as_namespace(info=lambda _: persistence, execute_command=lambda *_: None)
-
-    monkeypatch.setattr(disk, "redis_client", redis_of)
-    monkeypatch.setattr(loading, "redis_client", redis_of)
-    monkeypatch.setattr(logs, "clock_offsets_s", offsets_s)
-    monkeypatch.setattr("redis_ha.faults.processes.pause_until", lambda _: None)
+def _no_sleep(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("time.sleep", lambda _: None)
 
 
 def scene_of(built: Environment, name: str, spec: str = "", number: int = 0) -> Target:
