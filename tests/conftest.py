@@ -9,6 +9,7 @@ import pytest
 from tests.runner.workflows import slack
 from tests.skips import MARKERS, Skips
 
+pytest.register_assert_rewrite("tests.suites.support")  # its assertions show their values too
 gc.set_threshold(50_000)  # with the default of 700, collections take a tenth of the time
 os.environ.pop("PYTHONUNBUFFERED", None)  # commands must buffer their output, as they do for users
 

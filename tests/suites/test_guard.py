@@ -52,7 +52,7 @@ def case(shared: tuple[ExitStack, list[Writer]], request: pytest.FixtureRequest)
 
 def test_earlier_master_boots_before_the_last_one(case: Case) -> None:
     last = case.fail_over(*MACHINE)
-    case.nodes.kill(case.nodes.names, *MACHINE)
+    case.kill_everywhere(*MACHINE)
     case.nodes.start([name for name in case.nodes.names if name != last], *MACHINE)
     case.writer.write(timeout_s=HEAD_START_S)
     case.assert_nothing_lost()
@@ -61,7 +61,7 @@ def test_earlier_master_boots_before_the_last_one(case: Case) -> None:
 def test_emptied_replica_starts_first(case: Case) -> None:
     emptied = case.replicas[0]
     pause_until(now_s() + NOTICES_S)
-    case.nodes.kill(case.nodes.names, REDIS)
+    case.kill_everywhere(REDIS)
     Disk(case.nodes, emptied).replace_data({})
     case.nodes.start([emptied], REDIS)
     case.give_head_start(emptied)
@@ -86,7 +86,7 @@ def test_replica_that_has_not_saved_its_full_copy_starts_first(case: Case) -> No
     pause_until(now_s() + NOTICES_S)
     info = nodes.info(replica)
     assert info["aof_rewrite_in_progress"] or "valkey_version" in info  # Valkey keeps the copy
-    nodes.kill(nodes.names, REDIS)
+    case.kill_everywhere(REDIS)
     nodes.start([replica], REDIS)
     case.give_head_start(replica)
     case.assert_nothing_lost()
@@ -144,6 +144,7 @@ def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, faul
     nodes.signal(SIGSTOP, [stale], REDIS)
     case.pad()
     case.write()
+    case.wait_written()
     nodes.signal(SIGSTOP, [complete], REDIS)
     nodes.kill([case.master], REDIS)
     if fault == "restarts":
@@ -195,7 +196,7 @@ def test_stale_replica_boots_first(case: Case) -> None:
     pause_until(now_s() + NOTICES_S)
     nodes.kill([stale], *MACHINE)
     case.write()
-    nodes.kill(nodes.names, REDIS)
+    case.kill_everywhere(REDIS)
     nodes.start([stale], *MACHINE)
     case.give_head_start(stale)
     case.assert_nothing_lost()
@@ -218,7 +219,7 @@ def test_any_two_return_after_a_power_cut(case: Case, absent: str, time_limit: T
     nodes = case.nodes
     with case.writer.running():
         pause_until(now_s() + 1)
-        nodes.kill(nodes.names, *MACHINE)
+        case.kill_everywhere(*MACHINE)
     start_s = now_s()
     nodes.start(case.replicas if absent == "master" else [case.master, case.replicas[0]], *MACHINE)
     case.write()
@@ -252,7 +253,7 @@ def test_replaced_master_restarts_alone_in_a_set_that_needs_no_replica(case: Cas
     nodes.setup = replace(nodes.setup, min_replicas=0)
     succeeded(nodes.run("up"))
     case.fail_over(REDIS)
-    nodes.kill(nodes.names, REDIS)
+    case.kill_everywhere(REDIS)
     nodes.start([case.master], REDIS)
     has_written = poll(lambda: case.writer.write_to(case.master, 100), timeout_s=HEAD_START_S)
     assert not has_written, "both masters have writes that the other lacks"

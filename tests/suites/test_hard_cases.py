@@ -166,26 +166,27 @@ def dump_of(nodes: Nodes, name: str) -> str:
     return nodes.ask(name, "FUNCTION", "DUMP", user="app")
 
 
-def wait_for_mark(nodes: Nodes, master: str, replicas: list[str]) -> None:
-    """Wait until the master has a mark, and the replicas have the same one."""
+def wait_for_mark(case: Case, replicas: list[str]) -> None:
+    """Wait until the master has a mark, and the replicas have the same one in their files."""
     pause_until(now_s() + MARKS_S)
     wait_until(
-        lambda: {nodes.ask(name, *mark.READ) for name in (master, *replicas)},
+        lambda: {case.nodes.ask(name, *mark.READ) for name in (case.master, *replicas)},
         accept=lambda marks: len(marks) == 1 and None not in marks,
         what="the master and its replicas have one mark",
         timeout_s=RETURNS_S,
     )
+    case.wait_written()
 
 
 def assert_failover_works_after(case: Case, *words: str) -> None:
     """An application runs a command that one replica misses, and then the master crashes."""
     nodes, absent = case.nodes, case.replicas[-1]
-    wait_for_mark(nodes, case.master, case.replicas)
+    wait_for_mark(case, case.replicas)
     nodes.kill([absent], REDIS)
     case.write()
     assert nodes.ask(case.master, *words, user="app")
     case.write()
-    wait_for_mark(nodes, case.master, case.replicas[:-1])
+    wait_for_mark(case, case.replicas[:-1])
     nodes.kill([case.master], REDIS)
     nodes.start([absent], REDIS)
     case.write()
@@ -286,6 +287,7 @@ def slow_copies(case: Case) -> Iterator[None]:
 def test_master_returns_last_with_unconfirmed_writes_and_no_alarm(case: Case) -> None:
     """The new master writes its first mark while its only witness loads a full copy."""
     nodes = case.nodes
+    wait_for_mark(case, case.replicas)
     nodes.signal(SIGSTOP, case.replicas, REDIS)
     nodes.ask(case.master, "SET", "unconfirmed", "x" * 5000, user="app")
     nodes.kill(nodes.names, REDIS)

@@ -28,6 +28,12 @@ def write(environment: Environment) -> str | None:
     return None
 
 
+def is_written(environment: Environment) -> bool:
+    """With `appendfsync everysec`, Redis keeps writes in memory while the disk is busy."""
+    nodes = query.read_snapshot(environment).nodes
+    return not any(node.info.get("aof_buffer_length") for node in nodes)
+
+
 def test_earlier_master_boots_before_the_last_one(running: Environment) -> None:
     containers = {name: entry["Id"] for name, entry in running.provider._entries().items()}
 
@@ -37,6 +43,7 @@ def test_earlier_master_boots_before_the_last_one(running: Environment) -> None:
     first = str(wait.wait_settled(running).master)
     docker("kill", first)
     last = wait_until(lambda: write(running), what="a confirmed write", timeout_s=RETURNS_S)
+    wait_until(lambda: is_written(running), what="the keys are in the files", timeout_s=RETURNS_S)
     docker("kill", *containers.keys() - {first})
     docker("start", *containers.keys() - {last})
     pause_until(now_s() + LAST_BOOT_S)

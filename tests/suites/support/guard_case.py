@@ -2,9 +2,10 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from redis_ha.wait import poll, wait_until
-from tests.soak.nodes import MACHINE, Nodes
+from tests.soak.nodes import MACHINE, REDIS, Nodes
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 
 HEAD_START_S = 9
@@ -26,6 +27,28 @@ class Case:
 
     def pad(self) -> None:
         wait_until(self.writer.pad, what="the master takes the padding", timeout_s=RETURNS_S)
+
+    def wait_written(self) -> None:
+        """Wait until each Redis that runs has its writes in its file.
+
+        With `appendfsync everysec` it keeps them in memory while the disk is busy. A kill then
+        takes them, which is a limit of the guard.
+        """
+        for name in self.nodes.answering(REDIS):
+            wait_until(
+                partial(self.nodes.info, name),
+                accept=lambda info: not info.get("aof_buffer_length"),
+                show=lambda info: info["aof_buffer_length"],
+                what=f"{name} has written its buffer",
+                timeout_s=RETURNS_S,
+                interval_s=0.01,
+            )
+
+    def kill_everywhere(self, *roles: str) -> None:
+        """Kill processes on all nodes, so that only the files have the confirmed writes."""
+        with self.writer.pause:
+            self.wait_written()
+            self.nodes.kill(self.nodes.names, *roles)
 
     def give_head_start(self, *names: str, timeout_s: float = HEAD_START_S) -> None:
         """Wait until one of these nodes is the master, if it ever will be."""
