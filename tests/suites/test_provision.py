@@ -110,6 +110,16 @@ def test_configuration_files_are_private(environment: Environment) -> None:
             assert mode in ("600", "640"), f"{node.name}: {path} has the mode {mode}"
 
 
+@pytest.mark.only_on("docker", reason="only containers could share a cgroup")
+def test_nodes_share_no_cgroup(environment: Environment) -> None:
+    """Otherwise the stop of a service may wait for the same service of another node."""
+    files = "/sys/fs/cgroup/{,unified/}system.slice/systemd-journald.service/cgroup.procs"
+    for node in environment.redis_nodes:
+        pids = node.run("bash", "-c", f"cat {files}", check=False).stdout.split()
+        assert pids
+        assert "0" not in pids  # a process of another PID namespace
+
+
 @pytest.mark.timeout(300)
 def test_reset_master_makes_the_preferred_node_master(environment: Environment) -> None:
     checks.reset_master(environment)
