@@ -51,10 +51,9 @@ def _suite(drill: Drill, title: str) -> Element:
 
 
 def _round_text(result: Round) -> str:
-    lost = f"{result.writes.lost:,} of {result.writes.acknowledged:,} confirmed writes lost"
     return "; ".join(
         [
-            lost + phrases.unknown_text(result.writes.unknown),
+            phrases.lost_text(result.writes),
             f"recovery {phrases.round_text(result)}{phrases.web_text(result)}",
             *result.problems,
         ]
