@@ -15,7 +15,7 @@ from tests.contract.inv import environment
 from tests.unit.docs.pages import COMMENT, Page
 
 INV, PYTHON = "./inv", ".venv/bin/python"
-VARYING = re.compile(r"\d+(?:(?:\\\.|,)\d+)*")
+VARYING = re.compile(r"\d+(?:\\\.\d+|,\d{3})*")
 """Times, counts, addresses and the numbers of nodes, in an escaped line."""
 
 
@@ -34,7 +34,7 @@ class Step:
 
 def _pattern(line: str) -> str:
     escaped = re.escape(" ".join(line.split()))
-    return VARYING.sub(r"[\\d.,]+", escaped).replace("…", ".*")
+    return VARYING.sub(r"[\\d.]+(?:,\\d{3})*", escaped).replace("…", ".*")
 
 
 def blocks(document: Page, language: str) -> list[str]:
