@@ -31,17 +31,13 @@ def round_line(result: Round) -> str:
         master = f"{result.old_master} -> {result.new_master or 'no single master'}"
     recovery = phrases.resumed_text(result.rto_s)
     if result.predicted_s is not None:
-        outlier = f"; outlier: {_late_phase(result)}" if result.late_phase else ""
+        outlier = f"; outlier: {phrases.outlier_text(result)}" if result.late_phase else ""
         recovery += f" (predicted {result.predicted_s:.2f} s{outlier})"
     declined = f"; {phrases.declined_text(result)}" if result.declined else ""
     return (
         f"{master}: {recovery}, {phrases.lost_text(result.writes)}: {result.verdict}{problems}"
         f"{declined}{phrases.switchovers(result)}{phrases.web_text(result)}"
     )
-
-
-def _late_phase(result: Round) -> str | None:
-    return result.late_phase and phrases.slow_phase(result.late_phase, result.elections)
 
 
 def show_drill(drill: Drill, *, verbose: bool) -> None:
@@ -108,7 +104,7 @@ def recovery(drill: Drill) -> Table:
                 _seconds(result.rto_s),
                 _seconds(result.predicted_s),
                 result.band_s and " to ".join(map(_seconds, result.band_s)),
-                _late_phase(result),
+                phrases.outlier_text(result) or None,
             )
             for number, result in enumerate(drill.rounds, 1)
         ),

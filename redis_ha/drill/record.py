@@ -10,7 +10,7 @@ from redis_ha.drill.checks import Edits, Gap, Locks, Loss, Pages, SplitBrain, St
 from redis_ha.drill.evidence import CheckResult, middle, worst
 from redis_ha.drill.expected import Expected, SwitchoverResult
 from redis_ha.drill.history import Count, Seconds, Series
-from redis_ha.drill.timeline import Event, Phases
+from redis_ha.drill.timeline import Event, Phases, has_split_vote
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,6 +108,11 @@ class Round:
     """Share of the full load, 0 to 1: less on slow nodes, or as requested."""
     verdict: CheckResult
     """Verdict of this round: `valid`, `invalid`, `unknown`."""
+
+    @property
+    def has_split_vote(self) -> bool:
+        """Say whether a split vote has left the Sentinels without a leader."""
+        return has_split_vote(self.events, 0.0)
 
 
 FigureValue = bool | int | float | str | None

@@ -28,7 +28,7 @@ from redis_ha.wait import now_s, ticks
 if TYPE_CHECKING:
     from redis_ha.drill.load import Workload
 
-VOTE = "+vote-for-leader"
+VOTE, ELECTED = "+vote-for-leader", "+elected-leader"
 
 
 @dataclass(frozen=True)
@@ -85,7 +85,7 @@ def phase_times(
     return Phases(
         sdown_s=first("+sdown", "master "),
         odown_s=first("+odown", "master "),
-        elected_s=first("+elected-leader") or first(VOTE, CANDIDATE),
+        elected_s=first(ELECTED) or first(VOTE, CANDIDATE),
         promoted_s=first("role", "master", not_of=old_master),
         visible_s=min(named_s, default=None),
         first_write_s=None if first_write_s is None else first_write_s - since_s,
@@ -97,7 +97,7 @@ def has_handed_over(events: Iterable[Event], since_s: float) -> bool:
     later = [event for event in events if event.at_s >= since_s]
     kinds = {event.kind for event in later}
     has_vote = any(event.kind == VOTE and event.detail.startswith(CANDIDATE) for event in later)
-    return has_vote and "+switch-master" in kinds and "+elected-leader" not in kinds
+    return has_vote and "+switch-master" in kinds and ELECTED not in kinds
 
 
 def election_events(events: Sequence[Event], since_s: float) -> int:
@@ -113,6 +113,14 @@ def election_events(events: Sequence[Event], since_s: float) -> int:
             if event.kind == VOTE and event.at_s >= since_s
         }
     )
+
+
+def has_split_vote(events: Iterable[Event], since_s: float) -> bool:
+    """Say whether Sentinels have voted for different candidates, and have elected none."""
+    later = [event for event in events if event.at_s >= since_s]
+    votes = {event.detail for event in later if event.kind == VOTE}
+    has_leader = any(event.kind == ELECTED for event in later)
+    return not has_leader and len(votes) > election_events(later, since_s)
 
 
 ROLE_INTERVAL_S = 0.02

@@ -104,7 +104,6 @@ def _details(summary: str, text: str, *, is_open: bool = False) -> str:
 
 
 def _round(number: int, result: Round) -> list[str]:
-    outlier = result.late_phase and phrases.slow_phase(result.late_phase, result.elections)
     return [
         str(number),
         _sign(result.verdict),
@@ -112,7 +111,7 @@ def _round(number: int, result: Round) -> list[str]:
         *(phrases.seconds(getattr(result.phases, key)) for key in phrases.STEPS),
         phrases.round_text(result),
         phrases.seconds(result.predicted_s),
-        _text(outlier or ""),
+        _text(phrases.outlier_text(result)),
         *(phrases.number_of(getattr(result.writes, name)) for name in WRITES.values()),
         _text("; ".join(result.problems)),
     ]

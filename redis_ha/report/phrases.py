@@ -205,14 +205,14 @@ def range_text(band_s: tuple[float, float] | None) -> str:
     return NONE if band_s is None else f"{band_s[0]:.2f} to {band_s[1]:.2f}"
 
 
-def slow_phase(key: str, elections: int) -> str:
-    """Return the phase that was outside the prediction, and the elections if there were several.
-
-    Args:
-        key: a key of `PHASES`, with or without its unit.
-    """
+def outlier_text(result: Round) -> str:
+    """Return the phase that was outside the prediction, and a failed election; or nothing."""
+    if not (key := result.late_phase):
+        return ""
     phase = PHASES.get(key, PHASES.get(f"{key}_s", key))
-    return f"{phase}, {elections} elections" if elections > 1 else phase
+    if result.elections > 1:
+        return f"{phase}, {result.elections} elections"
+    return f"{phase}, split vote" if result.has_split_vote else phase
 
 
 def declined_text(result: Round) -> str:

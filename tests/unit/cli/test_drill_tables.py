@@ -16,7 +16,7 @@ LINES = {
         "redis1 -> redis2: writes again after 3.30 s (predicted 3.30 s), "
         "0 of 900 confirmed writes lost: valid",
     ),
-    "a split vote": (
+    "a second election": (
         drill_round(rto_s=23.75, late_phase="elected", elections=2),
         "redis1 -> redis2: writes again after 23.75 s (predicted 3.30 s; outlier: "
         "elected, 2 elections), 0 of 900 confirmed writes lost: valid",

@@ -123,16 +123,33 @@ def test_unrelated_events_are_no_phase(events: list[Event]) -> None:
     assert split(events, None) == [None] * 6
 
 
-def test_votes_of_one_epoch_count_as_one_election() -> None:
-    def vote(at_s: float, node: str, leader: str, epoch: int) -> Event:
-        return Event(at_s, f"{node}:26379", "+vote-for-leader", f"{leader} {epoch}")
+def vote(at_s: float, node: str, leader: str, epoch: int) -> Event:
+    return Event(at_s, f"{node}:26379", "+vote-for-leader", f"{leader} {epoch}")
 
+
+def test_votes_of_one_epoch_count_as_one_election() -> None:
     before = vote(9.0, "redis1", "aa01", 4)
     split_vote = [vote(12.2, "redis2", "aa02", 5), vote(12.2, "redis3", "aa03", 5)]
     again = [vote(32.8, "redis2", "aa02", 6), vote(32.9, "redis3", "aa02", 6)]
     assert election_events([*EVENTS, before], 10.0) == 0
     assert election_events([before, *split_vote], 10.0) == 1
     assert election_events([before, *split_vote, *again], 10.0) == 2
+
+
+RIVAL = vote(12.2, "redis3", "aa03", 5)
+OTHER_VOTES = {
+    "another candidate": ([RIVAL], True),
+    "another candidate, and a leader": ([RIVAL, *EVENTS], False),
+    "none": ([], False),
+    "the same candidate": ([vote(12.2, "redis3", "aa02", 5)], False),
+    "another epoch": ([vote(32.8, "redis3", "aa03", 6)], False),
+    "before the fault": ([vote(9.0, "redis3", "aa03", 5)], False),
+}
+
+
+@pytest.mark.parametrize(("others", "is_split"), OTHER_VOTES.values(), ids=OTHER_VOTES)
+def test_a_split_vote_has_rivals_and_no_leader(others: list[Event], *, is_split: bool) -> None:
+    assert timeline.has_split_vote([vote(12.2, "redis2", "aa02", 5), *others], 10.0) is is_split
 
 
 FAULT_S = 100.0

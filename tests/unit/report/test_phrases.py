@@ -3,8 +3,10 @@ from random import Random
 import pytest
 
 from redis_ha.drill.record import parse_drill
+from redis_ha.drill.timeline import VOTE, Event
 from redis_ha.report import phrases
 from tests.drills import drill, one_round
+from tests.unit.builders import drill_round
 
 
 @pytest.mark.parametrize(
@@ -52,17 +54,22 @@ def test_figures_have_units_and_separators() -> None:
     assert (phrases.seconds(None), phrases.with_unit(0.5)) == ("–", "0.50 s")
 
 
+SPLIT_VOTE = tuple(Event(2.2, name, VOTE, f"{name} 5") for name in ("redis2", "redis3"))
+
+
 @pytest.mark.parametrize(
-    ("key", "elections", "text"),
+    ("changes", "text"),
     [
-        ("sdown_s", 1, "s-down"),
-        ("sdown", 1, "s-down"),
-        ("other", 1, "other"),
-        ("elected", 2, "elected, 2 elections"),
+        ({"events": SPLIT_VOTE}, ""),
+        ({"late_phase": "sdown_s"}, "s-down"),
+        ({"late_phase": "sdown"}, "s-down"),
+        ({"late_phase": "other"}, "other"),
+        ({"late_phase": "elected", "elections": 2}, "elected, 2 elections"),
+        ({"late_phase": "promoted", "events": SPLIT_VOTE}, "promoted, split vote"),
     ],
 )
-def test_slow_phase(key: str, elections: int, text: str) -> None:
-    assert phrases.slow_phase(key, elections) == text
+def test_outlier_text(changes: dict[str, object], text: str) -> None:
+    assert phrases.outlier_text(drill_round(**changes)) == text
 
 
 def test_stale_reads_text() -> None:
