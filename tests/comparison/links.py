@@ -1,24 +1,21 @@
 """Faults of single links between five machines. Each lasts until the end of its block."""
 
-import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 
 from redis_ha import faults
-from redis_ha.cluster.reading.client import all_sentinels, send, server_connection
 from redis_ha.faults import network
 from redis_ha.faults.target import Target, TargetNode, make_target
 from redis_ha.guard.heir import YOUNG_S
-from redis_ha.nodes import read_from_all
 from redis_ha.wait import now_s, pause_until
 from tests.comparison.rounds import Round
 from tests.comparison.sets import SHIPPED
-from tests.soak.nodes import REDIS_PORT, Setup
+from tests.soak.nodes import Setup
+from tests.suites.support.uncooperative_sentinels import split_the_vote
 
 AGREEMENT_S = SHIPPED.down_after_s + 5
 """A Sentinel may name a replica for so long."""
-NO_SENTINEL = "a" * 40
 Fault = Callable[[Round], AbstractContextManager[object]]
 
 
@@ -52,24 +49,6 @@ def hit_master(round_: Round, fault: str) -> AbstractContextManager[float]:
     return faults.inject(fault, target)
 
 
-def let_sentinels_vote(round_: Round) -> None:
-    """Hold an election without a result. The next one begins after twice `failover-timeout`."""
-    environment = round_.set.environment
-    address = environment.node(round_.master).address
-    question = ("SENTINEL", "IS-MASTER-DOWN-BY-ADDR", address, str(REDIS_PORT))
-    epoch = latest_epoch(round_) + 1
-    for sentinel in all_sentinels(environment):
-        with server_connection(environment, sentinel) as client:
-            assert send(client, *question, str(epoch), NO_SENTINEL)[1:] == [NO_SENTINEL, epoch]
-
-
-def latest_epoch(round_: Round) -> int:
-    """Return the epoch of the last election. No command shows it."""
-    nodes = round_.set.environment.sentinel_nodes
-    texts = read_from_all(nodes, "/etc/redis/sentinel.conf").values()
-    return max(int(re.findall(r"sentinel current-epoch (\d+)", text)[0]) for text in texts)
-
-
 def quorum_loses_the_master(round_: Round) -> AbstractContextManager[float]:
     """The two nodes without Redis lose the master's node. All servers still reach each other."""
     setup = round_.set.nodes.setup
@@ -81,7 +60,7 @@ def two_successors(round_: Round) -> Iterator[None]:
     """The first two replicas do not reach each other, so each takes itself for the successor."""
     first, second, *_ = round_.replicas
     with cut(round_, first, [second]):
-        let_sentinels_vote(round_)
+        split_the_vote(round_.set.environment, round_.master)
         with hit_master(round_, "hang"):
             yield
 
@@ -93,7 +72,7 @@ def lonely_successor(round_: Round, fault: str = "kill") -> Iterator[None]:
     with cut(round_, first, others):
         pause_until(now_s() + YOUNG_S)  # the master's guard may hand over
         if fault != "kill":
-            let_sentinels_vote(round_)
+            split_the_vote(round_.set.environment, round_.master)
         with hit_master(round_, fault):
             yield
 

@@ -17,6 +17,7 @@ from tests.comparison.rounds import Round, Row, measure
 from tests.comparison.sets import SHIPPED, RunningSet
 from tests.comparison.verdict import NEVER, Result
 from tests.soak.nodes import MASTER_NAME, REDIS_PORT, SENTINEL_PORT
+from tests.suites.support.uncooperative_sentinels import latest_epoch
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -87,7 +88,7 @@ def two_announcements(round_: Round) -> Iterator[None]:
     """The result of the race of `two_successors`: a Sentinel beyond the cut names the loser."""
     master, loser = round_.master, round_.replicas[0]
     with links.cut(round_, loser, [master]):
-        epoch = links.latest_epoch(round_) + 1
+        epoch = latest_epoch(round_.set.environment) + 1
         for_each(
             round_.set.environment.sentinel_nodes,
             lambda node: announce(

@@ -21,7 +21,6 @@ from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import run
-from redis_ha.drill.analysis import SPLIT_VOTE
 from redis_ha.drill.checks import SplitBrain
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
@@ -39,6 +38,7 @@ from redis_ha.wait import now_s
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.output import print_round
 from tests.suites.support.steps import restart_by_systemd
+from tests.suites.support.uncooperative_sentinels import split_the_vote
 from tests.suites.support.writes_under_load import (
     FULL_LOAD,
     LIGHT_LOAD,
@@ -107,21 +107,48 @@ def load(request: pytest.FixtureRequest, fault: str) -> float | None:
 def test_a_replica_is_promoted_and_no_write_is_lost(
     environment: Environment, save_record: SaveRecord, fault: str, load: float | None, time_limit
 ) -> None:
-    drill = run_round(environment, save_record, fault, load)
+    assert_failover(run_round(environment, save_record, fault, load), time_limit)
+
+
+@contextmanager
+def hang_with_split_vote(target: Target) -> Iterator[float]:
+    at_s = now_s()
+    split_the_vote(target.environment, target.master)
+    with faults.inject("hang", target):
+        yield at_s
+
+
+@pytest.mark.timeout(300)
+def test_a_guard_takes_over_after_a_split_vote(
+    environment: Environment,
+    save_record: SaveRecord,
+    light_load: float,
+    monkeypatch: pytest.MonkeyPatch,
+    time_limit,
+) -> None:
+    """Any failover can meet one by chance, most often if only two Sentinels are left."""
+    fault = Fault("", hang_with_split_vote, is_silent=True)
+    monkeypatch.setitem(faults.FAULTS, "split-vote", fault)
+    drill = run_round(environment, save_record, "split-vote", light_load)
     (round_,) = drill.rounds
-    assert round_.writes.lost == 0
-    if SPLIT_VOTE in round_.problems:
-        # A matter of chance. The fault ends before the next election, and the drill says so.
-        assert drill.verdict == "invalid"
-        return
-    assert (round_.problems, drill.verdict) == ((), "valid")
+    assert (round_.has_split_vote, round_.elections, round_.phases.elected_s) == (True, 1, None)
+    assert_failover(drill, time_limit)
+
+
+def assert_failover(drill: Drill, time_limit) -> None:
+    """Assert that a replica has replaced the master without a loss, through all phases in order."""
+    (round_,) = drill.rounds
+    assert (round_.writes.lost, round_.problems, drill.verdict) == (0, (), "valid")
     assert round_.new_master != round_.old_master
-    if faults.named(fault).is_partition:
+    if faults.named(drill.fault).is_partition:
         assert round_.overlap == SplitBrain(writes=0)
+    optional = {"elected_s"} if round_.has_split_vote else set()
+    if drill.fault == "crash":
+        # A guard may take over before a Sentinel reports the master down, or is elected.
+        optional = {"sdown_s", "odown_s", "elected_s"}
     times = vars(round_.phases)
-    # After a crash a guard may take over before a Sentinel reports the master down, or is elected.
-    optional = PHASES[:3] if fault == "crash" else ()
-    assert {name for name, at_s in times.items() if at_s is None} <= {*optional}, times
+    missing = {name for name, at_s in times.items() if at_s is None}
+    assert missing <= optional, "\n".join(map(str, round_.events))
     for at_s, next_s in pairwise(times[phase] for phase in PHASES if phase not in optional):
         time_limit(at_s, next_s + TOLERANCE_S)
 

@@ -1,4 +1,4 @@
-"""Sentinels that do not play their part in a hand-over, as a later version might not."""
+"""Sentinels that do not play their part in a failover or a hand-over."""
 
 import re
 import select
@@ -8,6 +8,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from threading import Thread
 
+from redis_ha.cluster.reading.client import all_sentinels, send, server_connection
+from redis_ha.nodes import read_from_all
+from redis_ha.nodes.environment import Environment
 from redis_ha.wait import wait_until
 from tests.soak.nodes import GUARD, MASTER_NAME, SENTINEL, SENTINEL_PORT, Nodes
 from tests.soak.writer import RETURNS_S
@@ -16,6 +19,23 @@ PROXY_PORT = SENTINEL_PORT + 1
 VOTE = "is-master-down-by-addr"
 ANNOUNCED = f",{MASTER_NAME},".encode()
 """The name of the set in a hello message. In no other command do commas surround it."""
+
+
+def split_the_vote(environment: Environment, master: str) -> None:
+    """Let each Sentinel vote for another candidate. They then wait twice `failover-timeout`."""
+    server = environment.node(master).address, str(environment.topology.redis.port)
+    epoch = latest_epoch(environment) + 1
+    for number, sentinel in enumerate(all_sentinels(environment)):
+        candidate = f"{number:040}"
+        with server_connection(environment, sentinel) as client:
+            reply = send(client, "SENTINEL", VOTE, *server, str(epoch), candidate)
+        assert reply[1:] == [candidate, epoch]
+
+
+def latest_epoch(environment: Environment) -> int:
+    """Return the epoch of the last election. No command shows it."""
+    texts = read_from_all(environment.sentinel_nodes, "/etc/redis/sentinel.conf").values()
+    return max(int(re.findall(r"sentinel current-epoch (\d+)", text)[0]) for text in texts)
 
 
 @contextmanager
