@@ -14,7 +14,9 @@ final class RedisSet
     /** Time limits that a busy machine does not reach. */
     public const PATIENT = ['connectTimeoutS' => 30.0, 'readTimeoutS' => 30.0];
     private const DOWN_AFTER_MS = 500;
+    private const FAILOVER_TIMEOUT_MS = 1000;
     private const PATIENT_MS = 60_000;
+    private const DEFAULT_PUBLISH_PERIOD_MS = 2000;
 
     /** Sentinels look every 10 s what became of a replica. The tests would wait for that. */
     private const PERIODS = ['info-period', '500', 'publish-period', '200', 'ask-period', '100'];
@@ -44,7 +46,6 @@ final class RedisSet
             "sentinel monitor {$name} 127.0.0.1 {$master->port} 2",
             "sentinel auth-pass {$name} " . Server::quote($password),
             "sentinel down-after-milliseconds {$name} " . self::PATIENT_MS,
-            "sentinel failover-timeout {$name} 1000",
             "sentinel parallel-syncs {$name} 2",
         ];
         $this->sentinels = array_map(
@@ -68,9 +69,7 @@ final class RedisSet
                 $server->start();
             }
         }
-        foreach ($this->sentinels as $sentinel) {
-            $sentinel->run('SENTINEL', 'DEBUG', ...self::PERIODS);
-        }
+        $this->hurry();
         $this->setDownAfter(self::PATIENT_MS);
         wait_until(fn (): bool => $this->isHealthy(), 'the set is healthy', 60);
     }
@@ -97,10 +96,21 @@ final class RedisSet
         throw new \LogicException('no Sentinel names a master');
     }
 
-    /** Make a replica the master, as an operator does. */
+    /**
+     * Make a replica the master, as an operator does, and wait until all Sentinels name it.
+     *
+     * The master is not down, so no Sentinel would repeat this failover. With the short times, a
+     * stall of a second ends it: the leader gives up, or another Sentinel demotes the new master.
+     */
     public function failOver(): void
     {
+        $addresses = fn (): array => $this->toSentinels('get-master-addr-by-name', self::MASTER);
+        [$old] = $addresses();
+        $this->toSentinels('SET', self::MASTER, 'failover-timeout', self::PATIENT_MS);
+        $this->toSentinels('DEBUG', 'publish-period', self::DEFAULT_PUBLISH_PERIOD_MS);
         wait_until(fn (): bool => $this->sentinels[0]->run('SENTINEL', 'failover', self::MASTER) === true, 'a failover begins');
+        wait_until(static fn (): bool => !in_array($old, $addresses(), true), 'all Sentinels name another master');
+        $this->hurry();
     }
 
     /** Let the Sentinels replace a master that does not answer, until the set has settled. */
@@ -126,11 +136,21 @@ final class RedisSet
         ]);
     }
 
+    private function hurry(): void
+    {
+        $this->toSentinels('DEBUG', ...self::PERIODS);
+        $this->toSentinels('SET', self::MASTER, 'failover-timeout', self::FAILOVER_TIMEOUT_MS);
+    }
+
     private function setDownAfter(int $milliseconds): void
     {
-        foreach ($this->sentinels as $sentinel) {
-            $sentinel->run('SENTINEL', 'SET', self::MASTER, 'down-after-milliseconds', $milliseconds);
-        }
+        $this->toSentinels('SET', self::MASTER, 'down-after-milliseconds', $milliseconds);
+    }
+
+    /** @return list<mixed> the reply of each Sentinel to a subcommand of SENTINEL */
+    private function toSentinels(string|int ...$words): array
+    {
+        return array_map(static fn (Server $sentinel): mixed => $sentinel->run('SENTINEL', ...$words), $this->sentinels);
     }
 
     private function isHealthy(): bool

@@ -86,9 +86,7 @@ final class ExtensionTest extends TestCase
         $worker = $this->cache();
         for ($round = 1; $round <= 10; $round++) {
             $worker->set('page', "text {$round}", ['tag']);
-            $old = self::$set->master();
             self::$set->failOver();
-            wait_until(static fn (): bool => self::$set->master() !== $old, 'another master');
             $this->settle();
 
             $worker->flushByTag('tag');

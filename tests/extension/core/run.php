@@ -91,9 +91,7 @@ try {
             }
         }
         if ($time === 'before') {
-            $old = $set->master();
             $set->failOver();
-            RedisHa\Tests\wait_until(static fn (): bool => $set->master() !== $old, 'another master');
             $set->settle();
         }
     }
