@@ -75,7 +75,7 @@ class Guard:
         self._is_agreed = False
         self._has_stray_clients = False
         """Clients may take the server for the master, although it is a replica."""
-        self._opinions: set[tuple[str, int, bool]] = set()
+        self._opinions: set[tuple[str, int, bool, bool]] = set()
         self._witnesses: frozenset[str] = frozenset()
         # The times of the last look, survey and note, and of the last changes that it has seen
         self._looked_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
@@ -246,7 +246,7 @@ class Guard:
     def _collect(self, view: View, own: Server, timeout_s: float) -> tuple[View, Action]:
         servers, sentinels = self._survey.collect(timeout_s)
         now_s, order = self._system.monotonic(), self._config.servers.index
-        opinions = {(sentinel.master, sentinel.epoch, sentinel.is_leader) for sentinel in sentinels}
+        opinions = {sentinel.opinion for sentinel in sentinels}
         if opinions - self._opinions:
             self._new_opinion_s = now_s
         self._opinions = opinions

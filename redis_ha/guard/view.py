@@ -322,6 +322,14 @@ class Sentinel(NamedTuple):
         """Say whether it is a leader that has not promoted a replica yet."""
         return self.is_leader and self.replaces == self.master
 
+    @property
+    def opinion(self) -> tuple[str, int, bool, bool]:
+        """Return what changes when it names a master, or takes a step as leader.
+
+        A leader ends one failover and begins the next one with the same master and epoch.
+        """
+        return self.master, self.epoch, self.is_leader, self.is_promoting
+
 
 class View(NamedTuple):
     """All that a decision depends on.

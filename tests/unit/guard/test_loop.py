@@ -271,6 +271,16 @@ def test_master_that_loses_a_replica_surveys_at_once_and_as_long_as_it_has_a_riv
     assert bench.run_until(lambda: bench.sent(master, "SENTINEL MASTER")) < 0.3
 
 
+def test_leader_gets_its_time_in_each_of_its_failovers(start):
+    """The former master's guard saw that leader last at the end of the failover before."""
+    bench = start(min_replicas=0, excluded="redis3")
+    first, second, _ = bench.nodes
+    for new in (second, first, second):
+        faults.force_failover(first)
+        bench.run(4)
+        assert bench.names == {new}
+
+
 def test_chosen_server_is_a_candidate_although_it_is_excluded(start):
     bench = start(excluded="redis2")
     master, chosen, _ = bench.nodes
