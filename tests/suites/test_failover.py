@@ -4,6 +4,7 @@ import re
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
@@ -25,7 +26,7 @@ from redis_ha.drill.checks import SplitBrain
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
 from redis_ha.errors import CheckFailed, NotApplicable
-from redis_ha.faults import Fault
+from redis_ha.faults import Fault, planned
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.guard.disk import STAY
 from redis_ha.nodes import Node
@@ -34,9 +35,10 @@ from redis_ha.providers import loses_cache
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
 from redis_ha.roles import guard
-from redis_ha.wait import now_s
+from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.output import print_round
+from tests.suites.support.server_settings import write_before_replies
 from tests.suites.support.steps import restart_by_systemd
 from tests.suites.support.uncooperative_sentinels import split_the_vote
 from tests.suites.support.writes_under_load import (
@@ -162,6 +164,8 @@ UNSYNCED_S = 2.0
 def test_writes_resume_after_an_outage_of_all_nodes_and_none_is_lost(
     environment: Environment, save_record: SaveRecord, fault: str, light_load: float
 ) -> None:
+    if fault == "cold-start" and not loses_cache(environment.provider):
+        write_before_replies(environment)
     drill = run_round(environment, save_record, fault, light_load)
     (round_,) = drill.rounds
     may_lose = loses_cache(environment.provider) and not environment.topology.redis.syncs_always
@@ -180,10 +184,31 @@ def assert_lost_only_unsynced_writes(drill: Drill) -> None:
     assert drill.verdict == "invalid"
 
 
+TWO_MASTERS_S = 1.0
+"""In this time one master acknowledges about 300 writes that the other one does not get."""
+
+
+@contextmanager
+def failover_with_a_late_guard(target: Target) -> Iterator[float]:
+    """Send SENTINEL FAILOVER, and pause the old master's guard: it may step down within 0.2 s."""
+    (master,) = target.nodes
+    master.node.units.pause("guard")
+    try:
+        with planned.sentinel_failover(target) as at_s:
+            wait.wait_for(target.environment, lambda snapshot: len(snapshot.masters) == 2)
+            pause_until(now_s() + TWO_MASTERS_S)
+    finally:
+        master.node.units.resume("guard")
+    yield at_s
+
+
+@pytest.mark.usefixtures("default_periods_until_healed")
 @pytest.mark.timeout(300)
 def test_a_drill_without_min_replicas_reports_the_lost_writes(
-    environment: Environment, save_record: SaveRecord, default_periods_until_healed: None
+    environment: Environment, save_record: SaveRecord, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    fault = replace(faults.named("sentinel-failover"), inject=failover_with_a_late_guard)
+    monkeypatch.setitem(faults.FAULTS, "sentinel-failover", fault)
     plan = DrillPlan("sentinel-failover", report.HISTORIES, min_replicas=0, load=LIGHT_LOAD)
     drill = run.run_drill(environment, plan, print_round)
     (round_,) = drill.rounds
@@ -268,9 +293,10 @@ def second_master(target: Target) -> Iterator[float]:
 
 @contextmanager
 def second_master_without_sentinels(target: Target) -> Iterator[float]:
-    """Do the same, and stop all Sentinels."""
-    on_sentinels(target.environment, hold_and_kill)
+    """Do the same, and then stop all Sentinels: without them, one timeout ends a writer."""
     with second_master(target) as at_s:
+        pause_until(at_s + TWO_MASTERS_S)
+        on_sentinels(target.environment, hold_and_kill)
         yield at_s
 
 

@@ -29,6 +29,7 @@ from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support import visitors
+from tests.suites.support.server_settings import write_before_replies
 from tests.suites.support.visitors import Response, Visitor, Visits, visiting
 
 SESSION_ERROR = re.compile(r"redis-ha: a session .*")
@@ -149,6 +150,7 @@ def test_visitors_keep_their_sessions_during_a_failover(
 def test_without_redis_pages_first_wait_and_then_fail_at_once(
     environment: Environment, urls: list[str], save_record: SaveRecord
 ) -> None:
+    write_before_replies(environment)
     visitor_ = visitor(urls)
     grace_s = proxy_service.grace_s(environment.topology)
     with faults.inject("kill", make_target(environment, "kill", "all")) as at_s:
@@ -225,6 +227,16 @@ def test_pages_fail_if_sessions_cannot_be_written(
     assert own.visit(urls[0]).count == 2
 
 
+def wait_for_handler(urls: list[str], handler: str) -> None:
+    """Wait until php-fpm has reloaded its settings: `provision` only sends it the signal."""
+
+    def has_handler(url: str) -> bool:
+        response = visitors.load(url, "counter.php")
+        return bool(response.count) and json.loads(response.body)["handler"] == handler
+
+    wait_until(lambda: all(map(has_handler, urls)), what="the handler", timeout_s=TIMEOUT_S)
+
+
 def test_sessions_remain_after_a_change_of_the_session_handler(
     environment: Environment, urls: list[str]
 ) -> None:
@@ -233,9 +245,11 @@ def test_sessions_remain_after_a_change_of_the_session_handler(
     visitor_ = visitor(urls)
     apply.provision(changed, [WEB], print, print)
     try:
+        wait_for_handler(urls, "redis")
         with_php_redis = [visitor_.visit(url) for url in urls]
     finally:
         apply.provision(environment, [WEB], print, print)
+    wait_for_handler(urls, "user")
     with_own_handler = [visitor_.visit(url) for url in urls]
     assert [response.count for response in (*with_php_redis, *with_own_handler)] == [2, 3, 4, 5]
     handlers = [
