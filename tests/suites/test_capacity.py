@@ -15,7 +15,7 @@ from tests.servers import SERVERS
 from tests.suites.support.local_set import started
 from tests.suites.support.writes_under_load import under_load
 
-NETWORK = 202
+NETWORK = 205
 SESSIONS = [f"session:{number}" for number in range(2000)]
 TABLES = '[redis]\nmaxmemory = "24mb"\ndatabases = 64\n'
 SERVER_CASES = [

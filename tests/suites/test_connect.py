@@ -23,7 +23,7 @@ from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.lost_machine import lost
 
 HERE = FILES / "connect"
-FIRST_NETWORK = 60
+FIRST_NETWORK = 65
 USERS = "".join(
     f'[[access.users]]\nname = "{name}"\nkeys = ["{keys}"]\n'
     for name, keys in (("shop", "shop:*"), ("node", "node:*"), ("php", "php:*"))
