@@ -3,6 +3,7 @@
 import re
 import shutil
 import stat
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -64,16 +65,20 @@ def test_errors_mask_a_password_that_redis_quotes_from_its_file(inv: Inv) -> Non
 def test_only_private_files_have_passwords(inv: Inv) -> None:
     assert inv("sentinel").status == 0  # writes a record
     secrets = [secret.encode() for secret in inv.secrets]
-    files = [path for path in inv.folder.rglob("*") if path.is_file()]
-    reports = [path for path in (PROJECT / "reports").iterdir() if path.is_file()]
-    private_files = [path for path in files + reports if contains_secret(path, secrets)]
+    modes = modes_of_secrets([*inv.folder.rglob("*"), *(PROJECT / "reports").iterdir()], secrets)
     # A server that is killed while it saves its configuration leaves a temporary file.
-    names = {re.sub(r"(?<=\.conf)\.\w{6}$", "", path.name) for path in private_files}
+    names = {re.sub(r"(?<=\.conf)\.\w{6}$", "", path.name) for path in modes}
     assert names == FILES_WITH_PASSWORDS
-    assert {stat.S_IMODE(path.stat().st_mode) for path in private_files} == {0o600}
+    assert set(modes.values()) == {0o600}
     assert stat.S_IMODE(inv.folder.stat().st_mode) == 0o700
 
 
-def contains_secret(path: Path, secrets: list[bytes]) -> bool:
-    content = path.read_bytes()
-    return any(secret in content for secret in secrets)
+def modes_of_secrets(paths: list[Path], secrets: list[bytes]) -> dict[Path, int]:
+    """Return the mode of each file that contains a secret."""
+    modes = {}
+    for path in filter(Path.is_file, paths):
+        with suppress(FileNotFoundError):  # a guard has just renamed its new note
+            content = path.read_bytes()
+            if any(secret in content for secret in secrets):
+                modes[path] = stat.S_IMODE(path.stat().st_mode)
+    return modes

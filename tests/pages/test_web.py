@@ -2,7 +2,6 @@
 
 import re
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
@@ -88,15 +87,13 @@ def check_page(page: Page, axe: str, name: str) -> None:
 
 
 def test_change_of_master_has_its_duration(url: str, time_limit) -> None:
-    began_s: list[float] = []  # at the first request: a browser may take seconds to start
-    visits = count(1)
+    visits, is_lost, is_replaced = count(1), Event(), Event()
     changes: list[dict[str, Any]] = []
 
     def reply() -> dict[str, Any]:
-        began_s[:] = began_s or [time.time()]
-        if time.time() < began_s[0] + 2:
+        if not is_lost.is_set():
             return replies.with_master("redis1", next(visits))
-        if time.time() < began_s[0] + 4:
+        if not is_replaced.is_set():
             return replies.without_master(
                 "3 of 3 Sentinels name redis1, which takes no writes now."
             )
@@ -105,8 +102,10 @@ def test_change_of_master_has_its_duration(url: str, time_limit) -> None:
 
     with opened(url, reply) as page:
         expect(page.locator("#master")).to_have_text("redis1 is master")
-        expect(page.locator("#master")).to_contain_text("No master for 1.")
+        is_lost.set()
+        expect(page.locator("#master")).to_contain_text(re.compile(r"No master for [1-9]\d*\.\d"))
         assert "takes no writes" in str(page.locator("#where").text_content())
+        is_replaced.set()
         expect(page.locator("#master")).to_have_text("redis2 is master")
         row = page.locator("#changes tbody tr").first
         expect(row).to_contain_text("redis1")

@@ -12,7 +12,8 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import benchmark
 from tests.suites.conftest import SaveRecord
 
-INTERVAL_S = 0.2
+INTERVAL_S = 0.05
+"""Only one process has a login, and it runs for about 0.7 s."""
 
 
 @contextmanager
@@ -42,7 +43,7 @@ def test_benchmark_measures_the_master_and_the_vendor_configuration(
 ) -> None:
     """The figures count only for `./inv benchmark`: here other tests run at the same time."""
     monkeypatch.setattr(benchmark, "ROUNDS", 1)
-    monkeypatch.setattr(benchmark, "REQUESTS", 10_000)
+    monkeypatch.setattr(benchmark, "REQUESTS", 20_000)
     with command_lines(environment) as lines:
         record = benchmark.run_benchmark(environment, print)
     assert {line.partition(" --user ")[2].split()[2] for line in lines if " -a " in line} == {

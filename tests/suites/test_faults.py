@@ -165,8 +165,8 @@ def test_a_flapping_redis_restarts_during_the_fault(environment: Environment) ->
 def test_a_sentinel_is_in_tilt_after_it_hung(environment: Environment) -> None:
     target = make_target(environment, "sentinel-hang", number=1)
     node = target.nodes[0].node
-    with faults.inject("sentinel-hang", target) as at_s:
-        pause_until(at_s + TILT_S)
+    with faults.inject("sentinel-hang", target):
+        pause_until(now_s() + TILT_S)
     port, password = node.spec.sentinels[0], environment.secrets.sentinel
     with connection(node.name, node.address, port, password) as client:
         info = wait_until(

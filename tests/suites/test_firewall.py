@@ -134,8 +134,11 @@ def test_removed_table_is_back_soon_and_after_a_reboot(
     protected: Environment, containers: tuple[Container, Container]
 ) -> None:
     node, provider = protected.node("redis3"), protected.provider
+    node.run("systemctl", "kill", "--signal=STOP", "redis-firewall", sudo=True)
     node.run("nft", "flush", "ruleset", sudo=True)
-    assert not is_loaded(node)
+    was_removed = not is_loaded(node)
+    node.run("systemctl", "kill", "--signal=CONT", "redis-firewall", sudo=True)
+    assert was_removed
     wait_until(lambda: is_loaded(node), what="the table", timeout_s=WATCH_S)
     provider.cut_power([node.name])  # type: ignore[attr-defined]
     node.close()

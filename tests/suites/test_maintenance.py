@@ -4,6 +4,7 @@ from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.rules import SENTINEL_S
+from redis_ha.wait import wait_until
 from tests.suites.support.local_set import started
 
 
@@ -18,6 +19,11 @@ def test_no_node_in_maintenance_is_promoted(tmp_path):
         wait.wait_healthy(environment)
         with redis_client(environment, first) as client:
             client.config_set("replica-priority", 1)
+            wait_until(
+                lambda: client.config_get("replica-priority") == {"replica-priority": "0"},
+                what="the guard resets the priority",
+                timeout_s=10,
+            )
         assert "; in maintenance: redis1" in nodes.run("status").out
         nodes.run("maintenance", "redis1", "off")
 

@@ -47,8 +47,8 @@ DISCONNECT_S = 3.0
 RESTARTS = 12
 IDLE_S = 2.0
 """The time for several health checks of the proxy."""
-EXTRA_CLIENTS = 20
-"""Connections that use up `maxclients`, while the proxy opens others for its checks."""
+MAX_CLIENTS = 20
+"""A test opens so many connections itself, so that a check of the proxy that ends frees none."""
 TIME_WAIT = "06"
 MAX_TIME_WAIT = 1000
 """More sockets than other programs leave, and far fewer than a check every 15 ms would."""
@@ -310,11 +310,10 @@ def test_connections_stay_open_when_the_master_reaches_maxclients(
             closing(Connection(proxy_address, environment.secrets.redis))
         )
         limit = admin.send("CONFIG", "GET", "maxclients").split()[1]
-        count = len(admin.send("CLIENT", "LIST").splitlines())
+        for _ in range(MAX_CLIENTS):
+            stack.enter_context(closing(Connection(address, environment.secrets.redis)))
         stack.callback(admin.send, "CONFIG", "SET", "maxclients", limit)
-        admin.send("CONFIG", "SET", "maxclients", str(count + EXTRA_CLIENTS))
-        for _ in range(2 * EXTRA_CLIENTS):
-            stack.enter_context(closing(socket.create_connection(address)))
+        admin.send("CONFIG", "SET", "maxclients", str(MAX_CLIENTS))
         # Without a command: Redis would reset the connection, and the reset may discard its reply.
         with socket.create_connection(proxy_address, RECONNECT_S) as refused:
             assert b"max number of clients" in refused.recv(512)
