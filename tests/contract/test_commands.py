@@ -43,5 +43,5 @@ def test_logs_merge_all_nodes_by_time(inv: Inv) -> None:
     assert result.status == 0
     lines = [line.split() for line in result.out.splitlines()]
     stamps = [" ".join(words[2:6]) for words in lines if words[1].endswith(":X")]
-    assert stamps == sorted(stamps, key=lambda stamp: datetime.strptime(f"{stamp}Z", f"{DATE}%z"))
+    assert stamps == sorted(stamps, key=lambda stamp: datetime.strptime(stamp, DATE))
     assert {words[0] for words in lines} == {"redis1", "redis2", "redis3"}

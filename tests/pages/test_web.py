@@ -103,7 +103,7 @@ def test_change_of_master_has_its_duration(url: str, time_limit) -> None:
     with opened(url, reply) as page:
         expect(page.locator("#master")).to_have_text("redis1 is master")
         is_lost.set()
-        expect(page.locator("#master")).to_contain_text(re.compile(r"No master for [1-9]\d*\.\d"))
+        expect(page.locator("#master")).to_contain_text("No master for 1.")
         assert "takes no writes" in str(page.locator("#where").text_content())
         is_replaced.set()
         expect(page.locator("#master")).to_have_text("redis2 is master")

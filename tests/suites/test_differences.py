@@ -112,8 +112,7 @@ def test_switchover_refuses_a_node_whose_clock_is_ahead(
         client.set(KEY, "1", ex=TTL_S)
     with an_hour_ahead(environment, ahead, library):
         assert different_settings(environment) == ["clock"]
-        hour = "(3599|3600|3601) s"  # the delay of a reply counts too
-        with pytest.raises(CheckFailed, match=f"clock of {ahead.name} is {hour} ahead .* deletes"):
+        with pytest.raises(CheckFailed, match=f"clock of {ahead.name} is 3600 s ahead .* deletes"):
             switchover.switch_over(environment, ahead.name)
         assert query.read_snapshot(environment).master == master.name
         assert switchover.switch_over(environment).new_master == on_time.name
