@@ -1,0 +1,150 @@
+"""The parser of append-only files, for the repair, the history and the undo.
+
+A stored value may look like commands. So the parser never searches: it begins where a command is
+known to begin, and passes each argument by its length.
+
+This module runs on nodes before each start of Redis: Python 3.9, and few imports.
+"""
+# ruff: noqa: PTH123 - importing pathlib or typing would take as long as all the rest
+
+from __future__ import annotations
+
+import mmap
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import cache
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import IO
+
+MULTI, EXEC = b"*1\r\n$5\r\nMULTI\r\n", b"*1\r\n$4\r\nEXEC\r\n"
+LENGTH = re.compile(rb"\$(\d+)\r\n")
+RESIDENT_BYTES = 1 << 24
+"""A scan releases the pages of a file each time it has read this much."""
+Words = list[bytes]
+"""The name of a command and its arguments."""
+
+
+class Damaged(ValueError):
+    """A file has bytes that are neither a command nor the beginning of one."""
+
+
+class Entry:
+    """A complete command in a file.
+
+    Attributes:
+        database: the one that is selected before it.
+        is_in_transaction: a MULTI precedes it, and no EXEC since.
+    """
+
+    def __init__(
+        self, start: int, end: int, words: Words, database: int, *, is_in_transaction: bool
+    ) -> None:
+        self.start, self.end, self.words = start, end, words
+        self.database, self.is_in_transaction = database, is_in_transaction
+
+
+@contextmanager
+def mapped(path: str | os.PathLike[str]) -> Iterator[mmap.mmap]:
+    """Yield the content of a file that is not empty. It can be read like a file too."""
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
+        yield data
+
+
+def read_commands(file: IO[bytes] | mmap.mmap) -> Iterator[Words]:
+    """Yield the complete commands from the position of a file on, which may still grow.
+
+    The position must be the beginning of a command. Afterwards it is the end of the command just
+    yielded, and finally that of the last complete one.
+
+    Raises:
+        Damaged: something else follows.
+    """
+    while header := file.readline():
+        if header.startswith(b"#") and header.endswith(b"\n"):  # an annotation
+            continue
+        words, consumed = [], len(header)
+        count = None if header.startswith(b"#") else _number(b"*", header)
+        for _ in range(count or 0):
+            line = file.readline()
+            consumed += len(line)
+            if (length := _number(b"$", line)) is None:
+                break
+            word = file.read(length + 2)
+            consumed += len(word)
+            if len(word) < length + 2:
+                break
+            words.append(word[:-2])
+        if len(words) != count:
+            file.seek(-consumed, os.SEEK_CUR)
+            return
+        yield words
+
+
+def _number(sign: bytes, line: bytes) -> int | None:
+    """Return the number of a line such as `*3` or `$5`; None if the file ends in that line."""
+    if line[:1] == sign and line[-2:] == b"\r\n" and line[1:-2].isdigit() and line != b"*0\r\n":
+        return int(line[1:-2])
+    if re.fullmatch(rb"(?:\%b(?:\d+\r?)?)?" % sign, line):
+        return None
+    raise Damaged(f"the append-only file has {line[:20]!r} in place of a command")
+
+
+def scan(path: str | os.PathLike[str], pattern: str) -> Iterator[Entry]:
+    r"""Yield the complete commands of a file that match a pattern, up to any damage.
+
+    Args:
+        pattern: matches a command from behind its `*` to the end of an argument, in any letter
+            case. For example, `2\r\n\$3\r\nDEL` matches each DEL of one key.
+    """
+    if not os.stat(path).st_size:  # noqa: PTH116
+        return
+    others, wanted = _all_but(pattern), re.compile(rf"\*(?i:{pattern})\r".encode())
+    position = database = released = 0
+    is_open = False
+    with mapped(path) as data, suppress(Damaged):
+        while True:
+            if position - released > RESIDENT_BYTES:
+                data.madvise(mmap.MADV_DONTNEED)
+                released = position
+            if wanted.match(data, position):
+                data.seek(position)
+                if not (words := next(read_commands(data), None)):
+                    return
+                start, position, name = position, data.tell(), words[0].upper()
+                yield Entry(start, position, words, database, is_in_transaction=is_open)
+                database = int(words[1]) if name == b"SELECT" else database
+                is_open = name == b"MULTI" or (is_open and name != b"EXEC")
+            elif match := others.match(data, position):
+                position, database = match.end(), int(match[1] or database)
+                is_open = match[2].upper() == b"MULTI" if match[2] else is_open
+            elif match := LENGTH.match(data, position):
+                position = min(match.end() + int(match[1]) + 2, len(data))
+            else:
+                return
+
+
+@cache
+def _all_but(pattern: str) -> re.Pattern[bytes]:
+    """Return a pattern that passes other commands. A loop in Python would take ten times as long.
+
+    It stops before a long argument. It captures the last database that the commands select, and the
+    last MULTI or EXEC.
+    """
+    select = r"2\r\n\$6\r\n(?i:SELECT)\r\n\$\d+\r\n(\d+)"
+    border = r"1\r\n\$[45]\r\n((?i:MULTI|EXEC))"
+    line = rf"\${_lengths()}|\*(?!(?i:{pattern})\r)(?:{select}|{border}|\d+)|#[^\r]*"
+    return re.compile(rf"(?:(?:{line})\r\n){{1,1000}}".encode(), re.DOTALL)
+
+
+def _lengths(digits: str = "") -> str:
+    r"""Return a pattern for the length and the bytes of an argument of less than 1000 bytes.
+
+    A pattern cannot read a number, so it has a branch for each: `3\r\n.{3}|31\r\n.{31}|…`.
+    """
+    ends = [rf"\r\n.{{{digits}}}"] if digits else []
+    more = [] if len(digits) == len("999") or digits == "0" else "0123456789"
+    return f"(?:{'|'.join([*ends, *(digit + _lengths(digits + digit) for digit in more)])})"
