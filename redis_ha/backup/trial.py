@@ -27,7 +27,7 @@ PROGRAM = Path(__file__).with_name("temporary_server.py")
 PACKAGE = PROGRAM.parents[1]
 NODE_MODULES = (
     *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "history_files")),
-    *("backup/transactions.py", f"backup/{PROGRAM.name}", "backup/merge/*.py"),
+    *("backup/aof.py", "backup/transactions.py", f"backup/{PROGRAM.name}", "backup/merge/*.py"),
     *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )
 """The files of `redis_ha` that `run_module` takes to nodes."""
