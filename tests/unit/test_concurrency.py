@@ -123,7 +123,7 @@ class Work:
         self._together = SingleFlight(self._do)
 
     def _do(self) -> None:
-        threading.Event().wait(0.05)
+        threading.Event().wait(0.5)  # a busy machine needs more than 50 ms to wake all threads
         self.done += 1
         if self._error:
             raise self._error

@@ -1,4 +1,5 @@
 from itertools import count, islice
+from threading import current_thread
 
 import pytest
 
@@ -7,15 +8,16 @@ from redis_ha.wait import pause_until, poll, ticks, wait_until
 
 
 class Clock:
-    """A clock that only sleeping moves."""
+    """A clock that only sleeping moves. It ignores threads that earlier tests have left."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.now_s = 100.0
+        self.now_s, self._thread = 100.0, current_thread()
         monkeypatch.setattr("time.monotonic", lambda: self.now_s)
         monkeypatch.setattr("time.sleep", self.sleep)
 
     def sleep(self, seconds: float) -> None:
-        self.now_s += seconds
+        if current_thread() is self._thread:
+            self.now_s += seconds
 
 
 @pytest.fixture
