@@ -118,6 +118,12 @@ namespace TYPO3\CMS\Core\Session\Backend {
     }
 }
 
+namespace TYPO3\CMS\Core\Error\Http {
+    class ServiceUnavailableException extends \Exception
+    {
+    }
+}
+
 namespace TYPO3\CMS\Core\Session {
     class SessionManager
     {

@@ -19,6 +19,7 @@ from tests.php.servers import NOWHERE, TIMEOUT_S, Pair, Server, Site
 from tests.unit import resp
 
 LIFETIME_MS = 600_000
+ATTEMPTS = 3
 OF_FPM = re.compile(r"\[.*?\] (NOTICE|WARNING): ")
 """The start of a line that php-fpm itself logs, at any time."""
 
@@ -128,6 +129,7 @@ def test_unwritable_session_gives_503_and_releases_its_lock(
         response = finish()
     assert is_unavailable(response), response
     pair.sync()
+    site.configure(lock_wait_s=0)
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -170,10 +172,14 @@ def test_lock_of_another_machine_gives_503_after_the_wait(site: Site, pair: Pair
     assert count(site.get("counter", cookie)) == 2
 
 
-def test_lock_of_a_killed_request_is_removed(site: Site) -> None:
+def test_lock_of_a_killed_request_is_removed_without_a_wait(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
     with pytest.raises(ConnectionError):
         site.get("counter", cookie, do="die")
+    with pair.master.client as client:
+        process = Path("/proc", client.get(f"session-lock:{cookie}").decode().split(":")[2])
+    wait_until(lambda: not process.exists(), what="php-fpm reaps its child", timeout_s=TIMEOUT_S)
+    site.configure(lock_wait_s=0)
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -290,6 +296,34 @@ def test_regenerated_id_keeps_the_data(site: Site, pair: Pair, is_deleted: bool)
         assert not client.keys("session-lock:*")
 
 
+def test_failed_write_after_a_new_id_keeps_the_old_cookie(site: Site, pair: Pair) -> None:
+    cookie = visitor(site)
+    with running_request(site, cookie, do="log_in") as finish, isolated(pair.master):
+        response = finish()
+    assert is_unavailable(response), response
+    assert response.cookie("language") == "de"
+    assert count(site.get("counter", cookie)) == 3
+
+
+def test_unconfirmed_write_sends_the_new_id_if_the_old_session_is_deleted(
+    site: Site, pair: Pair
+) -> None:
+    cookie = visitor(site)
+    site.configure(confirm_timeout_ms=1000)
+    with running_request(site, cookie, do="log_in,delete_old") as finish, stopped(pair.replica):
+        response = finish()
+    assert response.status == 503
+    pair.sync()
+    assert count(site.get("counter", response.cookie() or "")) == 3
+
+
+def test_session_is_destroyed_on_a_full_master(site: Site, pair: Pair) -> None:
+    cookie = visitor(site)
+    with running_request(site, cookie, do="destroy") as finish, full(pair.master):
+        assert finish().status == 200
+    assert count(site.get("counter", cookie)) == 1
+
+
 def test_destroyed_session_is_deleted_with_its_lock(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
     site.get("counter", cookie, do="destroy")
@@ -404,11 +438,6 @@ def test_password_is_not_in_output_or_log(site: Site, pair: Pair) -> None:
         assert password not in text
 
 
-def test_refused_connection_gives_503(site: Site) -> None:
-    site.configure(port=1)
-    assert is_unavailable(site.get("counter", "a" * 32))
-
-
 def test_parallel_visitors_have_separate_counters(site: Site) -> None:
     cookies = [visitor(site) for _ in range(5)]
 
@@ -427,12 +456,14 @@ def test_sessions_return_after_a_restart_of_redis(site: Site, pair: Pair) -> Non
     assert count(site.get("counter", cookie)) == 2
 
 
-@contextmanager
-def silent_server(site: Site, answered: str) -> Iterator[None]:
-    """Give the site a timeout of 1 s, and a server that answers only one command."""
+@pytest.mark.parametrize("answered", ["", "AUTH"], ids=["always", "after login"])
+def test_silent_server_gives_503_after_one_timeout(site: Site, answered: str) -> None:
     has_ended = Event()
+    logins = []
 
     def answer(command: list[str]) -> bytes:
+        if command[0] == "AUTH":
+            logins.append(command)
         if command[0] != answered:
             has_ended.wait()
         return resp.OK
@@ -440,55 +471,16 @@ def silent_server(site: Site, answered: str) -> Iterator[None]:
     with resp.served(answer) as port:
         site.configure(port=port, read_timeout_s=1.0)
         try:
-            yield
+            assert site.get("counter", "a" * 32).status == 503
         finally:
             has_ended.set()
+        wait_until(lambda: logins, what="a login", timeout_s=TIMEOUT_S)
+    # The replies of a pipeline share the timeout, so there is time for the attempts of one command.
+    assert len(logins) <= (ATTEMPTS if answered else 1)
 
 
-SILENT = pytest.mark.parametrize("answered", ["", "AUTH"], ids=["always", "after login"])
-
-
-@SILENT
-def test_silent_server_gives_503(site: Site, answered: str) -> None:
-    with silent_server(site, answered):
-        assert site.get("counter").status == 503
-
-
-def page_s(site: Site, *cookie: str) -> float:
-    """Return the time that a page with a session takes."""
-    start_s = time.monotonic()
-    site.get("counter", *cookie)
-    return time.monotonic() - start_s
-
-
-@pytest.mark.night
-@SILENT
-def test_silent_server_costs_one_timeout(site: Site, answered: str, time_limit) -> None:
-    with silent_server(site, answered):
-        time_limit(page_s(site), 4)
-
-
-@pytest.mark.night
-def test_refused_connection_costs_no_timeout(site: Site, time_limit) -> None:
+def test_refused_connection_gives_503_without_a_timeout(site: Site) -> None:
     site.configure(port=1)
-    time_limit(page_s(site, "a" * 32), 1)
-
-
-@pytest.mark.night
-def test_lock_of_a_killed_request_costs_no_wait(site: Site, time_limit) -> None:
-    cookie = visitor(site)
-    with pytest.raises(ConnectionError):
-        site.get("counter", cookie, do="die")
-    time_limit(page_s(site, cookie), 2)
-
-
-@pytest.mark.night
-@pytest.mark.parametrize("failure", FAILURES)
-def test_lock_of_a_failed_request_costs_no_wait(
-    site: Site, pair: Pair, failure: str, time_limit
-) -> None:
-    cookie = visitor(site)
-    with running_request(site, cookie) as finish, FAILURES[failure](pair.master):
-        finish()
-    pair.sync()
-    time_limit(page_s(site, cookie), 2)
+    start_s = time.monotonic()
+    assert is_unavailable(site.get("counter", "a" * 32))
+    assert time.monotonic() - start_s < servers.PATIENT["connect_timeout_s"]

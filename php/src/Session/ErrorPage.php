@@ -18,6 +18,21 @@ final class ErrorPage
         error_log("redis-ha: {$problem}: {$failure->getMessage()}{$note}");
     }
 
+    /** Keep a new session ID from the visitor, because nothing is saved under it. Other cookies are still sent. */
+    public static function dropSessionCookie(): void
+    {
+        if (headers_sent()) {
+            return;
+        }
+        $cookies = preg_grep('/^Set-Cookie:/i', headers_list()) ?: [];
+        header_remove('Set-Cookie');
+        foreach ($cookies as $cookie) {
+            if (!str_starts_with($cookie, 'Set-Cookie: ' . session_name() . '=')) {
+                header($cookie, replace: false);
+            }
+        }
+    }
+
     /** End the request with 503. The application cannot catch this. */
     public static function send(): never
     {

@@ -25,6 +25,7 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
     private ?Unavailable $failure = null;
     private bool $isUnread = false;
     private bool $hasFailed = false;
+    private bool $hasDestroyed = false;
     private bool $writesAtShutdown = false;
 
     /** @param bool $throws throw exceptions instead of ending the request with 503 */
@@ -102,9 +103,10 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
 
     public function destroy(string $id): bool
     {
-        $destroy = fn (LockedSession $session) => $this->store()->destroy($session);
-
-        return $this->unlockWith('destroyed', $id, $destroy);
+        return $this->unlockWith('destroyed', $id, function (LockedSession $session): void {
+            $this->store()->destroy($session);
+            $this->hasDestroyed = true;
+        });
     }
 
     public function close(): bool
@@ -196,6 +198,9 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
             throw $failure;
         }
         ErrorPage::log("a session could not be {$result}", $failure);
+        if (!$this->hasDestroyed) { // Otherwise the old cookie leads to no session.
+            ErrorPage::dropSessionCookie();
+        }
         ErrorPage::send();
     }
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace RedisHa\Session;
 
 use RedisHa\Connection;
+use RedisHa\Sentinel\Client;
 use RedisHa\Unavailable;
 
 /** The sessions and their locks in Redis, always on the master. */
@@ -45,13 +46,9 @@ final class Store
         return 1
         LUA;
 
-    /**
-     * Delete a session and release its lock. Keys: data, lock. Argument: token.
-     * SET makes sure that a retry also has a write for the replicas to confirm.
-     */
-    private const DESTROY = <<<'LUA'
-        redis.call('SET', KEYS[1], '')
-        redis.call('DEL', KEYS[1])
+    /** Delete a session and release its lock. Keys: data, lock. Argument: token. */
+    private const DESTROY = Client::LUA_DELETE . <<<'LUA'
+        delete(KEYS[1])
         if redis.call('GET', KEYS[2]) == ARGV[1] then redis.call('DEL', KEYS[2]) end
         return 1
         LUA;
@@ -169,7 +166,7 @@ final class Store
     }
 
     /**
-     * Run a script that changes a session, and wait until replicas confirm it.
+     * Run a script, and wait until replicas confirm it. Each attempt that returns 1 must have changed data.
      *
      * @param list<int|string> $arguments
      */

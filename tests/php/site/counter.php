@@ -16,6 +16,10 @@ if (!isset($actions['unchanged'])) {
 if (isset($actions['create_id'])) {
     session_create_id();
 }
+if (isset($actions['log_in'])) {
+    session_regenerate_id(isset($actions['delete_old']));
+    setcookie('language', 'de');
+}
 if (isset($actions['mark'])) {
     register_shutdown_function(static function (): void {
         $_SESSION['marked'] = true;

@@ -44,6 +44,12 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return 1
         LUA;
 
+    /** KEYS: the session, and another key that it may have. Returns the number of removed sessions. */
+    private const REMOVE = Client::LUA_DELETE . "return redis.call('DEL', KEYS[2]) + delete(KEYS[1])";
+
+    /** KEYS: one that does not exist. Makes replicas confirm all earlier changes, also those of other requests. */
+    private const BARRIER = Client::LUA_DELETE . 'return delete(KEYS[1])';
+
     /** ARGV: cursor, pattern, number of keys. Returns the next cursor and the sessions: one round trip for all. */
     private const LIST = <<<'LUA'
         local found = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', ARGV[3])
@@ -165,7 +171,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         $count = $this->write(static function () use ($keys, &$try): array {
             $try++;
 
-            return [['DEL', ...$keys]];
+            return [['EVAL', self::REMOVE, 2, ...$keys]];
         });
 
         return $count > 0 || $try > 1;
@@ -183,23 +189,14 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** @return list<array<mixed>> */
     public function getAll(): array
     {
-        return $this->wait(function (float $waitS): array {
-            $sessions = [];
-            $cursor = '0';
-            do {
-                $list = ['EVAL', self::LIST, 0, $cursor, Client::pattern($this->prefix), self::KEYS_AT_A_TIME];
-                /** @var array{string, list<string|false>} $reply */
-                [$reply] = $this->client()->run([$list], $this->database, $waitS);
-                [$cursor, $texts] = $reply;
-                foreach ($texts as $text) {
-                    $session = Record::decode((string) $text);
-                    if (is_string($session['ses_id'] ?? null) && $this->isListed($session)) {
-                        $sessions[$session['ses_id']] = $session; // A key may come twice.
-                    }
-                }
-            } while ($cursor !== '0');
+        return $this->onOneMaster(function (): array {
+            $sessions = $this->wait($this->scan(...));
+            if ($this->userId !== null) {
+                // An earlier request may have removed some of the user's sessions on this master only.
+                $this->write(fn (): array => [$this->barrier()]);
+            }
 
-            return array_values($sessions);
+            return $sessions;
         });
     }
 
@@ -231,6 +228,27 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return $this->removeBefore([PHP_INT_MAX, PHP_INT_MAX]);
     }
 
+    /** @return list<array<mixed>> */
+    private function scan(float $waitS): array
+    {
+        $sessions = [];
+        $cursor = '0';
+        do {
+            $list = ['EVAL', self::LIST, 0, $cursor, Client::pattern($this->prefix), self::KEYS_AT_A_TIME];
+            /** @var array{string, list<string|false>} $reply */
+            [$reply] = $this->client()->run([$list], $this->database, $waitS);
+            [$cursor, $texts] = $reply;
+            foreach ($texts as $text) {
+                $session = Record::decode((string) $text);
+                if (is_string($session['ses_id'] ?? null) && $this->isListed($session)) {
+                    $sessions[$session['ses_id']] = $session; // A key may come twice.
+                }
+            }
+        } while ($cursor !== '0');
+
+        return array_values($sessions);
+    }
+
     /** @param array<mixed> $session */
     private function isListed(array $session): bool
     {
@@ -249,12 +267,34 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     private function removeBefore(array $ends): int
     {
         $count = 0;
-        do {
-            $master = $this->masterId();
-            $count += $this->clean($ends, fn (array $command): mixed => $this->write(static fn (): array => [$command]));
-        } while ($master !== $this->masterId()); // A cursor is valid only for the server that gave it.
+        $this->onOneMaster(function () use ($ends, &$count): void {
+            $count += $this->clean($ends, fn (array $command): mixed => $this->write(fn (): array => [$command, $this->barrier()]));
+        });
 
         return $count;
+    }
+
+    /** @return list<int|string> */
+    private function barrier(): array
+    {
+        return ['EVAL', self::BARRIER, 1, $this->key('barrier')];
+    }
+
+    /**
+     * Repeat a scan until the master has stayed the same: a cursor is valid only for the server that gave it.
+     *
+     * @template T
+     * @param Closure(): T $scan
+     * @return T
+     */
+    private function onOneMaster(Closure $scan): mixed
+    {
+        do {
+            $master = $this->masterId();
+            $result = $scan();
+        } while ($master !== $this->masterId());
+
+        return $result;
     }
 
     /**
@@ -325,6 +365,8 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
 
     /**
      * Change something and wait until as many replicas have it as the master demands for a write.
+     *
+     * Each try that succeeds must have changed data, or there is nothing for the replicas to confirm.
      *
      * @param Closure(): list<list<int|float|string>> $commands
      * @return mixed the reply to the first command

@@ -10,6 +10,22 @@ use Generator;
 /** Runs commands on the master, whichever server that is. It connects when it is first used. */
 final class Client
 {
+    /**
+     * The Lua function `delete(key)` for confirmed removals. It returns 1 if the key existed, and always changes data.
+     *
+     * WAIT covers only the changes of its own connection. After a retry that finds the key gone, it would succeed
+     * although no replica has the removal. A script that begins with DEL may write to a full Redis.
+     */
+    public const LUA_DELETE = <<<'LUA'
+        local function delete(key)
+          if redis.call('DEL', key) == 1 then return 1 end
+          redis.call('SET', key, '')
+          redis.call('DEL', key)
+          return 0
+        end
+
+        LUA;
+
     private const FIRST_PAUSE_S = 0.01;
     private const LONGEST_PAUSE_S = 0.1;
 
@@ -43,7 +59,7 @@ final class Client
      * @param float $waitS how long to wait for a new master; 0 takes one that is known already
      * @param float $blockS how long the commands may block by themselves, such as BLPOP
      * @param bool $repeat false if the commands must not run twice
-     * @param int $replicas how many replicas have to confirm
+     * @param int $replicas how many replicas have to confirm. Each try must change data: see `LUA_DELETE`
      * @param float $confirmS how long to wait for them in each try
      * @return list<mixed>
      * @throws Unavailable the commands did not run, their result is unknown, or too few replicas confirmed them
