@@ -12,6 +12,8 @@ use RedisHa\Typo3Sentinel\Registry;
 
 final class EntriesTest extends RedisTestCase
 {
+    private const MB = 1_048_576;
+
     private Registry $registry;
     /** @var list<string> */
     private array $log = [];
@@ -175,6 +177,72 @@ final class EntriesTest extends RedisTestCase
         $this->request(cache: 'hash')->flushByTags(['tag']);
 
         self::assertSame('text', $this->request($other)->get('page'));
+    }
+
+    public function testALargeEntryBypassesLuaAndHasItsTags(): void
+    {
+        $this->redis->run('CONFIG', 'SET', 'slowlog-log-slower-than', 0);
+        $data = random_bytes(self::MB + 1);
+
+        $this->request()->set('page', $data, ['tag'], 60);
+
+        $large = array_filter(
+            array_column($this->redis->run('SLOWLOG', 'GET', -1), 3),
+            static fn (array $words): bool => preg_grep('/\(\d{7} more bytes\)$/', $words) !== [],
+        );
+        self::assertSame(['SETEX'], array_column($large, 0));
+        self::assertTrue($data === $this->request()->get('page'));
+        self::assertGreaterThan(0, $this->redis->run('TTL', 'identData:page'));
+        $this->request()->flushByTags(['tag']);
+        self::assertFalse($this->request()->has('page'));
+        self::assertSame([], $this->log);
+    }
+
+    /** @dataProvider flushes */
+    public function testALargeEntryBegunBeforeAnotherRequestsFlushIsNotStored(callable $flush): void
+    {
+        $slow = $this->request(ageS: 30.0);
+        $flush($this->request());
+
+        $slow->set('page', str_repeat('x', 2 * self::MB), ['tag'], 60);
+        self::assertFalse($slow->has('page'));
+
+        $this->request()->set('page', str_repeat('x', 2 * self::MB), ['tag'], 60);
+        self::assertTrue($slow->has('page'));
+    }
+
+    public function testAnEntryPastTheLimitRemovesTheFormerOne(): void
+    {
+        $this->request()->set('page', 'old', ['tag'], 60);
+
+        $this->request()->set('page', str_repeat('x', 33 * self::MB), ['tag'], 60);
+
+        self::assertSame([], $this->redis->run('KEYS', '*'));
+        self::assertSame(['The cache `pages` does not store the entry `page`: it has 33.0 MB, and the limit is 32 MB'], $this->log);
+    }
+
+    public function testALargeEntryThatAFullRedisRefusesRemovesTheFormerOneAndLeavesNoCopy(): void
+    {
+        $this->request()->set('page', 'old', ['tag'], 60);
+        $this->exhaustMemory('noeviction');
+        $this->request()->set('other', 'a copy', [], 60);
+
+        $this->request()->set('page', str_repeat('x', 2 * self::MB), ['tag'], 60);
+        $this->request()->set('other', str_repeat('x', 2 * self::MB), [], 60);
+
+        self::assertSame([false, false], array_map($this->request()->has(...), ['page', 'other']));
+        self::assertStringContainsString('OOM', $this->log[0]);
+    }
+
+    public function testAUserWithoutTransactionsStillStoresLargeEntries(): void
+    {
+        $this->redis->run('ACL', 'SETUSER', 'site', '-multi', '-exec');
+
+        $this->request()->set('page', str_repeat('x', 2 * self::MB), ['tag'], 60);
+
+        self::assertSame(['page'], $this->request()->identifiers('tag'));
+        self::assertTrue($this->request()->has('page'));
+        self::assertStringContainsString('+multi +exec', $this->log[0]);
     }
 
     /** Return a cache as a web request has it. */

@@ -28,6 +28,11 @@ final class Entries
     private const HOLD_MS = 5000;
     /** How many tags Redis stores in a second at least. */
     private const TAGS_PER_S = 10_000;
+    private const MB = 1_048_576;
+    /** Lua copies a value several times, and Redis serves nobody meanwhile. Larger ones bypass it. */
+    private const LARGE_BYTES = self::MB;
+    /** Redis and its replicas would be busy with a larger value for too long. */
+    private const MAX_BYTES = 32 * self::MB;
     private const KINDS = '(identData|identTags|tagIdents|flushed):(.+)/s';
 
     private readonly Memory $copies;
@@ -52,13 +57,14 @@ final class Entries
     /** @param list<string> $tags */
     public function set(string $identifier, string $data, array $tags, int $lifetimeS): void
     {
-        $replies = $this->ask(fn (string $prefix): array => [
-            ...['EVAL', Scripts::SET, 3, "{$prefix}identData:{$identifier}", "{$prefix}identTags:{$identifier}", $this->mark()],
-            ...[$prefix, $identifier, $lifetimeS, $data, $this->request->ageMs(), $this->request->id, ...$tags],
-        ], count($tags) / self::TAGS_PER_S, $failure);
+        if (strlen($data) > self::LARGE_BYTES) {
+            $this->setLarge($identifier, $data, $tags, $lifetimeS);
+
+            return;
+        }
+        $replies = $this->store($identifier, $data, $tags, $lifetimeS, $failure);
         if ($replies === null && $this->copies->isShared) {
-            $isRefused = $failure instanceof Unavailable && !$failure->isPassing;
-            $this->copies->set($this->copyName($identifier), [$data, $isRefused], min($lifetimeS, self::COPY_S));
+            $this->copies->set($this->copyName($identifier), [$data, self::isRefusal($failure)], min($lifetimeS, self::COPY_S));
         }
     }
 
@@ -87,10 +93,7 @@ final class Entries
 
     public function remove(string $identifier): bool
     {
-        return $this->invalidate(fn (): bool => $this->change(static fn (string $prefix): array => [
-            ...['EVAL', Scripts::REMOVE, 2, "{$prefix}identData:{$identifier}", "{$prefix}identTags:{$identifier}"],
-            ...[$prefix, $identifier],
-        ]) === 1) ?? false;
+        return $this->invalidate(fn (): bool => $this->change(self::removal($identifier)) === 1) ?? false;
     }
 
     /** @param list<string> $tags */
@@ -141,11 +144,107 @@ final class Entries
             $this->change(static fn (): array => ['PING']);
             foreach ($this->ownKeys() as $keys) {
                 $this->generations->refresh();
-                $this->clean($keys, $this->keyPrefix . $this->generations->prefix($this->cache, $this->client->replication()));
+                $this->clean($keys, $this->prefix($this->client->replication()));
             }
         } catch (Unavailable | CommandFailed $failure) {
             $this->report($failure);
         }
+    }
+
+    /**
+     * Store an entry with one script.
+     *
+     * @param list<string> $tags
+     * @return list<mixed>|null null if Redis is away or refuses
+     */
+    private function store(string $identifier, string $data, array $tags, int $lifetimeS, ?RuntimeException &$failure = null): ?array
+    {
+        return $this->ask(fn (string $prefix): array => [
+            ...['EVAL', Scripts::SET, 3, ...self::keys($prefix, $identifier), $this->mark()],
+            ...[$prefix, $identifier, $lifetimeS, $data, $this->request->ageMs(), $this->request->id, ...$tags],
+        ], count($tags) / self::TAGS_PER_S, $failure);
+    }
+
+    /**
+     * Store a large entry, or remove the former one. APCu gets no copy: it would drop everything else to make room.
+     *
+     * @param list<string> $tags
+     */
+    private function setLarge(string $identifier, string $data, array $tags, int $lifetimeS): void
+    {
+        $this->copies->delete($this->copyName($identifier));
+        if (strlen($data) > self::MAX_BYTES) {
+            $sizes = sprintf('%.1F MB, and the limit is %d MB', strlen($data) / self::MB, self::MAX_BYTES / self::MB);
+            $this->logOnce("The cache `{$this->cache}` does not store the entry `{$identifier}`: it has {$sizes}");
+            $this->ask(self::removal($identifier));
+
+            return;
+        }
+        try {
+            $this->storeInTransaction($identifier, $data, $tags, $lifetimeS);
+        } catch (Unavailable | CommandFailed $failure) {
+            $this->report($failure);
+            $this->ask(self::removal($identifier));
+        }
+    }
+
+    /**
+     * @param list<string> $tags
+     * @throws Unavailable|CommandFailed
+     */
+    private function storeInTransaction(string $identifier, string $data, array $tags, int $lifetimeS): void
+    {
+        $ageMs = $this->request->ageMs();
+        try {
+            // An empty transaction tests the user's rights. After a refused MULTI, Redis would still run what follows.
+            /** @var array{string, string} $time */
+            [$time] = $this->client->run([['TIME'], ['MULTI'], ['EXEC']], $this->database);
+        } catch (Unavailable $failure) {
+            if (!self::isRefusal($failure)) {
+                throw $failure;
+            }
+            if ($this->store($identifier, $data, $tags, $lifetimeS) !== null) {
+                $this->logOnce("Large entries of the cache `{$this->cache}` slow Redis down: give its user +multi +exec");
+            }
+
+            return;
+        }
+        $timeMs = sprintf('%.3F', (int) $time[0] * 1000 + (int) $time[1] / 1000);
+        $this->client->run(function (Replication $master) use ($identifier, $data, $tags, $lifetimeS, $timeMs, $ageMs): array {
+            $prefix = $this->prefix($master);
+            $keys = self::keys($prefix, $identifier);
+            $arguments = [$prefix, $identifier, $lifetimeS, $timeMs, $ageMs, $this->request->id, ...$tags];
+
+            return [
+                ['MULTI'],
+                ['SETEX', $keys[0], $lifetimeS, $data],
+                ['EVAL', Scripts::COMPLETE, 3, ...$keys, $this->mark(), ...$arguments],
+                ['EXEC'],
+            ];
+        }, $this->database, blockS: count($tags) / self::TAGS_PER_S);
+    }
+
+    /** @return Closure(string): list<int|string> the command that removes an entry, for a prefix */
+    private static function removal(string $identifier): Closure
+    {
+        return static fn (string $prefix): array => ['EVAL', Scripts::REMOVE, 2, ...self::keys($prefix, $identifier), $prefix, $identifier];
+    }
+
+    /** @return array{string, string} the keys of an entry's data and of its tags */
+    private static function keys(string $prefix, string $identifier): array
+    {
+        return ["{$prefix}identData:{$identifier}", "{$prefix}identTags:{$identifier}"];
+    }
+
+    /** Return what the keys of the present generation begin with. */
+    private function prefix(Replication $master): string
+    {
+        return $this->keyPrefix . $this->generations->prefix($this->cache, $master);
+    }
+
+    private static function isRefusal(?RuntimeException $failure): bool
+    {
+        return $failure instanceof Unavailable && !$failure->isPassing;
     }
 
     /** @param list<string> $keys */
@@ -184,9 +283,9 @@ final class Entries
     private function ask(Closure $command, float $blockS = 0.0, ?RuntimeException &$failure = null): ?array
     {
         try {
-            return $this->client->run(fn (Replication $master): array => [
-                $command($this->keyPrefix . $this->generations->prefix($this->cache, $master)),
-            ], $this->database, blockS: $blockS);
+            $commands = fn (Replication $master): array => [$command($this->prefix($master))];
+
+            return $this->client->run($commands, $this->database, blockS: $blockS);
         } catch (Unavailable | CommandFailed $failure) {
             $this->report($failure);
 
@@ -277,8 +376,14 @@ final class Entries
 
     private function report(Unavailable|CommandFailed $failure): void
     {
-        if ((new Memory('redis-sentinel log '))->add(md5($failure->getMessage()), true, self::LOG_PAUSE_S)) {
-            ($this->log)("The cache `{$this->cache}` works without Redis: {$failure->getMessage()}");
+        $this->logOnce("The cache `{$this->cache}` works without Redis: {$failure->getMessage()}", $failure->getMessage());
+    }
+
+    /** Log a message, unless this web server has just logged one with the same cause. */
+    private function logOnce(string $message, ?string $cause = null): void
+    {
+        if ((new Memory('redis-sentinel log '))->add(md5($cause ?? $message), true, self::LOG_PAUSE_S)) {
+            ($this->log)($message);
         }
     }
 }

@@ -36,16 +36,10 @@ final class Scripts
         LUA;
 
     /**
-     * Store an entry with its tags. KEYS: entry, its tags, the mark of the cache. ARGV: prefix, identifier, lifetime,
-     * data, age of the request in ms, its ID, tags.
-     *
-     * An entry that was begun before another request's flush may be made of old texts. It is not stored. The former
-     * entry is removed then, and also if Redis is full.
-     *
-     * Redis evicts entries, but not the lists of tags that name them. So each time it is tested whether a random name
-     * is left over. If so, there are more of them, and some are removed.
+     * Remove the entry and return if another request has flushed it since `start`: it may be made of old texts.
+     * KEYS and ARGV are those of `SET`.
      */
-    public const SET = self::NOW . self::REMOVAL . <<<'LUA'
+    private const FLUSH_CHECK = <<<'LUA'
         local tags, marks = {}, {KEYS[3]}
         for number = 7, #ARGV do
           tags[number - 6] = ARGV[number]
@@ -53,17 +47,22 @@ final class Scripts
         end
         for first = 1, #marks, 1000 do
           for _, mark in ipairs(redis.call('MGET', unpack(marks, first, math.min(first + 999, #marks)))) do
-            if mark and tonumber(mark) > now - ARGV[5] and string.sub(mark, -#ARGV[6]) ~= ARGV[6] then
+            if mark and tonumber(mark) > start and string.sub(mark, -#ARGV[6]) ~= ARGV[6] then
               remove()
               return 0
             end
           end
         end
-        local reply = redis.pcall('SETEX', KEYS[1], ARGV[3], ARGV[4])
-        if reply.err then
-          remove()
-          return reply
-        end
+
+        LUA;
+
+    /**
+     * Save the tags of a stored entry. This follows `FLUSH_CHECK`.
+     *
+     * Redis evicts entries, but not the lists of tags that name them. So each time it is tested whether a random name
+     * is left over. If so, there are more of them, and some are removed.
+     */
+    private const TAGGING = <<<'LUA'
         local isNew = {}
         for _, tag in ipairs(tags) do isNew[tag] = true end
         for _, tag in ipairs(redis.call('SMEMBERS', KEYS[2])) do
@@ -108,6 +107,25 @@ final class Scripts
         end
         return 1
         LUA;
+
+    /**
+     * Store an entry with its tags. KEYS: entry, its tags, the mark of the cache. ARGV: prefix, identifier, lifetime,
+     * data, age of the request in ms, its ID, tags. If the entry is not stored, the former one is removed.
+     */
+    public const SET = self::NOW . self::REMOVAL . "local start = now - ARGV[5]\n" . self::FLUSH_CHECK . <<<'LUA'
+        local reply = redis.pcall('SETEX', KEYS[1], ARGV[3], ARGV[4])
+        if reply.err then
+          remove()
+          return reply
+        end
+
+        LUA . self::TAGGING;
+
+    /**
+     * Complete an entry whose data the same transaction has stored. In place of the data, ARGV has the time in ms at
+     * which the age of the request was measured, because the transfer has taken a while since.
+     */
+    public const COMPLETE = self::NOW . self::REMOVAL . "local start = ARGV[4] - ARGV[5]\n" . self::FLUSH_CHECK . self::TAGGING;
 
     /** Remove an entry. KEYS: entry, its tags. ARGV: prefix, identifier. */
     public const REMOVE = self::REMOVAL . 'return remove()';

@@ -15,10 +15,13 @@ use SensitiveParameter;
 final class Socket
 {
     private const BUFFER_BYTES = 65_536;
+    /** How fast a busy server copies, saves and replicates a value at least. Timeouts grow by that time. */
+    private const BYTES_PER_S = 10_000_000;
 
     /** @var resource */
     private $stream;
     private readonly int|false $process;
+    private float $timeoutS = 0.0;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
@@ -52,26 +55,36 @@ final class Socket
 
     /**
      * @param list<list<int|float|string>> $commands
-     * @param float $timeoutS how long the server may be silent from now on
+     * @param float $timeoutS how long the server may be silent from now on; large values add to it
      * @throws Unavailable the server did not get them all
      */
     public function write(#[SensitiveParameter] array $commands, float $timeoutS): void
     {
-        $text = '';
+        [$pieces, $text, $largeBytes] = [[], '', 0];
         foreach ($commands as $words) {
             $text .= '*' . count($words) . "\r\n";
             foreach ($words as $word) {
                 $length = strlen((string) $word);
-                $text .= "\${$length}\r\n{$word}\r\n";
+                if ($length <= self::BUFFER_BYTES) {
+                    $text .= "\${$length}\r\n{$word}\r\n";
+                    continue;
+                }
+                // It is sent as it is: copies could exceed `memory_limit`.
+                array_push($pieces, "{$text}\${$length}\r\n", (string) $word);
+                $text = "\r\n";
+                $largeBytes += $length;
             }
         }
+        $pieces[] = $text;
         unset($commands); // PHP 8.1 would show the password in a stack trace.
         if (!$this->isOpen()) {
             throw new Unavailable("{$this->address}: the connection is closed");
         }
-        stream_set_timeout($this->stream, 0, (int) ($timeoutS * 1e6));
-        if (@fwrite($this->stream, $text) !== strlen($text)) {
-            throw $this->interruption();
+        $this->setTimeout($timeoutS + $largeBytes / self::BYTES_PER_S);
+        foreach ($pieces as $piece) {
+            if (@fwrite($this->stream, $piece) !== strlen($piece)) {
+                throw $this->interruption();
+            }
         }
     }
 
@@ -117,8 +130,17 @@ final class Socket
         }
     }
 
+    private function setTimeout(float $seconds): void
+    {
+        $this->timeoutS = $seconds;
+        stream_set_timeout($this->stream, 0, (int) ($seconds * 1e6));
+    }
+
     private function readString(int $length): string
     {
+        if ($length > self::BUFFER_BYTES) {
+            $this->setTimeout($this->timeoutS + $length / self::BYTES_PER_S);
+        }
         $text = (string) @stream_get_contents($this->stream, $length);
         if (strlen($text) < $length || @fgets($this->stream) !== "\r\n") {
             throw $this->interruption();
