@@ -1,5 +1,6 @@
 """Turn the evidence of one injected fault into figures, problems and a verdict."""
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -113,6 +114,8 @@ OWN_HANDLER = "redis-ha"
 """The session handler (`web.sessions`) that waits for replicas to confirm each write."""
 WAITING_CLIENTS = frozenset({NAIVE, *external_clients.EXTERNAL_KINDS})
 """These kinds of client may wait until a master that hung replies; the verdict ignores that."""
+RESTORE = "restore"
+"""This fault keeps the master, but stops all servers for as long as it lasts."""
 NOT_ELECTED = "-failover-abort-not-elected"
 SPLIT_VOTE = (
     "split vote: no Sentinel got a majority; the next election follows after 2 x failover-timeout"
@@ -129,7 +132,8 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
     yield from drill_expected.convergence_problems(
         evidence.before, evidence.after, analysis.expected, evidence.strike.targets
     )
-    yield from _write_problems(analysis)
+    yield from _missing_writes(analysis)
+    yield from _forbidden_writes(analysis)
     yield from _stranded_clients(analysis)
     yield from _replica_problems(analysis)
     yield from _disk_problems(analysis)
@@ -138,15 +142,32 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
     yield from _edit_problems(analysis)
 
 
-def _write_problems(analysis: Analysis) -> Iterator[str]:
-    """Yield where writes stopped, and where they were acknowledged by mistake."""
+def _missing_writes(analysis: Analysis) -> Iterator[str]:
+    """Yield when no write was confirmed although the set should have taken some."""
+    evidence, history = analysis.evidence, analysis.history
+    reply = _last_refusal(history, evidence.fault_s, evidence.healing_s)
+    if analysis.moves:
+        first = history.acknowledged_elsewhere(analysis.old_master, evidence.fault_s, {CONFIRMED})
+        if not _is_during_fault(first, evidence):
+            if any(event.kind == NOT_ELECTED for event in evidence.events):
+                yield SPLIT_VOTE
+            yield f"no other node took a write while the fault lasted{reply}"
+    elif analysis.expected is Expected.STAYS and evidence.fault != RESTORE:
+        first = history.acknowledged_after(evidence.fault_s, {CONFIRMED})
+        if not _is_during_fault(first, evidence):
+            yield f"no write was confirmed while the fault lasted{reply}"
+    if history.acknowledged_after(evidence.healed_s, {CONFIRMED}) is None:
+        reply = _last_refusal(history, evidence.fault_s, math.inf)
+        yield f"no write was confirmed after the fault had healed{reply}"
+
+
+def _is_during_fault(write: Operation | None, evidence: Evidence) -> bool:
+    return write is not None and write.ended_s <= evidence.healing_s
+
+
+def _forbidden_writes(analysis: Analysis) -> Iterator[str]:
+    """Yield the writes that were acknowledged by mistake."""
     evidence, old_master = analysis.evidence, analysis.old_master
-    if analysis.moves and analysis.rto_s is None:
-        if any(event.kind == NOT_ELECTED for event in evidence.events):
-            yield SPLIT_VOTE
-        yield f"no other node took a write while the fault lasted{_last_reply(analysis)}"
-    if analysis.history.acknowledged_after(evidence.healed_s, {CONFIRMED}) is None:
-        yield f"no write was confirmed after the fault had healed{_last_reply(analysis)}"
     if analysis.expected in (Expected.REFUSES, Expected.OUTAGE):
         from_s = evidence.fault_s + evidence.strike.max_lag_s + STOPS_S
         if count := sum(
@@ -161,9 +182,9 @@ def _write_problems(analysis: Analysis) -> Iterator[str]:
         yield f"{old_master} acknowledged {overlap.writes} writes after {new_master} had begun to"
 
 
-def _last_reply(analysis: Analysis) -> str:
-    """Return the last reply by which a server refused a write after the fault."""
-    last = analysis.history.last_failure(analysis.evidence.fault_s)
+def _last_refusal(history: History, from_s: float, to_s: float) -> str:
+    """Return the last reply by which a server refused a write in this time."""
+    last = History(write for write in history if write.ended_s <= to_s).last_failure(from_s)
     return f": {last.node} replied {last.error}" if last and last.refused and last.node else ""
 
 

@@ -170,6 +170,11 @@ class Evidence:
     )
 
     @property
+    def fault(self) -> str:
+        """Return the name of the fault, with which the names of the files begin."""
+        return self.name.rpartition("-")[0]
+
+    @property
     def file(self) -> str:
         """Return the name of the file with this evidence."""
         return f"{self.name}.json.xz"

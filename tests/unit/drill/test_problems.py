@@ -10,7 +10,9 @@ from redis_ha.drill import analysis
 from redis_ha.drill.analysis import Analysis
 from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.evidence import Evidence
+from redis_ha.drill.expected import MOVES, Expected, expected_result
 from redis_ha.drill.history import NO_MASTER, History, Operation, Outcome
+from redis_ha.drill.record import Round
 from redis_ha.drill.timeline import Event
 from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
 from tests.unit.builders import NAMES, operation, snapshot
@@ -137,6 +139,54 @@ WRONG: dict[str, tuple[Evidence, Spoil, str]] = {
 @pytest.mark.parametrize(("evidence", "spoil", "problem"), WRONG.values(), ids=WRONG)
 def test_problem_is_reported(evidence: Evidence, spoil: Spoil, problem: str) -> None:
     assert problem in problems(evidence, spoil(operations()))
+
+
+ONE_REPLICA = replace(INJECTION, targets=("redis3",))
+PLANNED = replace(INJECTION, leads_to="switchover")
+NO_FAILOVER = "no other node took a write while the fault lasted"
+NOT_REFUSED = "1 writes were acknowledged that redis1 should have refused"
+DURING, AFTER = 104.5, HEALED_S + 1
+VERDICTS = {  # the fault, the nodes that confirm writes during and after it: right, and wrong
+    Expected.FAILOVER: (INJECTION, ("redis2", "redis2"), (None, "redis2"), NO_FAILOVER),
+    Expected.SWITCHOVER: (PLANNED, ("redis2", "redis2"), (None, "redis2"), NO_FAILOVER),
+    Expected.STAYS: (
+        *(ONE_REPLICA, ("redis1", "redis1"), (None, "redis1")),
+        "no write was confirmed while the fault lasted",
+    ),
+    Expected.REFUSES: (ALONE, (None, "redis1"), ("redis1", "redis1"), NOT_REFUSED),
+    Expected.OUTAGE: (DARK, (None, "redis1"), ("redis1", "redis1"), NOT_REFUSED),
+    Expected.EITHER: (
+        *(replace(INJECTION, leads_to="either"), (None, "redis1"), ("redis1", None)),
+        "no write was confirmed after the fault had healed",
+    ),
+}
+
+
+def judged(evidence: Evidence, during: str | None, after: str | None) -> Round:
+    """Judge a round in which these nodes confirm a write during and after the fault."""
+    later = [operation(at_s, node) for at_s, node in ((DURING, during), (AFTER, after)) if node]
+    history = [*of_redis1(operations()), *later]
+    survivors = dict.fromkeys(NAMES, frozenset(write.key for write in history))
+    return analysis.analyze(replace(evidence, survivors=survivors), History(history))
+
+
+@pytest.mark.parametrize("expected", Expected)
+def test_each_expected_result_has_a_history_that_misses_only_it(expected: Expected) -> None:
+    injection, right, wrong, problem = VERDICTS[expected]
+    assert expected_result(injection) is expected
+    evidence = failover_evidence(strike=injection)
+    if expected not in MOVES:
+        evidence = replace(evidence, after=snapshot())
+    assert judged(evidence, *right).verdict == "valid"
+    result = judged(evidence, *wrong)
+    assert (result.verdict, result.problems, result.writes.lost) == ("invalid", (problem,), 0)
+
+
+def test_a_restore_confirms_no_write_while_it_lasts() -> None:
+    planned = replace(INJECTION, leads_to="stays")
+    evidence = failover_evidence(strike=planned, after=snapshot())
+    assert judged(replace(evidence, name="restore-0a1b"), None, "redis1").verdict == "valid"
+    assert judged(replace(evidence, name="setting-0a1b"), None, "redis1").verdict == "invalid"
 
 
 def test_isolated_master_may_write_until_max_lag() -> None:
