@@ -191,6 +191,7 @@ class Kind(StrEnum):
     )
     CHANGED = "changed", WARNING, "a running server differs from the inventory", SSH
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
+    OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
     RELEASE = "release", WARNING, "the nodes have another release of redis-ha", SSH
     BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"

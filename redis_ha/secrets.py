@@ -25,14 +25,14 @@ ROUNDS = 10
 """The cost of bcrypt, the minimum by OWASP. Each provision checks the hash once."""
 
 
-def reuse_hash(password: str, current: str) -> str:
-    """Return a bcrypt hash of the password: the current one if it matches.
+def reuse_hash(password: str, current: str, rounds: int | None = None) -> str:
+    """Return a bcrypt hash of the password: the current one if it matches, and has any given cost.
 
     A new hash is different each time, so every provision would change the file.
     """
-    if _matches(password, current):
+    if (rounds is None or f"${rounds:02}$" in current) and _matches(password, current):
         return current
-    return bcrypt.hashpw(password.encode(), bcrypt.gensalt(ROUNDS)).decode()
+    return bcrypt.hashpw(password.encode(), bcrypt.gensalt(rounds or ROUNDS)).decode()
 
 
 @cache

@@ -42,6 +42,7 @@ class Request:
         if self.without:
             environment = living.without_dead_nodes(environment, log)
         else:
+            environment = living.without_application_servers(environment, log)
             self._require_up(environment)
         with ExitStack() as stack:
             if not (self.file and is_check):

@@ -11,7 +11,7 @@ from redis_ha.cli import output
 from redis_ha.cli.options import SERVERS, Option
 from redis_ha.cli.output import note, say, short_path, verdict
 from redis_ha.cli.permission import is_production
-from redis_ha.cli.task import TaskGroup, environment_task, task
+from redis_ha.cli.task import TaskGroup, environment_task, require_servers, task
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.places import CMD
 
@@ -112,7 +112,7 @@ def leave(
         raise NotApplicable(
             f"`leave` is for production servers; `{CMD} down --purge` removes nodes"
         )
-    environment.require_up()
+    environment = require_servers(environment)
     irreversible = list(uninstall.irreversible(environment))
     remaining = list(uninstall.remaining(environment, opens_ports=open_ports))
     question = "; ".join([f"this removes redis-ha from the machines of {name}", *irreversible])

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
 from redis_ha.cli.output import note, print_json, progress, show, table
-from redis_ha.cli.task import TaskGroup, environment_task
+from redis_ha.cli.task import TaskGroup, environment_task, require_servers
 from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.places import CMD
 
@@ -65,7 +65,7 @@ def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None
     from redis_ha.monitor import credentials
     from redis_ha.operations import renewal
 
-    environment.require_up()
+    environment = require_servers(environment)
     if not environment.tls.is_used:
         raise NotApplicable(NO_TLS)
     own = environment.topology.table(Access).certificates

@@ -11,7 +11,13 @@ from redis_ha import report
 from redis_ha.cli import drill_tables, options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
-from redis_ha.cli.task import EnvironmentOptions, TaskGroup, environment_task, lazy_environment_task
+from redis_ha.cli.task import (
+    EnvironmentOptions,
+    TaskGroup,
+    environment_task,
+    lazy_environment_task,
+    require_servers,
+)
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.report import phrases
@@ -342,7 +348,7 @@ def benchmark(environment: Environment, json: bool = False, confirm: str = "") -
     from redis_ha.operations import benchmark as benchmark_module
 
     require_permission(environment, "benchmark", confirm)
-    environment.require_up()
+    environment = require_servers(environment)
     with output.spinner("redis-benchmark, on one server after the other") as log:
         result = benchmark_module.run_benchmark(
             environment,
@@ -359,7 +365,7 @@ def write_and_read(environment: Environment, json: bool = False, confirm: str = 
     from redis_ha.operations import checks
 
     require_permission(environment, "write-and-read", confirm)
-    environment.require_up()
+    environment = require_servers(environment)
     with output.spinner("writing and reading"):
         result = checks.write_and_read(environment)
     _show_result(
@@ -381,7 +387,7 @@ def sentinel(environment: Environment, json: bool = False) -> None:
     """
     from redis_ha.operations import checks
 
-    environment.require_up()
+    environment = require_servers(environment)
     result = checks.check_sentinels(environment)
     failed = [f"{check.sentinel} {check.check}" for check in result.checks if not check.ok]
     problem = f"the Sentinels do not agree: {', '.join(failed) or 'there is none'}"

@@ -15,7 +15,7 @@ from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
 from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
-from redis_ha.cli.task import TaskGroup, environment_task, task
+from redis_ha.cli.task import TaskGroup, environment_task, require_servers, task
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.text import printable
@@ -140,7 +140,7 @@ def up(
             note(f"no {service}: {reason}")
         _print_status(environment, result.snapshot)
     else:
-        _show_environment(environment, result, verbose=verbose)
+        _show_environment(environment.without(result.machine_problems), result, verbose=verbose)
     result.require_complete()
 
 
@@ -232,8 +232,10 @@ def heal(environment: Environment, json: bool = False, acknowledge: bool = False
     Restores power, network, disks and services until the set is healthy.
     Sentinels forget servers that neither run nor are in the inventory.
     """
+    from redis_ha.cluster.changing import living
     from redis_ha.operations.status import heal
 
+    environment = living.without_application_servers(environment, note)
     with environment.changing(), output.spinner("healing") as log:
         current = heal(environment, log, acknowledge=acknowledge)
     if json:
@@ -248,6 +250,7 @@ def reset_master(environment: Environment) -> None:
     """Make the preferred node (lowest priority) master again."""
     from redis_ha.operations import checks
 
+    environment = require_servers(environment)
     with environment.changing(), output.spinner("switchover to the preferred node"):
         result = checks.reset_master(environment)
     say(result)
@@ -289,7 +292,7 @@ def restart(environment: Environment, rolling: bool = False, confirm: str = "") 
 
     if not rolling:
         require_permission(environment, "restart", confirm)
-    environment.require_up()
+    environment = require_servers(environment)
     with environment.changing(), output.spinner("restarting") as log:
         if rolling:
             cluster_restart.restart_rolling(environment, log)
@@ -307,7 +310,7 @@ def upgrade(environment: Environment) -> None:
     from redis_ha.provision import upgrade as provision_upgrade
 
     provision_upgrade.require_packages(environment)
-    environment.require_up()
+    environment = require_servers(environment)
     with environment.changing():
         with output.spinner("looking for newer packages"):
             pending = provision_upgrade.pending(environment)

@@ -10,7 +10,7 @@ from redis_ha.cli import output
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, saved, say, show, table, verdict
 from redis_ha.cli.permission import CONFIRM, require_permission
-from redis_ha.cli.task import TaskGroup, existing_set, server_task
+from redis_ha.cli.task import TaskGroup, existing_set, require_servers, server_task
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.finding import Finding, failures
 from redis_ha.places import CMD
@@ -68,7 +68,7 @@ def memory(
     """
     if fill:
         require_permission(environment, "memory --fill", confirm)
-    environment.require_up()
+    environment = require_servers(environment)
     if fill:
         if existing_set(environment):
             raise RedisHaError("--fill: not for existing sets, which are only read")

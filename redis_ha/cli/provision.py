@@ -14,7 +14,7 @@ from redis_ha.cli import options, output
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
 from redis_ha.cli.permission import CONFIRM_TLS
-from redis_ha.cli.task import Options, TaskGroup, environment_task, role_tasks
+from redis_ha.cli.task import Options, TaskGroup, environment_task, require_servers, role_tasks
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.places import CMD
 
@@ -59,20 +59,16 @@ def provision(
 ) -> None:
     """Apply the inventory to ROLE only."""
     from redis_ha import providers
-    from redis_ha.cluster.changing import living
     from redis_ha.monitor import credentials
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import saved_plan
-    from redis_ha.provision import apply
+    from redis_ha.provision import application_servers, apply
 
     approved = _approved_plan(plan, save, check=check, in_place=in_place)
     in_place = approved.in_place if approved else in_place
-    selected = _selected_roles(environment, role)
     change = providers.change_of(environment.provider)
-    if check and not (save or plan):
-        environment = living.without_dead_nodes(environment, note)
-    else:
-        environment.require_up()
+    environment = _reachable(environment, check=check, is_planned=bool(save or plan))
+    selected = _selected_roles(environment, role)
     lines = list(change.lines)
     if change.renamed and (save or plan or not check):
         raise NotApplicable(f"{'; '.join(lines)}: `{CMD} up` does that")
@@ -107,6 +103,9 @@ def provision(
         credentials.report_outdated(environment, note)
     if json != "-":
         _say_all([*lines, steps.summary])
+    if not check:
+        wanted = roles.registry().values() if role == ALL else selected
+        application_servers.require_none_skipped(environment, wanted)
 
 
 provision[ALL].__doc__ = """Apply the inventory to all running nodes.
@@ -134,15 +133,31 @@ def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> Save
     return approved
 
 
-def _selected_roles(environment: Environment, role: str) -> list[Role]:
-    from redis_ha.provision import plan
+def _reachable(environment: Environment, *, check: bool, is_planned: bool) -> Environment:
+    """Return the environment without the nodes that do not answer, if this run can skip them."""
+    from redis_ha.cluster.changing import living
 
-    if role != ALL:
-        return plan.with_dependencies(role)
-    available, missing = plan.split_available(environment)
-    for service, reason in missing.items():
-        note(f"no {service}: {reason}")
-    return available
+    if is_planned:
+        environment.require_up()
+        return environment
+    return living.without_dead_nodes(environment, note) if check else require_servers(environment)
+
+
+def _selected_roles(environment: Environment, role: str) -> list[Role]:
+    """Return the roles to provision; refuse those that depend on a skipped application server."""
+    from redis_ha.provision import application_servers, plan
+
+    if role == ALL:
+        selected, missing = plan.split_available(environment)
+        for service, reason in missing.items():
+            note(f"no {service}: {reason}")
+    else:
+        selected = plan.with_dependencies(role)
+        if not environment.nodes_with(role):
+            application_servers.require_none_skipped(environment, selected)
+    if any(one.is_clustered for one in selected):
+        application_servers.require_no_lockout(environment)
+    return selected
 
 
 @contextmanager
@@ -204,8 +219,9 @@ def diff(environment: Environment, json: bool = False, verbose: bool = False) ->
     Exit status 1 if they differ.
     """
     from redis_ha.operations import drift
+    from redis_ha.provision import application_servers
 
-    environment.require_up()
+    environment = require_servers(environment)
     report = drift.examine(environment)
     if json:
         print_json(report.as_json())
@@ -217,6 +233,7 @@ def diff(environment: Environment, json: bool = False, verbose: bool = False) ->
     if report.drifted:
         nodes = ", ".join(report.drifted)
         raise CheckFailed(f"drift on {nodes}; `{CMD} provision` applies the inventory")
+    application_servers.require_none_skipped(environment, roles.registry().values())
 
 
 def _findings(report: Drift) -> Drift:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from redis_ha.cli import output
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, progress, say
-from redis_ha.cli.task import TaskGroup, environment_task
+from redis_ha.cli.task import TaskGroup, environment_task, require_servers
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 
@@ -28,11 +28,12 @@ def rotate(environment: Environment, only: str = "", finish: bool = False) -> No
 
     Old and new passwords are valid until everything has the new ones.
     Exit status 1 if a client may still use an old one, which then stays valid.
+    On production servers, those of applications always stay until a second run.
     """
     from redis_ha.monitor import credentials
     from redis_ha.operations import rotation
 
-    environment.require_up()
+    environment = require_servers(environment)
     with environment.changing(), output.Steps() as steps:
         result = rotation.rotate(environment, only, steps.add, progress, finish=finish)
     note(steps.summary)
@@ -42,9 +43,9 @@ def rotate(environment: Environment, only: str = "", finish: bool = False) -> No
     if result.waiting:
         clients = "; ".join(f"{user}: {', '.join(at)}" for user, at in result.waiting.items())
         raise CheckFailed(
-            f"clients may still use old passwords ({clients}); give them the new ones, then "
-            f"`{CMD} secrets.rotate` removes the old ones, with --finish also if these clients are "
-            "idle or send a wrong password"
+            f"clients may still use old passwords ({clients}), so these stay valid; give the "
+            f"clients the new ones, then `{CMD} secrets.rotate` removes the old ones, with "
+            "--finish also if these clients are idle or send a wrong password"
         )
 
 

@@ -209,6 +209,19 @@ def server_task(
     return decorate
 
 
+def require_servers(environment: Environment) -> Environment:
+    """Check that the nodes run; return the environment without unreachable application servers.
+
+    Raises:
+        RedisHaError: as for `Environment.require_up`.
+    """
+    from redis_ha.cluster.changing import living
+
+    environment = living.without_application_servers(environment, note)
+    environment.require_up()
+    return environment
+
+
 def existing_set(environment: Environment) -> ExistingSet | None:
     """Return the environment if it stands for existing servers, else None."""
     from redis_ha.providers import EXISTING

@@ -247,6 +247,10 @@ class Environment:
         login = {"password": first.password, "user": first.user or None, "others": tuple(others)}
         return {**login, **tls}
 
+    def is_up(self) -> bool:
+        """Say whether all nodes run, except those that this command goes on without."""
+        return self.provider.running() >= {*self.nodes} if self.dead else self.provider.is_up()
+
     def require_up(self, *names: str) -> None:
         """Check that the named nodes run, or all nodes without a name.
 
@@ -254,7 +258,7 @@ class Environment:
             Unreachable: they do not run.
             RedisHaError: existing machines belong to another state folder; not with names.
         """
-        is_up = self.provider.running() >= set(names) if names else self.provider.is_up()
+        is_up = self.provider.running() >= set(names) if names else self.is_up()
         if not is_up:
             raise Unreachable(
                 f"the nodes of `{self.topology.name}` do not run ({self.choice.name}); "

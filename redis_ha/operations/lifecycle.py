@@ -7,7 +7,7 @@ from pathlib import Path
 
 from redis_ha import recover, roles, state
 from redis_ha.backup import new_set, source
-from redis_ha.cluster.changing import handover, persist
+from redis_ha.cluster.changing import handover, living, persist, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
@@ -18,7 +18,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
-from redis_ha.provision import apply, inventory_changes, machines, replacement
+from redis_ha.provision import application_servers, apply, inventory_changes, machines, replacement
 from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team
 from redis_ha.provision.plan import Confirm, never_confirm, required_roles
@@ -36,13 +36,14 @@ class UpResult:
     Args:
         missing: why optional roles failed, by name.
         service_problems: processes that do not work, and essential roles that failed.
-        machine_problems: why existing machines without a Redis or a Sentinel cannot be used.
+        machine_problems: why existing machines without a Redis or a Sentinel cannot be used, by
+            name. They were skipped.
     """
 
     snapshot: Snapshot
     missing: Mapping[str, str]
     service_problems: Sequence[str]
-    machine_problems: Sequence[str]
+    machine_problems: Mapping[str, str]
 
     @property
     def missing_services(self) -> dict[str, str]:
@@ -58,10 +59,12 @@ class UpResult:
         Raises:
             CheckFailed: one does not.
         """
-        if problems := "; ".join(self.service_problems):
-            raise CheckFailed(f"Redis is up, but other services are not: {problems}")
-        if problems := "; ".join(self.machine_problems):
-            raise CheckFailed(f"{problems}; then repeat `{CMD} up`")
+        problems = [*self.service_problems, *self.machine_problems.values()]
+        if problems:
+            raise CheckFailed(
+                f"Redis is up, but other services are not: {'; '.join(problems)}",
+                fix=f"then repeat `{CMD} up`" if self.machine_problems else "",
+            )
 
 
 def up(
@@ -98,6 +101,8 @@ def up(
         # Whoever starts from a backup says that the old machines are gone.
         replacement.require_known_machines(environment, lambda text: bool(file) or confirm(text))
         unusable = _check_machines(environment, on_step, log)
+        environment = environment.without(unusable)
+        application_servers.require_no_lockout(environment)
         if file:
             new_set.require_new(environment, file)
         team.require_agreement(environment, log, confirm)
@@ -125,6 +130,7 @@ def up(
         )
         new_set.finish(environment)
         credentials.report_outdated(environment, log)
+        snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
         states = processes.follow_processes(environment, snapshot, missing)
     problems = [*processes.process_problems(states), *_essential(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
@@ -146,14 +152,13 @@ def _require_sources(environment: Environment) -> None:
             require_sources(environment)
 
 
-def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> list[str]:
-    """Check existing machines; return the problems that do not concern the cluster."""
+def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> dict[str, str]:
+    """Check existing machines; return why some without a server cannot be used, by name."""
     provider = environment.provider
     if not isinstance(provider, ExistingMachines):
-        return []
+        return {}
     login_problems, provider.problems = provider.problems, {}  # `up` reports them itself
-    problems = machines.check_machines(environment, login_problems, on_step, log)
-    return list(problems.values())
+    return machines.check_machines(environment, login_problems, on_step, log)
 
 
 def _start_nodes(environment: Environment, log: Log) -> None:
@@ -181,12 +186,18 @@ def down(
     *,
     display: Display = NO_DISPLAY,
 ) -> None:
-    """Stop the nodes, or the services of existing machines; a purge also deletes the nodes."""
+    """Stop the nodes, or the services of existing machines; a purge also deletes the nodes.
+
+    Raises:
+        CheckFailed: an application server does not answer; all other machines are stopped.
+    """
     purge = how != "stop"
+    if not purge:  # a purge forgets the machines, so it must not skip one
+        environment = living.without_application_servers(environment, log)
     with environment.changing(), display:
         if purge:
             hosts_file.forget(environment)
-        elif environment.provider.is_up():
+        elif environment.is_up():
             persist.persist_all(environment, log)
             handover.keep_roles(environment, environment.redis_nodes)
         if isinstance(environment.provider, ExistingMachines):
@@ -194,3 +205,4 @@ def down(
         environment.provider.down(purge=purge, log=log)
         if purge:
             state.forget(environment.topology.name, environment.choice.name)
+    application_servers.require_none_skipped(environment, roles.registry().values())

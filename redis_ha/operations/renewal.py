@@ -10,7 +10,7 @@ from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, plan
+from redis_ha.provision import application_servers, apply, plan
 from redis_ha.provision.access import certificates, team
 from redis_ha.provision.access.tls import other_clients
 from redis_ha.provision.plan import Confirm
@@ -41,12 +41,14 @@ def replace_authority(
 
     Raises:
         CheckFailed: it was not confirmed; the old CA is still in use.
+        NotApplicable: an application server does not answer; nothing was changed.
         RedisHaError: as for `renew`.
     """
     environment = environment.accepting_expired()
     store = certificates.store_of(environment)
     identity.join(environment)
     team.require_agreement(environment, log)
+    application_servers.require_no_lockout(environment, certificates.NEW_CA)
     store.prepare_authority()
     _install(environment, on_step, log)
     log("every node trusts the old and the new CA")

@@ -6,6 +6,10 @@
    client then logs in with an old one, that is accepted again at once, and the client is named.
    So is one for which a client has not connected again: an idle one would be locked out later.
 
+The trial sees only open connections, and PHP keeps none between requests. So on existing machines
+the old passwords of applications are tried only in a later run, when the operator has had the
+chance to hand out the new ones.
+
 With one password, this tool and the replicas use it as well. So it is replaced only when all
 servers accept the new one.
 
@@ -19,7 +23,7 @@ from itertools import chain
 
 import redis
 
-from redis_ha import secrets
+from redis_ha import secrets, state
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
@@ -35,15 +39,15 @@ from redis_ha.cluster.reading.client import (
 )
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access
 from redis_ha.monitor import credentials
 from redis_ha.nodes import identity
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import Log
-from redis_ha.provision import apply, plan
+from redis_ha.providers import ExistingMachines, Log
+from redis_ha.provision import application_servers, apply, plan
 from redis_ha.provision.access import team
+from redis_ha.provision.access.logins import rotating_users, secrets_of, user_names
 from redis_ha.provision.access.users import SAVE, Commands, renew_links
 from redis_ha.provision.scripts import OnStep
 from redis_ha.roles import users
@@ -59,6 +63,10 @@ POLL_S = 0.05
 LOG_LENGTH = "128"
 """The default length of ACL LOG."""
 STEP = "password"
+APPLICATIONS = "your applications"
+UNANNOUNCED = "rotation"
+"""The file in the state folder that lists the users with new passwords until a run has ended. The
+run that continues an interrupted one still counts as their first."""
 Logins = set[tuple[str, str]]
 """Users, each with the address of a client."""
 
@@ -69,21 +77,11 @@ class Rotation:
 
     Args:
         done: the users with only their new password.
-        waiting: users whose old password may still be in use, each with the addresses of its
-            clients.
+        waiting: users whose old password may still be in use, each with its clients.
     """
 
     done: tuple[str, ...]
     waiting: dict[str, list[str]] = field(default_factory=dict)
-
-
-def user_names(environment: Environment) -> list[str]:
-    """Return the users whose passwords can be changed."""
-    if environment.phase is Phase.ONE_PASSWORD:
-        return [users.DEFAULT]
-    access = environment.topology.table(Access)
-    default = [users.DEFAULT] if access.default else []
-    return [*users.USERS, *default, *(user.name for user in access.applications)]
 
 
 def rotate(
@@ -96,23 +94,17 @@ def rotate(
             not show which wrong password a client has sent.
 
     Raises:
-        NotApplicable: the users are changing, or a server does not answer; nothing was changed.
+        NotApplicable: the users are changing, a server does not answer, or `finish` would lock an
+            application server out; nothing was changed.
         RedisHaError: there is no such user, or a variable sets its password; nothing was changed.
     """
-    if is_adopted(environment.topology):
-        raise NotApplicable("adopted servers have their passwords in their own files")
-    if environment.phase not in (Phase.USERS, Phase.ONE_PASSWORD):
-        raise NotApplicable(f"the change of ACL users has not ended: first `{CMD} provision`")
-    if only and only not in user_names(environment):
-        raise RedisHaError(unknown_name("user", only, user_names(environment)))
-    _require_servers(environment)
-    started = {*environment.secrets.rotating}
-    if finish and not (started >= {*_secrets_of(only)} if only else started):
-        raise NotApplicable(f"--finish: no rotation of {only or 'a password'} has begun")
+    _check_request(environment, only, finish=finish)
+    started = rotating_users(environment)
     if started and not only:
-        log(f"continues the rotation of {', '.join(_users_of(environment, started))}")
-    selected = [only] if only else [] if started else user_names(environment)
-    names = [name for user in selected for name in _secrets_of(user) if name not in started]
+        log(f"continues the rotation of {', '.join(started)}")
+    changing = [only] if only else started or user_names(environment)
+    beginning = [user for user in changing if user not in started]
+    names = [name for user in beginning for name in secrets_of(user)]
     identity.join(environment)
     team.require_agreement(environment, log)
     environment.secrets.save(environment.folder)
@@ -120,24 +112,73 @@ def rotate(
     identity.publish(environment)
     if environment.phase is Phase.ONE_PASSWORD:
         _set_default(environment, lambda server: _also_accept(environment, server, prepared))
+    unannounced = {*_read_unannounced(environment), *beginning}
+    _save_unannounced(environment, unannounced)
     secrets.begin_rotation(environment.folder, names)
     start_s = now_s()
     environment.reload_secrets()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
-    changing = [only] if only else _users_of(environment, {*environment.secrets.rotating})
-    waiting = {} if finish else _of_services(environment, changing)
+    waiting = {} if finish else _spared(environment, changing, unannounced, log)
     tried = [user for user in changing if user not in waiting]
     waiting |= _Trial(environment, tried, start_s, log).run(is_final=finish)
     done = tuple(user for user in changing if user not in waiting)
-    secrets.end_rotation(environment.folder, [name for user in done for name in _secrets_of(user)])
+    secrets.end_rotation(environment.folder, [name for user in done for name in secrets_of(user)])
     environment.reload_secrets()
     if users.DEFAULT in done:
         _set_default(environment, lambda server: _require_password(environment, server))
     apply.provision(environment, plan.required_roles(), on_step, log)
+    _save_unannounced(environment, unannounced - {*changing})
     return Rotation(done, waiting)
 
 
-def _of_services(environment: Environment, changing: Iterable[str]) -> dict[str, list[str]]:
+def _check_request(environment: Environment, only: str, *, finish: bool) -> None:
+    if is_adopted(environment.topology):
+        raise NotApplicable("adopted servers have their passwords in their own files")
+    if environment.phase not in (Phase.USERS, Phase.ONE_PASSWORD):
+        raise NotApplicable(f"the change of ACL users has not ended: first `{CMD} provision`")
+    if only and only not in user_names(environment):
+        raise RedisHaError(unknown_name("user", only, user_names(environment)))
+    application_servers.require_no_lockout(environment)
+    _require_servers(environment)
+    if not finish:
+        return
+    started = [user for user in rotating_users(environment) if only in ("", user)]
+    if not started:
+        raise NotApplicable(f"--finish: no rotation of {only or 'a password'} has begun")
+    for user in started:
+        if names := application_servers.with_password_of(environment, user):
+            raise application_servers.lockout(f"removing the old password of `{user}`", names)
+
+
+def _read_unannounced(environment: Environment) -> list[str]:
+    path = environment.folder / UNANNOUNCED
+    return path.read_text(encoding="utf-8").split() if path.exists() else []
+
+
+def _save_unannounced(environment: Environment, names: set[str]) -> None:
+    path = environment.folder / UNANNOUNCED
+    if names:
+        state.write_private(path, "".join(f"{name}\n" for name in sorted(names)))
+    else:
+        path.unlink(missing_ok=True)
+
+
+def _spared(
+    environment: Environment, changing: Sequence[str], unannounced: set[str], log: Log
+) -> dict[str, list[str]]:
+    """Return the users whose old password gets no trial, each with the clients that may have it."""
+    clients = {user: application_servers.with_password_of(environment, user) for user in changing}
+    for user in _of_services(environment, changing):
+        clients[user].append(credentials.SERVICES)
+    if isinstance(environment.provider, ExistingMachines):
+        for user in changing:
+            if user in unannounced and (user == users.APP or user not in users.USERS):
+                clients[user].append(APPLICATIONS)
+                log(f"{user} has a new password; the old one stays valid until the next run")
+    return {user: names for user, names in clients.items() if names}
+
+
+def _of_services(environment: Environment, changing: Iterable[str]) -> set[str]:
     """Return the users whose old password services have. These log in too rarely for a trial.
 
     The record of their credentials was lost with a lost password, so they may have that one.
@@ -152,9 +193,9 @@ def _of_services(environment: Environment, changing: Iterable[str]) -> dict[str,
         return is_lost and not is_issued(passwords[name])
 
     return {
-        user: [credentials.SERVICES]
+        user
         for user in changing
-        for name in _secrets_of(user)
+        for name in secrets_of(user)
         if is_issued(passwords.old(name)) or may_have_lost(user, name)
     }
 
@@ -194,15 +235,6 @@ def _require_password(environment: Environment, server: Server) -> Commands:
     if server.role == SENTINEL:
         return ()
     return (("CONFIG", "SET", "requirepass", environment.secrets[REDIS]),)
-
-
-def _secrets_of(user: str) -> tuple[str, ...]:
-    """Return the names of a user's passwords; `default` has one on Redis and one on Sentinel."""
-    return (REDIS, SENTINEL) if user == users.DEFAULT else (users.secret(user),)
-
-
-def _users_of(environment: Environment, names: set[str]) -> list[str]:
-    return [user for user in user_names(environment) if names & {*_secrets_of(user)}]
 
 
 def _require_servers(environment: Environment) -> None:

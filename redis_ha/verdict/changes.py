@@ -1,4 +1,4 @@
-"""Changes beside the inventory: those at run time, and those that a killed command has left."""
+"""Changes beside the inventory: those at run time, and those that a command has left."""
 
 from collections.abc import Iterable, Iterator
 
@@ -8,6 +8,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
+from redis_ha.provision.access.logins import rotating_users
 from redis_ha.provision.runtime_drift import RuntimeDrift
 from redis_ha.recover import find_unfinished
 
@@ -38,3 +39,13 @@ def diagnose_leftovers(environment: Environment) -> list[Diagnosis]:
     return [
         Diagnosis(str(change), fix=fix, kind=Kind.LEFT) for change in find_unfinished(environment)
     ]
+
+
+def diagnose_rotation(environment: Environment) -> Iterator[Diagnosis]:
+    """Yield a warning if a rotation has left old passwords valid."""
+    if names := rotating_users(environment):
+        yield Diagnosis(
+            f"the old passwords of {', '.join(names)} are still valid",
+            fix=f"when all clients have the new ones, `{CMD} secrets.rotate` removes them",
+            kind=Kind.OLD_PASSWORDS,
+        )

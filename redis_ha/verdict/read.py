@@ -161,6 +161,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             *(data.alarm for data in replaced.result() if data.is_alarm),
             *(finding for check in checks for finding in check.result()),
             *changes.diagnose_drift(environment, snapshot, drift),
+            *changes.diagnose_rotation(environment),
             *release.diagnose(others),
         ]
     findings = _with_stopped_guards(findings, states)

@@ -5,6 +5,8 @@ The tests build on each other, and follow the steps in the manual's page on clie
 
 import re
 import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
 from urllib.parse import unquote, urlsplit
 
 import pytest
@@ -57,8 +59,12 @@ def inv(machines: Machines, servers: dict[Node, set[str]]) -> Inv:
     return command
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def url(inv: Inv) -> str:
+    return read_url(inv)
+
+
+def read_url(inv: Inv) -> str:
     lines = shlex.split(succeeded(inv("connect", "env")).out, comments=True)
     return dict(line.split("=", 1) for line in lines)["REDIS_URL"]
 
@@ -95,6 +101,76 @@ def test_applications_need_only_the_url(
         master.run("cat", "/etc/redis/redis.conf", sudo=True).stdout,
         re.MULTILINE,
     )
+
+
+def edit(inv: Inv, old: str, new: str) -> None:
+    text = inv.inventory.read_text()
+    assert old in text
+    inv.inventory.write_text(text.replace(old, new))
+
+
+@contextmanager
+def without_logins(machines: Machines, node: Node) -> Iterator[None]:
+    """Drop all SSH connections from the jump host to a machine."""
+    jump = machines.addresses[JUMP]
+    rule = f"ip{'6' * (':' in jump)} saddr {jump} tcp dport 22 drop"
+    table = (
+        f"table inet no_logins {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}"
+    )
+    node.run("nft", table, sudo=True)
+    try:
+        yield
+    finally:
+        node.run("nft", "delete table inet no_logins", sudo=True)
+
+
+def test_work_on_the_set_goes_on_without_an_application_server(
+    inv: Inv, machines: Machines, servers: dict[Node, set[str]], url: str
+) -> None:
+    """Its proxy keeps running, and shows that no command has locked it out."""
+    (app1, _), redis3 = servers, machines.environment.node("server3")
+    address = machines.addresses[app1.name]
+    with without_logins(machines, app1):
+        redis3.run("systemctl", "stop", "redis-server", sudo=True)
+        edit(inv, 'maxmemory = "2gb"', 'maxmemory = "1gb"')
+        edit(inv, '"192.0.2.200"', '"192.0.2.201"')
+        result = inv("up")
+        assert (result.status, result.err.count("app1: ")) == (1, 1), result.err
+        assert "app1: " in result.error
+        assert inv("status", "--json").record["healthy"]
+        maxmemory = inv("connect", "--user", "operator", "--", "CONFIG", "GET", "maxmemory")
+        assert str(2**30) in maxmemory.out
+        rules = redis3.run("nft", "list", "table", "inet", "redis_ha_firewall", sudo=True).stdout
+        assert (address in rules, "192.0.2.201" in rules) == (True, True)
+
+        succeeded(inv("certificates.renew"))
+        succeeded(inv("leave", "--check"))
+        result = inv("secrets.rotate", "--only", "monitor")
+        assert (result.status, "(monitor: app1)" in result.error) == (1, True), result.err
+        edit(inv, "tls = true", "tls = false")
+        refused = [inv("up")]
+        edit(inv, "tls = false", "tls = true")
+        refused += [inv("certificates.renew", "--ca"), inv("secrets.rotate", "--finish")]
+        for result in refused:
+            assert (result.status, "would lock out app1" in result.error) == (2, True), result.err
+        assert "hello" in ask(app1, url, "GET greeting")
+    succeeded(inv("secrets.rotate"))
+    succeeded(inv("up"))
+    assert "hello" in ask(app1, url, "GET greeting")
+
+
+def test_application_without_a_connection_survives_a_rotation(
+    inv: Inv, servers: dict[Node, set[str]], url: str
+) -> None:
+    node, _ = servers
+    assert inv("secrets.rotate", "--only", "app").status == 1
+    assert "the old passwords of app are still valid" in succeeded(inv("status")).out
+    new_url = read_url(inv)
+    assert new_url != url
+    assert all("hello" in ask(node, one, "GET greeting") for one in (url, new_url))
+    succeeded(inv("secrets.rotate"))
+    assert "WRONGPASS" in ask(node, url, "GET greeting")
+    assert "hello" in ask(node, new_url, "GET greeting")
 
 
 def test_applications_go_on_without_the_machine_of_the_master(

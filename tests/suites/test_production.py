@@ -43,7 +43,6 @@ DAILY_WORK = (
     "events",
     "restart --rolling",
     "upgrade",
-    "secrets.rotate",
     "certificates.renew --ca --yes",
     f"write-and-read --confirm {NAME}",
     f"benchmark --confirm {NAME}",
@@ -94,6 +93,14 @@ def test_site_accepts_the_address_of_its_node(inv: Inv, machines: Machines) -> N
 @pytest.mark.parametrize("command", DAILY_WORK)
 def test_command_succeeds_and_shows_no_password(inv: Inv, command: str) -> None:
     succeed(inv, *shlex.split(command))
+
+
+def test_rotation_takes_two_runs(inv: Inv) -> None:
+    first = inv("secrets.rotate")
+    assert (first.status, "app: your applications" in first.error) == (1, True), first.err
+    assert not [secret for secret in inv.secrets if secret in first.out + first.err]
+    succeed(inv, "secrets.rotate")
+    succeed(inv, "diff")
 
 
 def test_backup_is_restored(inv: Inv, tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import Log
+from redis_ha.providers import ExistingMachines, Log
 
 
 def without_dead_nodes(environment: Environment, log: Log) -> Environment:
@@ -20,6 +20,18 @@ def without_dead_nodes(environment: Environment, log: Log) -> Environment:
     living = _without(environment, dead, log)
     living.require_own()
     return living
+
+
+def without_application_servers(environment: Environment, log: Log) -> Environment:
+    """Return the environment without the existing machines that do not answer, and log their names.
+
+    If one of them has a Redis or a Sentinel, none is left out.
+    """
+    if not isinstance(environment.provider, ExistingMachines):
+        return environment
+    dead = environment.nodes.keys() - environment.provider.running()
+    has_servers = any(environment.nodes[name].servers for name in dead)
+    return environment if has_servers else _without(environment, dead, log)
 
 
 def switch_over(living: Environment, to: str | None, log: Log) -> switchover.Switchover:

@@ -29,6 +29,9 @@ from redis_ha.templates import read_source
 from redis_ha.text import endpoint
 
 HTPASSWD = f"{FOLDER}/htpasswd"
+HASH_ROUNDS = 4
+"""The lowest cost of bcrypt. nginx checks the hash for each poll of the status page, and serves no
+other request meanwhile. A generated password is too long to guess at any cost."""
 MEMORY = "/proc/meminfo"
 CHILD_MB = 64
 """The memory of a PHP process that runs TYPO3."""
@@ -83,7 +86,7 @@ def variables(
         "sentinel_addresses": sentinel_addresses(environment),
         "prepend": (SOURCES / "prepend.php").exists(),
         "confirm_replicas": _confirmations(environment),
-        "password_hash": secrets.reuse_hash(environment.secrets[NAME], current_hash),
+        "password_hash": secrets.reuse_hash(environment.secrets[NAME], current_hash, HASH_ROUNDS),
         **_proxy_variables(environment, node),
     }
 

@@ -23,6 +23,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.own_certificates import read_own, strict_warning
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.places import CMD
+from redis_ha.provision import application_servers
 from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task
@@ -39,6 +40,7 @@ ROLE = Role(name="certificates")
 CA = File("", NODE_CA, then=Then.RESTART)
 CA_OF_CLIENTS = replace(CA, then=Then.RELOAD)
 PAIR = File("", NODE_CERTIFICATE, mode=0o640, group=ACCOUNT, then=Then.RESTART)
+NEW_CA = "a new CA"
 CALM = ("master",)
 """The flags of a master that a Sentinel reaches."""
 
@@ -90,6 +92,8 @@ def install(run: ScriptRun) -> None:
         follow_nodes(environment, store)
         wanted = join_authorities(store.complete(environment.server_nodes))
         both = join_authorities(store.trusted, wanted)
+        if store.trusted and both != join_authorities(store.trusted):
+            application_servers.require_no_lockout(environment, NEW_CA)
         if both != wanted:
             nodes = list(environment.nodes.values())
             _trust(environment, store, both)

@@ -1,8 +1,11 @@
-"""The login with which a program asks the Sentinels for the master."""
+"""The users of an environment, and the login with which a program asks the Sentinels."""
 
 from redis_ha.inventory.access import Access
+from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles import users
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
 
 IN_SENTINELS = {
     users.APP: users.APP,
@@ -11,6 +14,26 @@ IN_SENTINELS = {
     users.DEFAULT: users.DEFAULT,
 }
 """The other users of redis-ha ask as `monitor`, who can read no data."""
+
+
+def user_names(environment: Environment) -> list[str]:
+    """Return the users who can log in."""
+    if environment.phase is Phase.ONE_PASSWORD:
+        return [users.DEFAULT]
+    access = environment.topology.table(Access)
+    default = [users.DEFAULT] if access.default else []
+    return [*users.USERS, *default, *(user.name for user in access.applications)]
+
+
+def secrets_of(user: str) -> tuple[str, ...]:
+    """Return the names of a user's passwords; `default` has one on Redis and one on Sentinel."""
+    return (REDIS, SENTINEL) if user == users.DEFAULT else (users.secret(user),)
+
+
+def rotating_users(environment: Environment) -> list[str]:
+    """Return the users who have an old password beside their new one."""
+    rotating = {*environment.secrets.rotating}
+    return [user for user in user_names(environment) if rotating & {*secrets_of(user)}]
 
 
 def sentinel_user(environment: Environment, user: str) -> str:

@@ -180,6 +180,7 @@ def finish(run: ScriptRun) -> None:
     snapshot = query.read_snapshot(environment)
     failing = [server.name for server in snapshot.nodes if server.has_error]
     failing += [sentinel.name for sentinel in snapshot.sentinels if sentinel.error]
+    failing += environment.dead  # their programs may still have the old logins
     if failing:
         run.log(f"{', '.join(failing)}: not healthy; `{CMD} provision` ends the change of users")
         return

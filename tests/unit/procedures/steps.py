@@ -47,6 +47,9 @@ class Machines(FakeProvider):
         names = {machine.name for machine in self._machines} - self.running()
         self.problems = {name: f"{name}: no SSH" for name in names}
 
+    def up(self, log):
+        pass
+
     def down(self, *, purge, log):
         pass
 

@@ -99,6 +99,11 @@ def test_up_fails_if_a_process_stops_again(fake):
         result.require_complete()
 
 
+def test_up_names_a_master_that_has_changed_after_the_servers_were_ready(fake):
+    fake.after("redis1 install inventory.json", switchover.switch_over, fake.environment, "redis3")
+    assert up(fake).snapshot.master == "redis3"
+
+
 @pytest.fixture
 def machines(fake, monkeypatch):
     """The environment of `fake` on existing machines."""

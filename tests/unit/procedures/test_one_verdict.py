@@ -13,7 +13,7 @@ from redis_ha.doctor import run as doctor
 from redis_ha.errors import CheckFailed
 from redis_ha.guard.disk import ALARM
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
-from redis_ha.operations import maintenance, status
+from redis_ha.operations import maintenance, rotation, status
 from redis_ha.roles.guard import REPLACED
 from tests.unit.builders import kinds
 from tests.unit.procedures import sets
@@ -76,6 +76,11 @@ def alarm(fake):
     fake.machine("redis2").files |= {f"{REPLACED}/old": b"", f"{REPLACED}/old{ALARM}": b""}
 
 
+def unfinished_rotation(fake):
+    fake.add_application("app", fake.environment.secrets["user_app"])
+    rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
+
+
 STATES = {
     "healthy": (lambda fake: None, set(), True),
     "a replica is stopped": (stop("redis", "redis3"), {"down", "start"}, False),
@@ -125,6 +130,7 @@ STATES = {
     ),
     "the master is full": (report("redis1", maxmemory=1, used_memory=2), {"memory"}, True),
     "an alarm": (alarm, {"replaced_data"}, True),
+    "an unfinished rotation": (unfinished_rotation, {"old_passwords"}, True),
     "maintenance": (
         lambda fake: maintenance.begin(fake.environment, "all", fake.log),
         {"maintenance"},

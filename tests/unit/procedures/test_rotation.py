@@ -1,13 +1,18 @@
 """New passwords: which ones the servers accept, during a rotation and after it."""
 
+from contextlib import nullcontext
+from dataclasses import replace
+
 import pytest
 
 from redis_ha.cluster.changing import switchover
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.inventory.access import Access
+from redis_ha.inventory.access import Access, ApplicationUser
+from redis_ha.nodes import audit
 from redis_ha.operations import drift, rotation
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import APPLICATION
+from tests.unit.procedures.steps import Machines
 
 pytestmark = pytest.mark.slow
 
@@ -128,3 +133,63 @@ def test_unknown_user_is_refused(fake):
         rotate(fake, "ap")
     with pytest.raises(RedisHaError, match="no user `app`"):
         rotate(sets.with_one_password(fake))
+
+
+def test_user_who_has_left_the_inventory_does_not_block_later_rotations(fake):
+    fake.change(Access(users=(ApplicationUser(name="shop"),)))
+    fake.provision()
+    fake.add_application("shop", fake.environment.secrets["user_shop"])
+    assert rotate(fake, "shop").waiting
+    fake.change(Access(users=True))
+    assert "app" in rotate(fake, "").done
+    assert fake.status()["warnings"] == []
+
+
+@pytest.fixture
+def on_machines(empty, monkeypatch):
+    """Return a function that rotates the passwords of production servers."""
+    monkeypatch.setattr(audit, "locked", nullcontext)
+
+    def run(only="", **options):
+        environment = replace(empty.environment, provider=Machines(empty))
+        return rotation.rotate(environment, only, empty.on_step, empty.log, **options)
+
+    return run
+
+
+@pytest.mark.parametrize("finish", [False, True])
+def test_first_run_in_production_keeps_the_passwords_of_applications(fake, on_machines, finish):
+    fake.change(Access(users=(ApplicationUser(name="shop"),)))
+    fake.provision()
+    old = fake.environment.secrets
+    logins = {"app": old["user_app"], "shop": old["user_shop"]}
+    assert [*on_machines().waiting] == ["app", "default", "shop"]
+    assert [accepted(fake, logins[user], user) for user in logins] == [{True}] * 2
+    assert fake.master.users["default"].accepts(old.redis)
+    assert accepted(fake, old["user_guard"], "guard") == {False}
+    (reminder,) = fake.status()["warnings"]
+    assert reminder.startswith("the old passwords of app, default, shop are still valid; ")
+    assert drift.examine(fake.environment).drifted == []
+
+    assert on_machines(finish=finish) == rotation.Rotation(("app", "default", "shop"))
+    assert [accepted(fake, logins[user], user) for user in logins] == [{False}] * 2
+    assert fake.status()["warnings"] == []
+
+
+def test_first_run_in_production_keeps_the_only_password(empty, on_machines):
+    fake = sets.with_one_password(empty)
+    old = fake.environment.secrets.redis
+    assert [*on_machines().waiting] == ["default"]
+    assert (fake.master.restarted().users["default"].accepts(old), fake.problems()) == (True, [])
+    assert on_machines().done == ("default",)
+    assert accepted(fake, old, "default") == {False}
+
+
+def test_run_that_continues_an_interrupted_one_still_keeps_them(fake, on_machines):
+    old = fake.environment.secrets["user_app"]
+    fake.world.interrupt_at = 8
+    with pytest.raises(KeyboardInterrupt):
+        on_machines("app")
+    assert fake.environment.secrets.old("user_app") == old
+    assert ([*on_machines().waiting], accepted(fake, old)) == (["app"], {True})
+    assert on_machines().done == ("app",)

@@ -58,7 +58,9 @@ class Operator:
         return saved_plan.make(self.environment, roles, self.fake.on_step, in_place=False)
 
     def rotate(self, user="app"):
-        return self.run(rotation.rotate, user)
+        """Run the command, and once more if it has kept the password of an application."""
+        first = self.run(rotation.rotate, user)
+        return self.run(rotation.rotate, user) if first.waiting else first
 
     def replace_authority(self, confirm=bool):
         self.run(renewal.replace_authority, confirm=confirm)

@@ -121,6 +121,12 @@ def test_password_hash_is_reused(tmp_path: Path) -> None:
     assert rendered(built, {HTPASSWD: "no hash"})[HTPASSWD] != first
 
 
+def test_hash_that_is_too_costly_for_each_poll_is_replaced(tmp_path: Path) -> None:
+    costly = bcrypt.hashpw(SECRETS["web"].encode(), bcrypt.gensalt(10)).decode()
+    text = rendered(environment(tmp_path), {HTPASSWD: f"operator:{costly}\n"})[HTPASSWD]
+    assert text.startswith("operator:$2b$04$")
+
+
 @pytest.mark.parametrize(
     ("listen", "lines"),
     [

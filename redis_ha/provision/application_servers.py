@@ -1,0 +1,125 @@
+"""Application servers that do not answer: existing machines without a Redis or a Sentinel.
+
+Work on the set continues without them. Their programs keep their configuration and may still serve
+clients, so the servers must remain reachable with the same addresses, logins and CA.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+
+from redis_ha import roles
+from redis_ha.errors import CheckFailed, NotApplicable
+from redis_ha.inventory import Inventory
+from redis_ha.nodes import Node, identity
+from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import ExistingMachines
+from redis_ha.provision import inventory_changes, records
+from redis_ha.provision.access import users as acl_users
+from redis_ha.roles import users
+from redis_ha.roles.role import Role
+
+LOGINS = {
+    roles.PROXY: users.MONITOR,
+    roles.WEB: users.APP,
+    roles.TYPO3: users.APP,
+    roles.COMMANDER: users.CONSOLE,
+}
+"""The ACL user of each service. Any other role may have the password of any user."""
+
+
+def _unreachable(environment: Environment) -> list[Node]:
+    if not isinstance(environment.provider, ExistingMachines):
+        return []
+    return [node for node in environment.dead.values() if not node.servers]
+
+
+def with_password_of(environment: Environment, user: str) -> list[str]:
+    """Return the unreachable application servers that may log in as this user."""
+    return [
+        node.name
+        for node in _unreachable(environment)
+        if not environment.accounts.has_users
+        or any(LOGINS.get(role.name, user) == user for role in roles.of(node.spec))
+    ]
+
+
+def require_none_skipped(environment: Environment, selected: Collection[Role]) -> None:
+    """Name the application servers with one of these roles that a command has skipped.
+
+    Raises:
+        CheckFailed: there are some.
+    """
+    nodes = _unreachable(environment)
+    if names := [node.name for node in nodes if any(role.is_on(node.spec) for role in selected)]:
+        raise CheckFailed(
+            f"skipped {', '.join(names)}", fix="repeat the command when the login works again"
+        )
+
+
+def require_no_lockout(environment: Environment, change: str = "") -> None:
+    """Refuse a change after which an unreachable application server could not use the set.
+
+    Args:
+        change: such a change in words; by default those of the inventory are examined.
+
+    Raises:
+        NotApplicable: there is such a change, and such a server was installed before.
+    """
+    nodes = _unreachable(environment)
+    if not nodes or not (applied := inventory_changes.last_applied(environment)):
+        return
+    installed = {*map(records.place, applied.nodes)}
+    names = [node.name for node in nodes if records.place(node.spec) in installed]
+    if names and (change := change or next(_lockouts(environment, applied), "")):
+        raise lockout(change, names)
+
+
+def lockout(change: str, names: Sequence[str]) -> NotApplicable:
+    """Return the error for a change that would lock application servers out."""
+    return NotApplicable(
+        f"{change} would lock out {', '.join(names)}, which cannot get the new configuration now",
+        fix="postpone this change until the machine is back; if it is gone for good, remove it "
+        "from the inventory",
+    )
+
+
+def _lockouts(environment: Environment, applied: Inventory) -> Iterator[str]:
+    """Yield the changes that a proxy with the applied inventory could not follow.
+
+    A change of TLS or users that has already begun is not among them: `up` has to continue it.
+    """
+    wanted, tls = environment.topology, environment.tls
+    kept_sentinels = _sentinels(applied) & _sentinels(wanted)
+    changes = {
+        "`access.tls`": not tls.is_changing and environment.next_tls is not tls.phase,
+        "`access.users`": acl_users.next_phase(environment) is not environment.phase,
+        "`redis.port`": wanted.redis.port != applied.redis.port,
+        "`sentinel.master_name`": wanted.sentinel.master_name != applied.sentinel.master_name,
+        "half of the Sentinels or more": 2 * len(kept_sentinels) <= len(_sentinels(applied)),
+    }
+    yield from (f"changing {name}" for name, is_changed in changes.items() if is_changed)
+    known = {*map(records.place, applied.redis_nodes)}
+    for spec in wanted.redis_nodes:
+        if spec.priority and records.place(spec) not in known:
+            yield f"a failover to the new node {spec.name}"
+    for user in dict.fromkeys(LOGINS.values()):
+        if with_password_of(environment, user) and _loses_password(environment, user):
+            yield f"the new password of `{user}`"
+
+
+def _sentinels(topology: Inventory) -> set[tuple[str, int]]:
+    return {(records.place(spec), port) for spec in topology.nodes for port in spec.sentinels}
+
+
+def _loses_password(environment: Environment, user: str) -> bool:
+    """Say whether the servers have none of a user's passwords, as after a change of a variable."""
+    if environment.phase is not Phase.USERS:
+        return False
+    configs = (
+        config
+        for node in environment.redis_nodes
+        for config in identity.read(node).configs.values()
+    )
+    lines = identity.USER_LINE.findall("\n".join(configs))
+    rules = {rule for name, text in lines if name == user for rule in text.split()}
+    return bool(rules) and rules.isdisjoint(environment.accounts.rule(users.secret(user)).split())

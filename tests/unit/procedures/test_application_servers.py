@@ -1,0 +1,211 @@
+"""Work on the set while an application server does not answer."""
+
+import inspect
+from contextlib import nullcontext
+from dataclasses import replace
+from ipaddress import ip_network
+
+import pytest
+
+from redis_ha import ports
+from redis_ha.cli import provision as cli
+from redis_ha.cli.task import require_servers
+from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
+from redis_ha.inventory.access import Access
+from redis_ha.nodes import audit
+from redis_ha.nodes.tls import NODE_CERTIFICATE
+from redis_ha.operations import checks, lifecycle, renewal, rotation
+from redis_ha.operations.status import heal
+from redis_ha.provision import uninstall
+from redis_ha.provision.access import certificates, firewall
+from tests.unit.builders import changed
+from tests.unit.procedures import sets
+from tests.unit.procedures.steps import Machines, change_redis
+
+pytestmark = pytest.mark.slow
+
+APP1 = "192.0.2.21"
+LOCKOUT = "would lock out app1, .* remove it from the inventory"
+
+
+def opened(fake):
+    environment = fake.environment  # this creates the machines of new nodes
+    return replace(environment, provider=Machines(fake))
+
+
+def run(fake, procedure, *arguments, **options):
+    """Run a procedure as its task does."""
+    living = require_servers(opened(fake))
+    return procedure(living, *arguments, fake.on_step, fake.log, **options)
+
+
+def up(fake, **options):
+    return lifecycle.up(opened(fake), fake.on_step, fake.log, **options)
+
+
+def rotate(fake, only="", **options):
+    return run(fake, rotation.rotate, only, **options)
+
+
+def provision(fake, role="all"):
+    inspect.unwrap(cli.provision[role].body)(opened(fake))
+
+
+def add_app1(fake):
+    nodes = fake.topology.nodes
+    app1 = replace(nodes[0], name="app1", host=21, roles=("proxy",), sentinels=())
+    fake.topology = replace(fake.topology, nodes=(*nodes, app1))
+    fake.environment.node("app1").machine.is_reachable = False
+
+
+def set_access(fake, **keys):
+    fake.change(replace(fake.topology.table(Access), **keys))
+
+
+@sets._healthy
+def installed(fake):
+    fake.change(Access(tls=True, allow_from=(ip_network("203.0.113.0/24"),)))
+    add_app1(fake)
+    up(fake)
+
+
+@pytest.fixture(autouse=True)
+def _machines(monkeypatch):
+    monkeypatch.setattr(audit, "locked", nullcontext)
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Result.OPEN)
+
+
+@pytest.fixture
+def fake(empty):
+    """Production servers with TLS, users and a firewall; app1 does not answer."""
+    return installed(empty)
+
+
+def test_up_does_everything_else_and_names_the_machine_at_the_end(fake):
+    fake.machine("redis3").stop("redis")
+    change_redis(fake, databases=32)
+    set_access(fake, allow_from=(ip_network("198.51.100.0/24"),))
+    result = up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
+    assert fake.redis("redis3").settings["databases"] == "32"
+    rules = fake.machine("redis1").text(firewall.RULES[0])
+    assert ("198.51.100.0/24" in rules, APP1 in rules) == (True, True)
+    with pytest.raises(CheckFailed, match=r"^Redis is up, .*app1: no SSH; then repeat"):
+        result.require_complete()
+
+
+def test_provision_fails_only_if_it_has_skipped_one_of_its_roles(fake):
+    change_redis(fake, databases=32)
+    provision(fake, "redis")
+    assert fake.master.settings["databases"] == "32"
+    for role in ("all", "proxy"):
+        with pytest.raises(CheckFailed, match=r"^skipped app1; "):
+            provision(fake, role)
+
+
+def set_sentinel_ports(fake):
+    nodes = (
+        replace(spec, sentinels=(26380,) * len(spec.sentinels)) for spec in fake.topology.nodes
+    )
+    fake.topology = replace(fake.topology, nodes=tuple(nodes))
+
+
+def add_redis(fake, priority=100):
+    nodes = fake.topology.nodes
+    new = replace(nodes[0], name="redis4", host=14, priority=priority, sentinels=())
+    fake.topology = replace(fake.topology, nodes=(*nodes, new))
+
+
+LOCKOUTS = {
+    "access.tls": lambda fake: set_access(fake, tls=False),
+    "access.users": lambda fake: set_access(fake, users=False),
+    "redis.port": lambda fake: change_redis(fake, port=6380),
+    "master_name": lambda fake: fake.change(changed(fake.topology.sentinel, master_name="shop")),
+    "the Sentinels": set_sentinel_ports,
+    "new node redis4": add_redis,
+}
+
+
+@pytest.mark.parametrize("name", LOCKOUTS)
+@pytest.mark.parametrize("command", [up, rotate, provision])
+def test_change_that_would_lock_its_proxy_out_is_refused(fake, name, command):
+    LOCKOUTS[name](fake)
+    with pytest.raises(NotApplicable, match=f"{name}.* {LOCKOUT}"):
+        command(fake)
+    assert {*fake.events} <= {"log in"}
+
+
+def test_the_way_on_is_to_remove_it_from_the_inventory(fake):
+    set_access(fake, tls=False)
+    fake.topology = replace(fake.topology, nodes=fake.topology.redis_nodes)
+    del fake.world.machines["app1"]
+    up(fake, confirm=bool).require_complete()
+    assert not fake.environment.tls.is_used
+
+
+def test_node_that_never_becomes_master_locks_nobody_out(fake):
+    add_redis(fake, priority=0)
+    assert len(up(fake).snapshot.replicas) == 3
+
+
+def test_machine_that_was_never_installed_blocks_no_change(empty):
+    fake = sets.with_users(empty)
+    up(fake)
+    add_app1(fake)
+    set_access(fake, tls=True)
+    assert [*up(fake).machine_problems] == ["app1"]
+    assert fake.environment.tls.is_used
+
+
+def test_variable_does_not_replace_the_password_of_its_proxy(fake, monkeypatch):
+    monkeypatch.setenv("REDIS_HA_USER_APP_PASSWORD", "not-used-by-a-proxy")
+    up(fake)
+    monkeypatch.setenv("REDIS_HA_USER_MONITOR_PASSWORD", "used-by-the-proxy")
+    with pytest.raises(NotApplicable, match=f"new password of `monitor` {LOCKOUT}"):
+        up(fake)
+
+
+def test_rotation_keeps_the_password_of_its_proxy(fake):
+    old = fake.environment.secrets["user_monitor"]
+    assert rotate(fake).waiting.keys() == {"app", "default", "monitor"}
+    with pytest.raises(NotApplicable, match=f"old password of `monitor` {LOCKOUT}"):
+        rotate(fake, finish=True)
+    assert rotate(fake, "app", finish=True).done == ("app",)
+    assert rotate(fake) == rotation.Rotation(("default",), {"monitor": ["app1"]})
+    up(fake)
+    assert all(server.users["monitor"].accepts(old) for server in fake.world.servers())
+
+
+def test_certificates_are_renewed_but_the_ca_stays(fake):
+    old, trusted = fake.machine("redis1").text(NODE_CERTIFICATE), fake.environment.tls.trusted
+    with pytest.raises(NotApplicable, match=f"a new CA {LOCKOUT}"):
+        run(fake, renewal.replace_authority, confirm=bool)
+    run(fake, renewal.renew)
+    assert fake.machine("redis1").text(NODE_CERTIFICATE) != old
+    assert fake.environment.tls.trusted == trusted
+
+
+def test_up_installs_no_new_ca(fake):
+    certificates.store_of(fake.environment).prepare_authority()
+    with pytest.raises(NotApplicable, match=f"a new CA {LOCKOUT}"):
+        up(fake)
+
+
+def test_commands_for_the_servers_skip_it(fake):
+    living = require_servers(opened(fake))
+    assert checks.reset_master(living) == "redis1 is master already"
+    assert heal(living, fake.log).problems == []
+    uninstall.leave(living, fake.log, opens_ports=True, is_check=True)
+    assert "redis1: the firewall is removed" in fake.lines
+
+
+def test_machine_with_a_server_is_not_skipped(fake):
+    fake.machine("redis3").is_reachable = False
+    with pytest.raises(Unreachable):
+        require_servers(opened(fake))
+
+
+def test_down_stops_the_servers_and_names_it(fake):
+    with pytest.raises(CheckFailed, match=r"^skipped app1; "):
+        lifecycle.down(opened(fake))
+    assert fake.world.servers() == []
