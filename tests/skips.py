@@ -67,6 +67,7 @@ def missing_root() -> str | None:
 
 NEEDS: dict[str, Callable[[], str | None]] = {
     "a site": cache(missing_site_programs),
+    "Docker": cache(sessions.PROVIDER_OBSTACLES["docker"]),
     "MariaDB": cache(missing_mariadb),
     "PHP": cache(missing_php),
     "root": cache(missing_root),

@@ -41,7 +41,6 @@ def test_up_works_after_supervisord_was_killed_and_only_purge_deletes_passwords(
 
 
 @pytest.mark.parametrize("step", ["supervisord runs", "redis1 redis, sentinel, guard: "])
-@pytest.mark.night
 def test_up_continues_after_an_interruption(step: str, bare: Inv) -> None:
     with bare.start("up") as process:
         assert process.stderr

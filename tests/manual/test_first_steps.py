@@ -1,4 +1,4 @@
-"""The commands of the tutorial and the README work as written, on real local nodes."""
+"""The commands of the tutorial and the README work as written, on real nodes."""
 
 import json
 import os
@@ -28,11 +28,12 @@ def prepared(reader: Reader) -> Iterator[Reader]:
         reader.run(f"{SELECT}; ./inv down --purge")
 
 
-def follow(reader: Reader, listed: Iterable[Step]) -> None:
+def follow(reader: Reader, listed: Iterable[Step], *, is_tutorial: bool = True) -> None:
     """Run the steps. Like a person, let the program write before and after the failover."""
     for step in listed:
         if " failover" in step.command:
-            shorten_periods(reader)
+            if is_tutorial:
+                shorten_periods(reader)
             reader.wait_for_masters(1)
         if step.command.startswith("kill "):
             reader.wait_for_masters(2)
@@ -60,6 +61,22 @@ def test_readme(prepared: Reader) -> None:
     assert clone.command.startswith("git clone ")
     follow(prepared, [Step(SELECT), *rest])
     assert not (prepared.folder / ".state/tutorial/local").exists()
+
+
+@pytest.mark.night
+@pytest.mark.needs("Docker")
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("reader", ["checkout"], indirect=True)
+def test_readme_with_docker(reader: Reader) -> None:
+    """Nothing is selected or prepared: `up` finds the engine, and builds the images."""
+    _, up, *rest = steps(page("README.md"))
+    try:
+        assert "default is up (docker)" in reader.follow(up)
+        follow(reader, rest, is_tutorial=False)
+        assert not (reader.folder / ".state/default/docker").exists()
+    finally:
+        if (reader.folder / ".state/default/docker").exists():
+            reader.run("./inv down --purge")
 
 
 @pytest.mark.parametrize("reader", ["checkout"], indirect=True)

@@ -38,7 +38,7 @@ from redis_ha.roles import guard
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.output import print_round
-from tests.suites.support.server_settings import write_before_replies
+from tests.suites.support.server_settings import query_all, write_before_replies
 from tests.suites.support.steps import restart_by_systemd
 from tests.suites.support.uncooperative_sentinels import split_the_vote
 from tests.suites.support.writes_under_load import (
@@ -173,6 +173,20 @@ def test_writes_resume_after_an_outage_of_all_nodes_and_none_is_lost(
         assert_lost_only_unsynced_writes(drill)
     else:
         assert (round_.writes.lost, round_.problems, drill.verdict) == (0, (), "valid")
+
+
+@pytest.mark.timeout(300)
+def test_a_cold_start_with_the_shipped_setting_loses_only_unsynced_writes(
+    environment: Environment, save_record: SaveRecord, light_load: float
+) -> None:
+    """On a busy disk, `everysec` keeps the last writes in memory, so even a kill can take them."""
+    syncs = query_all(environment, "CONFIG", "GET", "appendfsync")
+    assert all("everysec" in str(reply) for reply in syncs), syncs
+    drill = run_round(environment, save_record, "cold-start", light_load)
+    (round_,) = drill.rounds
+    assert round_.writes.acknowledged > 0
+    assert all(loss.from_s > -UNSYNCED_S and loss.to_s < 1 for loss in round_.losses)
+    assert [problem for problem in round_.problems if "lost power before" not in problem] == []
 
 
 def assert_lost_only_unsynced_writes(drill: Drill) -> None:

@@ -25,6 +25,8 @@ pytestmark = pytest.mark.timeout(5400)
 NETWORK = "127.0.81.0/26"
 DOWN = 0.25
 """The share of changes that are made while the nodes are down."""
+BY_DAY = 4
+"""The number of changes without `--night`."""
 REFUSED = 2
 Keys = dict[int, set[str]]
 """The keys of each database."""
@@ -100,10 +102,10 @@ def nodes(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Nodes]:
 
 
 def test_inventory_changes_keep_all_keys_or_are_refused(
-    nodes: Nodes, rounds: int, seed: int
+    nodes: Nodes, rounds: int, seed: int, request: pytest.FixtureRequest
 ) -> None:
     chance = Random(seed)
-    for number in range(rounds):
+    for number in range(rounds if request.config.getoption("--night") else min(rounds, BY_DAY)):
         nodes.write(f"key:{number}", chance.randrange(nodes.topology.redis.databases))
         new = nodes.topology
         while new == nodes.topology:

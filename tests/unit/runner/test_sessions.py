@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -13,7 +14,7 @@ from redis_ha.inventory.networks import Docker
 from redis_ha.templates import PROJECT
 from tests.runner import sessions
 from tests.runner.run import NOX
-from tests.runner.sessions import QUICK, TIERS, Session, runs_of
+from tests.runner.sessions import NIGHTLY, QUICK, TIERS, Run, Session, runs_of
 
 
 def listed(*words: str) -> set[str]:
@@ -51,6 +52,22 @@ def test_each_suite_has_a_session() -> None:
     suites = [path.name for path in (PROJECT / "tests/suites").glob("test_*.py")]
     assert suites
     assert [name for name in suites if name not in commands] == []
+
+
+def files_of(run: Run) -> set[Path]:
+    """Return the test files that a run collects."""
+    commands = run.session.commands or [f"pytest tests/suites/test_{run.session.name}.py"]
+    words = " ".join(commands).replace("{case}", run.case).split()
+    ignored = {PROJECT / word.removeprefix("--ignore=") for word in words if "--ignore=" in word}
+    paths = [PROJECT / word for word in words if word.startswith("tests/")]
+    return {file for path in paths for file in (path, *path.rglob("test_*.py"))} - ignored
+
+
+def test_each_test_with_the_marker_night_has_a_nightly_session() -> None:
+    files = (PROJECT / "tests").rglob("test_*.py")
+    marked = {file for file in files if re.search(r"mark\.night\b", file.read_text())}
+    assert marked
+    assert marked - {file for run in runs_of(NIGHTLY) for file in files_of(run)} == set()
 
 
 def test_one_name_of_a_program_is_enough(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -50,9 +50,8 @@ def test_a_job_uses_no_program_of_the_runner() -> None:
 
 def test_only_jobs_with_vagrant_install_it() -> None:
     tasks = {name: workflows.installers(runs) for name, runs in workflows.jobs("weekly").items()}
-    assert (
-        tasks["failover on vagrant"] == tasks["machines"] == ["engine.install", "vagrant.install"]
-    )
+    tasks["boxes"] = workflows.installers(workflows.jobs("nightly")["boxes"])
+    assert tasks["failover on vagrant"] == tasks["boxes"] == ["engine.install", "vagrant.install"]
     assert tasks["failover"] == tasks["failover on docker"] == ["engine.install"]
 
 

@@ -1,7 +1,5 @@
 """Runtime configuration is saved before a restart, or the restart fails."""
 
-from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +8,7 @@ import redis
 
 from redis_ha.cluster.changing import persist
 from redis_ha.cluster.reading.config_file import MANAGED
-from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
+from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, Unwritable
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import SupervisorUnits
 from tests.unit import builders
@@ -27,10 +25,18 @@ class Server:
 
     def __init__(self, path: Path, *users: str) -> None:
         self.path, self.users = path, users
-        self.settings = {"aclfile": "", "maxmemory": "5"}
+        self.settings = {"aclfile": "", "appendonly": "yes", "maxmemory": "5"}
         self.sent: list[tuple[str, ...]] = []
         self.rewritten: str | None = None
         self.commands: dict[str, object] = {}
+        self.error: Exception | None = None
+        """The reply to CONFIG REWRITE and SENTINEL FLUSHCONFIG."""
+
+    def pipeline(self, *, transaction: bool) -> "Pipeline":
+        return Pipeline(self)
+
+    def close(self) -> None:
+        """Do nothing."""
 
     def info(self, _: str) -> dict[str, object]:
         return self.commands
@@ -42,38 +48,51 @@ class Server:
         self.sent.append(words)
         if words == ("ACL", "LIST"):
             return list(self.users)
-        return self.rewrite() if words[0] in ("SENTINEL", "CONFIG") else None
+        if words in (("CONFIG", "REWRITE"), ("SENTINEL", "FLUSHCONFIG")):
+            if self.rewritten is not None:
+                self.path.write_text(self.rewritten)
+            return self.error
+        return None
 
-    def rewrite(self) -> None:
-        if self.rewritten is not None:
-            self.path.write_text(self.rewritten)
+
+class Pipeline:
+    def __init__(self, server: Server) -> None:
+        self._server, self._commands = server, []
+
+    def execute_command(self, *words: str) -> None:
+        self._commands.append(words)
+
+    def execute(self, *, raise_on_error: bool) -> list[Any]:
+        return [self._server.execute_command(*words) for words in self._commands]
 
 
 @pytest.fixture
-def environment(tmp_path: Path) -> Environment:
+def folders(tmp_path: Path) -> Environment:
     built = builders.folders(tmp_path)
     builders.make_folders(built)
     return built
 
 
 @pytest.fixture
-def servers(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> dict[str, Server]:
+def servers(folders: Environment) -> dict[str, Server]:
     """Return the Redis and the Sentinel of redis2, whose files are up to date."""
-    node = environment.node("redis2")
-    for other in environment.server_nodes:
+    node = folders.node("redis2")
+    for other in folders.server_nodes:
         for process in other.servers:
             Path(other.path(process.config)).write_text(f"{MANAGED}\nmaxmemory 5\n")
-    servers = {
+    return {
         process.name: Server(Path(node.path(process.config)), DEFAULT) for process in node.servers
     }
 
-    @contextmanager
-    def connect(_: Environment, __: object, process: Any) -> Iterator[Server]:
-        yield servers[process.name]
 
-    monkeypatch.setattr(persist, "_connected", connect)
-    monkeypatch.setattr(persist, "rewrite_config", lambda client, *_: client.rewrite())
-    return servers
+@pytest.fixture
+def environment(folders: Environment, servers: dict[str, Server]) -> Environment:
+    """Return an environment whose connections lead to these servers."""
+
+    def connect(_: str, port: int, *__: object, **___: object) -> Server:
+        return servers["redis" if port == folders.topology.redis.port else "sentinel"]
+
+    return folders.with_connect(connect)
 
 
 def save(environment: Environment, log: list[str] | None = None) -> list[str]:
@@ -223,33 +242,42 @@ def test_server_without_an_answer_is_no_error(
     errors: list[str],
 ) -> None:
     log: list[str] = []
-    fail_to_connect(monkeypatch, error)
     monkeypatch.setattr(SupervisorUnits, "is_active", lambda *_: is_active)
-    assert save(environment, log) == []
+    assert save(failing_to_connect(environment, error), log) == []
     expected = [f"{error_text} has only in memory is not saved" for error_text in errors * 2]
     assert log == expected
 
 
-def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
-    environment: Environment, servers: dict[str, Server], monkeypatch: pytest.MonkeyPatch
+def test_settings_of_the_file_stay_in_it_during_a_rewrite(
+    environment: Environment, servers: dict[str, Server]
 ) -> None:
-    def full(*_: object) -> None:
-        raise ServerRefused("it refuses: the disk is full")
+    server = servers["redis"]
+    server.settings["maxmemory"] = "6"
+    save(environment)
+    assert [words[1:] for words in server.sent if words[0] == "CONFIG"] == [
+        ("SET", "maxmemory", "5"),
+        ("REWRITE",),
+        ("SET", "maxmemory", "6"),
+    ]
 
-    monkeypatch.setattr(persist, "rewrite_config", full)
-    with pytest.raises(ServerRefused, match="disk is full"):
+
+def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
+    environment: Environment, servers: dict[str, Server]
+) -> None:
+    servers["redis"].error = redis.ResponseError("Rewriting config file: No space left on device")
+    with pytest.raises(Unwritable, match="No space left on device"):
         save(environment)
     log: list[str] = []
     persist.persist_all(environment, log.append)
     assert len(log) == len(environment.server_nodes)
-    assert "it refuses: the disk is full; what it has only in memory is not saved" in log
+    assert all(line.endswith("; what it has only in memory is not saved") for line in log)
 
 
-def fail_to_connect(monkeypatch: pytest.MonkeyPatch, error: RedisHaError) -> None:
-    def connect(*_: object) -> AbstractContextManager[redis.Redis]:
+def failing_to_connect(environment: Environment, error: RedisHaError) -> Environment:
+    def connect(*_: object, **__: object) -> redis.Redis:
         raise error
 
-    monkeypatch.setattr(persist, "_connected", connect)
+    return environment.with_connect(connect)
 
 
 def test_users_that_are_deleted_only_in_memory_are_reported(environment: Environment) -> None:
