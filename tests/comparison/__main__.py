@@ -46,16 +46,17 @@ def parse_options() -> argparse.Namespace:
 def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
     """Measure all rounds of the rows on both kinds of sets.
 
-    Each slow row gets the machine for itself, because other sets would slow its servers further.
-    Rows with other nodes than the shipped ones follow those.
+    Rows with other nodes than the shipped ones follow those. A row whose time depends on the other
+    sets gets the machine for itself.
     """
     results: Results = {}
-    quick = [row for row in rows if not row.is_slow]
-    for setup in dict.fromkeys(row.setup for row in quick):
-        results |= measure_all([row for row in quick if row.setup == setup], rounds, SETS)
-    for row in rows:
-        if row.is_slow:
-            results |= measure_all([row], SLOW_FACTOR * rounds, {row.provider: 1})
+    alone = [row for row in rows if row.is_slow or row.runs_alone]
+    together = [row for row in rows if row not in alone]
+    for setup in dict.fromkeys(row.setup for row in together):
+        results |= measure_all([row for row in together if row.setup == setup], rounds, SETS)
+    for row in alone:
+        factor = SLOW_FACTOR if row.is_slow else 1
+        results |= measure_all([row], factor * rounds, {row.provider: 1})
     return [
         Comparison(
             row.title,

@@ -80,6 +80,7 @@ class Row:
         setup: the nodes and settings of the set.
         prepare: a context around the round, which ends before the next one.
         is_slow: the servers answer slowly, so that clients need long timeouts.
+        runs_alone: its time depends on the load of the machine. Slow rows always run alone.
     """
 
     name: str
@@ -90,6 +91,7 @@ class Row:
     is_slow: bool = False
     prepare: Callable[[RunningSet], AbstractContextManager[object]] = nullcontext
     setup: Setup = SHIPPED
+    runs_alone: bool = False
 
 
 def measure(running: RunningSet, row: Row, number: int) -> Result:

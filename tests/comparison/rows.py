@@ -3,6 +3,7 @@
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from signal import SIGCONT, SIGSTOP
 from threading import Event, Thread
@@ -39,9 +40,12 @@ ON_MACHINES = (
 NOT_COMPARED = ("setting", "setting-restart", "upgrade", "restore", "partition-web")
 """The first four would install the guards again. The last one is `partition` for these clients."""
 SILENT_MASTER = Terms(limit_s=SHIPPED.down_after_s + 1.3, gain_s=0.5)
+CUT_OFF = Terms(cuts_off=True)
 DRILL_TERMS = {
     "sentinel-failover": Terms(may_lose=True),
-    **dict.fromkeys(("hang", "power", "partition"), SILENT_MASTER),
+    **dict.fromkeys(("hang", "power"), SILENT_MASTER),
+    "partition": replace(SILENT_MASTER, cuts_off=True),
+    **dict.fromkeys(("partition-groups", "partition-in", "partition-out"), CUT_OFF),
 }
 SCRIPT_S, BOOT_S = 0.5, 3
 RUNS_S, STANDS_S = 0.02, 0.48
@@ -219,6 +223,7 @@ ROWS = (
         cold_start,
         # The guards give the last node some seconds, because it may have more data.
         Terms(may_wait=True, limit_s=4 * BOOT_S),
+        runs_alone=True,
     ),
     Row("long-freeze", "the master freezes for 10 s", partial(freeze, (REDIS,), 10)),
     Row(
@@ -257,7 +262,7 @@ ROWS = (
         master_stops_while_first_replica_lags,
         prepare=last_replica_in_maintenance,
     ),
-    Row("short-partition", "`partition` for 2.5 s", short_partition, provider="docker"),
+    Row("short-partition", "`partition` for 2.5 s", short_partition, CUT_OFF, provider="docker"),
     Row(
         "slow-network",
         "`hang` with round trips of 0.3 s between the nodes",

@@ -9,6 +9,8 @@ MARGIN_S = 1.5
 """A pause with guards may be this much longer than with Sentinel alone."""
 UNCONFIRMED_MARGIN_S = 0.5
 """After a change of master, the unconfirmed writes of this much more time may be lost."""
+CUT_OFF_S = 3.0
+"""Guarantees lets a master that is cut off acknowledge unconfirmed writes for this long."""
 NEVER = math.inf
 """The pause of a set that does not recover by itself."""
 
@@ -47,12 +49,15 @@ class Terms:
             no failover for that.
         may_wait: a node that may have confirmed writes is absent.
         may_lose: an operator forces a failover while the master takes writes.
+        cuts_off: a partition separates the master. The faster failover replaces it before a short
+            partition ends, so unconfirmed writes have their own limit, not that of Sentinel alone.
     """
 
     limit_s: float = NEVER
     gain_s: float = 0
     may_wait: bool = False
     may_lose: bool = False
+    cuts_off: bool = False
 
 
 @dataclass(frozen=True)
@@ -99,14 +104,21 @@ def delays(row: Comparison, slack: float = 1) -> Iterator[str]:
         yield f"writes pause for {pause_s:.1f} s, and with Sentinel alone for {plain_s:.1f} s"
     if pause_s > terms.limit_s * slack:
         yield f"writes pause for {pause_s:.1f} s, and the limit is {terms.limit_s * slack:g} s"
-    if row.guarded.unconfirmed_s and row.plain.unconfirmed_s and not terms.may_lose:
-        # Redis counts its replicas in whole seconds, so single rounds differ by up to 2 s.
-        lost_s, worst_s = median(row.guarded.unconfirmed_s), max(row.plain.unconfirmed_s)
+    if row.guarded.unconfirmed_s and not terms.may_lose:
+        yield from _unconfirmed_losses(row, slack)
+
+
+def _unconfirmed_losses(row: Comparison, slack: float) -> Iterator[str]:
+    # Redis counts its replicas in whole seconds, so single rounds differ by up to 2 s.
+    lost_s = median(row.guarded.unconfirmed_s)
+    loss = f"the unconfirmed writes of {lost_s:.1f} s are lost"
+    if row.terms.cuts_off:
+        if lost_s > CUT_OFF_S * slack:
+            yield f"{loss}, and the limit is {CUT_OFF_S * slack:g} s"
+    elif row.plain.unconfirmed_s:
+        worst_s = max(row.plain.unconfirmed_s)
         if lost_s > (worst_s + UNCONFIRMED_MARGIN_S) * slack:
-            yield (
-                f"the unconfirmed writes of {lost_s:.1f} s are lost, and with Sentinel alone "
-                f"those of {worst_s:.1f} s at most"
-            )
+            yield f"{loss}, and with Sentinel alone those of {worst_s:.1f} s at most"
 
 
 def table(rows: Sequence[Comparison]) -> str:

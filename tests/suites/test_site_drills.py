@@ -37,8 +37,6 @@ pytestmark = [
 MODES = ("proxy", SENTINEL)
 FAULTS = ("kill", "hang", "partition", "switchover", "sentinel-failover")
 ROUNDS = 3
-PAGES_PER_ROUND, MAX_ERRORS = 800, 10
-"""The limit for errors in a round with this many pages."""
 LOSSY_FAULT = "sentinel-failover"
 """A fault that loses writes and sessions. Even then no user is logged out."""
 DOWN_S = 12.0
@@ -82,8 +80,7 @@ def test_users_of_a_site_stay_logged_in_and_pages_are_current(
         assert [result.errors_without_session for result in results] == [0] * rounds
     else:
         for result in results:
-            limit = max(MAX_ERRORS, MAX_ERRORS * result.requests / PAGES_PER_ROUND)
-            assert result.total("errors") <= limit
+            assert result.total("errors") <= result.running_at_errors
     if fault != LOSSY_FAULT:
         assert drill.verdict == "valid"
 

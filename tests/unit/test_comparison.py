@@ -6,6 +6,7 @@ from redis_ha.faults import FAULTS
 from tests.comparison import verdict
 from tests.comparison.rows import NOT_COMPARED, ROWS
 from tests.comparison.verdict import NEVER, Comparison, Result, Terms
+from tests.unit.docs.pages import page
 
 
 def losing(*unconfirmed_s: float) -> Result:
@@ -25,6 +26,9 @@ CASES = {
     "a few more unconfirmed writes": (Terms(), losing(2.5), losing(1, 2), None),
     "more unconfirmed writes": (Terms(), losing(0, 2.6, 3), losing(2), "writes of 2.6 s are lost"),
     "unconfirmed writes where Sentinel keeps its master": (Terms(), losing(2), Result(3), None),
+    "cut off, within the guarantee": (Terms(cuts_off=True), losing(1.6), losing(0.3), None),
+    "cut off for too long": (Terms(cuts_off=True), losing(3.1), losing(4), "and the limit is"),
+    "cut off, and slower": (Terms(cuts_off=True), Result(4.6), Result(3), "alone for 3.0 s"),
     "no recovery": (Terms(may_wait=True), Result(NEVER), Result(3, lost=1), "does not recover"),
     "a loss": (Terms(), Result(3, lost=2), Result(3, lost=9), "2 confirmed writes are lost"),
     "a loss by force": (Terms(may_lose=True), Result(3, lost=2), Result(3, lost=9), None),
@@ -38,6 +42,15 @@ def test_verdict(terms: Terms, guarded: Result, plain: Result, problem: str | No
     row = Comparison("fault", terms, guarded, plain)
     found = [*verdict.harms(row), *verdict.delays(row)]
     assert [problem in line for line in found] == ([True] if problem else [])
+
+
+def test_a_master_that_is_cut_off_has_the_time_of_guarantees() -> None:
+    (row,) = (
+        row
+        for row in page("docs/guarantees.md").text.splitlines()
+        if "| the master is cut off" in row
+    )
+    assert f"up to {verdict.CUT_OFF_S:g} s" in row
 
 
 def test_shared_runner_fails_at_a_multiple_of_the_limits() -> None:

@@ -1,12 +1,13 @@
 """Runs drills with visitors and editors of a TYPO3 site, and summarizes their results."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from redis_ha import report
+from redis_ha import archive, report
 from redis_ha.drill import run, web_clients
 from redis_ha.drill.checks import Edits, Pages
 from redis_ha.drill.clients import CONFIRMED
+from redis_ha.drill.history import History, Operation
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
 from redis_ha.nodes.environment import Environment
@@ -59,11 +60,26 @@ class SiteRound:
         return sum(pages.errors for kind in WITHOUT_SESSION if (pages := self.clients[kind].pages))
 
     @property
+    def running_at_errors(self) -> int:
+        """Return how many requests a closing of the proxy's connections can have hit."""
+        history = History()
+        file = report.HISTORIES / str(self.round.history)
+        history.read(archive.read_packed(file).decode().splitlines())
+        return most_running([one for kind in self.clients for one in history.writes(kind)])
+
+    @property
     def error_after_s(self) -> float | None:
         """Return the time from the first write of a client with WAIT to the last error."""
         first_s = self.round.clients[CONFIRMED].first_write_s
         ends = [pages.last_error_s for pages in self.pages if pages.last_error_s is not None]
         return max(ends) - first_s if ends and first_s is not None else None
+
+
+def most_running(requests: Sequence[Operation]) -> int:
+    """Return the largest number of requests that were running when one of them failed."""
+    errors_s = [request.ended_s for request in requests if not request.acknowledged]
+    running = (sum(one.invoked_s <= at_s <= one.ended_s for one in requests) for at_s in errors_s)
+    return max(running, default=0)
 
 
 def run_site_drill(environment: Environment, fault: str, rounds: int = 1) -> Drill:
