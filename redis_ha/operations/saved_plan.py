@@ -4,6 +4,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Self
 
@@ -109,10 +110,10 @@ def make(
             "the version of redis-ha": __version__,
             "the roles": ", ".join(role.name for role in roles),
             "the inventory": _digest(*_inventory_texts(environment)),
-            "the table [access] on the nodes": _digest(json.dumps(recorded.access.access)),
+            "the table [access] on the nodes": _digest(json.dumps(recorded.applied.access)),
             "the inventory on the nodes": _digest(
-                json.dumps(recorded.applied.inventory),
-                *(record.model_dump_json() for record in recorded.pending),
+                json.dumps(recorded.applied.without_access),
+                *(json.dumps(asdict(record)) for record in recorded.pending),
             ),
         },
     )

@@ -194,9 +194,11 @@ def _clean_up(run: ScriptRun, *, has_old_ports: bool, is_planned: bool) -> None:
 def _record(run: ScriptRun) -> None:
     """Record the inventory of existing machines as applied, unless `up` has to remove some."""
     is_shared = isinstance(run.environment.provider, ExistingMachines)
-    if run.is_check or not (is_shared and run.has_servers):
+    if run.is_check or not is_shared:
         return
-    if names := ", ".join(replacement.still_to_remove(run.environment)):
+    if not run.has_servers:
+        records.finish_tables(run.environment, [role.name for role in run.roles])
+    elif names := ", ".join(replacement.still_to_remove(run.environment)):
         run.log(f"no longer in the inventory: {names}; `{CMD} up` stops their servers")
     else:
         records.finish(run.environment)
@@ -255,6 +257,8 @@ def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     files = repair.disable_refused_lines(run, snapshot, files)
     _refuse_harm(run, snapshot, files, stops_all=choice.stops_all(snapshot))
     snapshot = capacity.require_room(run, snapshot, files)
+    for loss in guard.history_losses(files):
+        run.log(loss)
     return CheckedChange(snapshot, choice, files)
 
 

@@ -1,6 +1,8 @@
 """The template variables of the guard, what it needs of adopted servers, and its old files."""
 
-from collections.abc import Iterator, Mapping
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from redis_ha.cluster.judging import handover_obstacles
@@ -10,9 +12,11 @@ from redis_ha.guard import mark
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import hooks
+from redis_ha.provision.files import NodeFile
 from redis_ha.roles.guard import OLD_NOTE, STATE
 from redis_ha.roles.users import DEFAULT, GUARD
 
+CONFIG_NAME = "guard.conf"
 OLD_SCRIPTS = ("guard", "check-data", "block-promotion")
 RIGHTS = {
     "+info": "INFO",
@@ -95,6 +99,31 @@ def require_rights(environment: Environment, node: Node) -> None:
     if node.servers.adopted:
         for problem in missing_rights(environment, node):
             raise NotApplicable(problem, node=node.name)
+
+
+def history_hours(config: str | None) -> int:
+    """Return `backup.history_hours` as the configuration file of a guard has it."""
+    match = re.search(r"^history_hours (\d+)$", config or "", re.MULTILINE)
+    return int(match[1]) if match else 0
+
+
+def history_losses(files: Mapping[str, Sequence[NodeFile]]) -> Iterator[str]:
+    """Yield what the new files of the guards delete of the history, for the nodes that keep one."""
+    losses = defaultdict(list)
+    for name, node_files in files.items():
+        for file in node_files:
+            if file.path.endswith(f"/{CONFIG_NAME}"):
+                old, new = map(_kept_hours, (file.current, file.text))
+                if new < old:
+                    losses[old, new].append(name)
+    for (old, new), names in losses.items():
+        loss = f"is shortened to {new} h: older writes are deleted" if new else "is deleted"
+        yield f"{', '.join(names)}: the history of {old} h {loss}"
+
+
+def _kept_hours(config: str | None) -> int:
+    """A guard keeps no history without an append-only file."""
+    return 0 if "appendonly no" in (config or "").splitlines() else history_hours(config)
 
 
 def remove_old_files(node: Node) -> None:

@@ -4,46 +4,42 @@ A command compares its inventory with the records of the nodes, and shows what i
 work of another operator. It needs a confirmation if that takes protection away.
 """
 
-import json
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.inventory import Inventory
+from redis_ha.inventory.files import NODES
+from redis_ha.inventory.load import read_table
+from redis_ha.inventory.model import tables
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import records
 from redis_ha.provision.plan import Confirm, never_confirm
-from redis_ha.provision.records import Record, Records, Table
+from redis_ha.provision.records.diff import Difference, differences, protected
+from redis_ha.provision.records.files import Record, Records
+from redis_ha.provision.records.keys import Tables, rule, tables_of
 from redis_ha.text import printable
-
-NODES = "the nodes"
-PROTECTION: Mapping[str, Callable[[Inventory], int]] = {
-    "quorum": lambda inventory: inventory.sentinel.quorum,
-    "min_replicas_to_write": lambda inventory: inventory.redis.min_replicas_to_write,
-    "min_replicas_max_lag": lambda inventory: -inventory.redis.min_replicas_max_lag,
-    "appendfsync": lambda inventory: inventory.redis.syncs_always,
-    "directives": lambda inventory: inventory.redis.is_append_only + inventory.redis.syncs_always,
-}
-"""The keys that protect writes, each with a number that must not fall."""
 
 
 @dataclass(frozen=True)
 class Change:
-    """A difference between the inventory and a record.
+    """A difference from the work of another operator.
 
     Args:
-        author: the operator of the record.
-        part: the nodes, or a table.
+        table: the name of a table, or `nodes`.
     """
 
     author: str
-    part: str
+    table: str
     text: str
     needs_confirmation: bool
+
+    @property
+    def part(self) -> str:
+        return "the nodes" if self.table == NODES else f"the table [{self.table}]"
 
 
 def require_agreement(environment: Environment, log: Log, confirm: Confirm = never_confirm) -> None:
@@ -61,7 +57,7 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
     if not any(change.needs_confirmation for change in changes):
         log(impact)
     elif not confirm(impact):
-        task = "up" if any(change.part == NODES for change in changes) else "provision"
+        task = "up" if any(change.table == NODES for change in changes) else "provision"
         raise ConfirmationNeeded(
             f"{impact}; nothing was changed",
             fix=f"update your inventory, or apply it with `{CMD} {task} --yes`",
@@ -69,79 +65,47 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
 
 
 def _changes_of_others(environment: Environment, recorded: Records) -> list[Change]:
-    operator = records.operator(environment)
-    last = recorded.pending[-1] if recorded.pending else Record()
-    is_whole = last.inventory and last.access.keys() == records.wanted(environment).access.keys()
-    if is_whole and last.operator == operator and not any(_changes(environment, last)):
-        return []  # this operator has begun to apply the same inventory
-    found = [
-        change
-        for record in (recorded.applied, recorded.access, *recorded.pending)
-        for change in _changes(environment, record)
-        if change.author != operator
+    operator, wanted = records.operator(environment), tables_of(environment.topology)
+    if recorded.pending and _has_begun(environment, recorded.pending[-1], wanted):
+        return []
+    changes = [
+        _change(environment.topology, record, difference, author)
+        for record in (recorded.applied, *recorded.pending)
+        for difference in _differences(environment, record, wanted)
+        for author in recorded.authors_of(record, difference)
+        if author != operator
     ]
-    # A server stays in the care of the operator who has added it.
-    if applied := recorded.applied.restored(environment.topology):
-        for server, text in _removed(applied, environment.topology).items():
-            if (author := recorded.added_by.get(server, operator)) != operator:
-                found.append(Change(author, NODES, text, True))
-    return list({(change.part, change.text): change for change in found}.values())
+    return list({(change.table, change.text): change for change in changes}.values())
 
 
-def _changes(environment: Environment, record: Record) -> Iterator[Change]:
-    """Yield all differences between a record and the inventory."""
-    new, author = environment.topology, record.operator
-    wanted = records.wanted(environment)
-    if old := record.restored(new):
-        yield from (Change(author, NODES, text, True) for text in _removed(old, new).values())
-        for name in ("redis", "sentinel"):
-            for key, text in _differences(record.inventory[name], wanted.inventory[name]):
-                is_lower = key in PROTECTION and PROTECTION[key](new) < PROTECTION[key](old)
-                if not (key == "handover" and environment.assumes_handover):
-                    yield Change(author, f"the table [{name}]", text, is_lower)
-    for _, text in _differences(record.access, wanted.access):
-        yield Change(author, "the table [access]", text, True)
+def _has_begun(environment: Environment, record: Record, wanted: Tables) -> bool:
+    """Say whether this operator has begun to apply the same inventory, and so has agreed to it."""
+    return (
+        record.operator == records.operator(environment)
+        and protected(record.inventory).keys() == protected(wanted).keys()
+        and not any(_differences(environment, record, wanted))
+    )
 
 
-def _removed(old: Inventory, new: Inventory) -> dict[str, str]:
-    """Describe each server that only the old inventory has."""
-    kept, places = records.servers(new), {*map(records.place, new.nodes)}
-    texts = {}
-    for server, spec in records.servers(old).items():
-        if server not in kept:
-            process = f"the {server.split()[0]} of " if records.place(spec) in places else ""
-            address = f" at {spec.address}" if spec.address else ""
-            texts[server] = f"it removes {process}{spec.name}{address}"
-    return texts
+def _differences(environment: Environment, record: Record, wanted: Tables) -> Iterator[Difference]:
+    """Yield the differences from a record. An inventory without `handover` keeps its value."""
+    for difference in differences(record.inventory, wanted):
+        if not (difference.subject == "sentinel.handover" and environment.assumes_handover):
+            yield difference
 
 
-def _differences(old: Table, new: Table) -> Iterator[tuple[str, str]]:
-    """Yield the keys that differ, each with a description. Another release may have more keys."""
-    for key, value in new.items():
-        if old.get(key, value) != value:
-            yield key, _describe(key, old[key], value)
+def _change(topology: Inventory, record: Record, difference: Difference, author: str) -> Change:
+    name, text = difference.table, difference.text
+    key = rule(name, difference.key)
+    if key.asks and key.asks(_with_table(topology, name, record), topology):
+        return Change(author, name, f"{text}, which {key.effect}" if key.effect else text, True)
+    return Change(author, name, text, bool(difference.removed))
 
 
-def _describe(key: str, old: Any, new: Any) -> str:
-    """Describe the change of a key; of a list or a table, only the entries that differ."""
-    if not (isinstance(old, list | dict) or isinstance(new, list | dict)):
-        return f"`{key}` from {json.dumps(old)} to {json.dumps(new)}"
-    before, after = _entries(old), _entries(new)
-    kinds = {
-        "loses": before.keys() - after.keys(),
-        "gets": after.keys() - before.keys(),
-        "changes": {name for name in before.keys() & after.keys() if before[name] != after[name]},
-    }
-    parts = [f"{verb} {', '.join(sorted(names))}" for verb, names in kinds.items() if names]
-    return f"`{key}` {' and '.join(parts) or 'has another order'}"
-
-
-def _entries(value: Any) -> dict[str, Any]:
-    """Return networks, users or directives by name; `true` and `false` have none."""
-    if isinstance(value, dict):
-        return value
-    entries = value if isinstance(value, list) else []
-    return {entry["name"] if isinstance(entry, dict) else entry: entry for entry in entries}
+def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
+    """Return an inventory with one table of a record, as far as this release can read it."""
+    kind = tables()[name].kind
+    return topology.with_tables(read_table(record.inventory[name], kind, ()).value or kind())
 
 
 def _impact(changes: list[Change]) -> str:

@@ -1,8 +1,12 @@
 """Two operators with inventories that may be old, and changes that are refused or fail."""
 
 import json
+import os
 import random
+import re
 import shutil
+import subprocess
+import sys
 import warnings
 from contextlib import nullcontext, suppress
 from dataclasses import replace
@@ -10,17 +14,22 @@ from ipaddress import ip_network
 
 import pytest
 
-from redis_ha import ports, state
+from redis_ha import inventory, ports, state
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
+from redis_ha.guard.config import Config
+from redis_ha.inventory import NodeSpec
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.load import applied_text
+from redis_ha.inventory.model import Backup
 from redis_ha.nodes import audit, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, rotation, saved_plan
 from redis_ha.operations.secrets_recovery import recover
+from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision import apply, machines, plan, records
 from redis_ha.provision.access import firewall
-from tests.unit.procedures import sets
+from redis_ha.roles import guard
+from redis_ha.templates import PROJECT
+from tests.unit.procedures import earlier_release, sets
 from tests.unit.procedures.fake.fake_set import FakeProvider
 
 pytestmark = pytest.mark.slow
@@ -67,12 +76,25 @@ class Operator:
         )
         return self
 
+    def edit_table(self, kind, **keys):
+        self.topology = self.topology.with_tables(replace(self.topology.table(kind), **keys))
+        return self
+
+    def keep_history(self, hours):
+        return self.edit_table(Backup, history_hours=hours)
+
+    def add_application_server(self):
+        spec = NodeSpec(name="app1", host=21, roles=("proxy",))
+        self.topology = replace(self.topology, nodes=(*self.topology.nodes, spec))
+        return self
+
     def run(self, procedure, *arguments, **options):
         self.fake.forget_events()
         return procedure(self.environment, *arguments, self.fake.on_step, self.fake.log, **options)
 
     def up(self, **options):
-        self.run(lifecycle.up, **options)
+        has_proxy = bool(self.topology.nodes_with("proxy"))  # a fake machine cannot run one
+        self.run(lifecycle.up, only_required=has_proxy, **options)
 
     def provision(self, **options):
         self.run(apply.provision, plan.available_roles(self.environment), **options)
@@ -112,7 +134,7 @@ def team(empty, monkeypatch):
     anna = Operator(fake, fake.environment.folder, "198.51.100.1")
     ben = Operator(fake, state.STATE / "ben", "198.51.100.2")
     for machine in fake.world.machines.values():  # the saved set has the folder of another test
-        for path in (identity.INVENTORY, records.ACCESS):
+        for path in (identity.INVENTORY, records.ACCESS_FILE):
             machine.remove(path)
     records.finish(anna.environment)
     shutil.copytree(anna.folder, ben.folder)
@@ -248,41 +270,219 @@ def test_provision_leaves_a_removed_server_to_up(team, empty):
     assert running(empty) == {1, 2, 3}
 
 
-def save_as_07adac83(operator):
-    """Write what `up` of that release records. It keeps the table `access` of another operator."""
-    text = applied_text(operator.topology)
-    for node in operator.environment.redis_nodes:
-        node.machine.files[identity.INVENTORY] = text.encode()
-    (operator.folder / state.APPLIED).write_text(text)
+def histories(fake):
+    configs = (fake.machine(f"redis{number}").text(guard.CONFIG) for number in (1, 2, 3))
+    return {Config.parse(config).history_hours for config in configs}
 
 
-def test_records_of_07adac83_ask_only_the_colleague(team, empty):
+@pytest.mark.parametrize("hours", [0, 6])
+def test_history_of_the_other_operator_is_not_shortened_without_a_confirmation(team, empty, hours):
     anna, ben = team
-    anna.edit((1, 2, 3, 4)).up()
-    save_as_07adac83(anna)
-    shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
-    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: it removes redis4"):
+    anna.keep_history(24).provision()
+    ben.keep_history(hours)
+    impact = rf"\[backup\] of \S+{anna.folder}: `history_hours` from 24 to {hours}, which deletes"
+    for command in (ben.up, ben.provision, lambda: ben.run(rotation.rotate, "")):
+        with pytest.raises(ConfirmationNeeded, match=impact):
+            command()
+        assert (empty.events, histories(empty)) == ([], {24})
+    assert re.search(impact, ben.plan().steps[0])
+    ben.provision(confirm=bool)
+    assert histories(empty) == {hours}
+
+
+@pytest.mark.parametrize(
+    ("hours", "loss"),
+    [(0, "is deleted"), (6, "is shortened to 6 h: older writes are deleted"), (48, None)],
+)
+def test_own_change_of_the_history_asks_nothing_but_names_the_loss(team, empty, hours, loss):
+    anna, ben = team
+    anna.keep_history(24).provision()
+    ben.keep_history(24).provision()
+    expected = [f"redis1, redis2, redis3: the history of 24 h {loss}"] if loss else []
+    assert [line for line in anna.keep_history(hours).plan().steps if "hist" in line] == expected
+    anna.provision()
+    assert [line for line in empty.lines if "hist" in line] == expected
+    assert histories(empty) == {hours}
+
+
+def test_longer_history_is_only_shown(team, empty):
+    team[1].keep_history(24).provision()
+    assert empty.lines[0].endswith("`history_hours` from 0 to 24")
+
+
+@pytest.mark.parametrize(
+    ("edit", "impact"),
+    [
+        (lambda anna: anna.keep_history(24), "`history_hours` from 24 to 0"),
+        (lambda anna: anna.edit(quorum=3), "`quorum` from 3 to 2"),
+        (Operator.add_application_server, "it removes app1"),
+    ],
+    ids=["history", "quorum", "application server"],
+)
+def test_work_stays_protected_after_a_change_by_the_other_operator(team, edit, impact):
+    anna, ben = team
+    old = ben.topology
+    edit(anna).up()
+    edit(ben).edit(maxmemory="100mb").up()
+    ben.topology = old
+    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: {impact}"):
         ben.up()
-    anna.edit((1, 2, 3)).up()
-    assert running(empty) == {1, 2, 3}
 
 
-def test_colleague_with_07adac83_reads_and_writes_the_records(team, empty):
+def test_application_server_is_not_shut_out_without_a_confirmation(team, empty):
     anna, ben = team
-    machine = empty.machine("redis1")
-    inventory, access = map(json.loads, map(machine.text, (identity.INVENTORY, records.ACCESS)))
-    assert inventory.items() >= json.loads(applied_text(anna.topology)).items()
-    assert (access.keys(), access["access"]["tls"]) == ({"operator", "access"}, False)
-    save_as_07adac83(ben.edit(quorum=3))
-    with pytest.raises(ConfirmationNeeded, match="of another operator: `quorum` from 3 to 2"):
+    for operator in team:
+        operator.edit(access={"allow_from": NETWORK}).provision()
+    anna.add_application_server().up()
+    address, rules = empty.machine("app1").address, firewall.RULES[0]
+    for command in (ben.up, ben.provision):
+        with pytest.raises(ConfirmationNeeded, match=r"it removes app1; nothing .* up --yes`$"):
+            command()
+        assert (empty.events, address in empty.machine("redis1").text(rules)) == ([], True)
+    ben.up(confirm=bool)
+    assert address not in empty.machine("redis1").text(rules)
+    anna.up()
+    assert empty.lines[0].endswith(f"{ben.folder}: it adds app1")
+
+
+def test_node_with_a_role_that_only_the_other_operator_has_is_protected(team, empty):
+    anna, ben = team
+    anna.add_application_server().up()
+    for node in anna.environment.server_nodes:
+        files = node.machine.files
+        files[identity.INVENTORY] = files[identity.INVENTORY].replace(b'"proxy"', b'"greeter"')
+    with pytest.raises(ConfirmationNeeded, match="it removes app1"):
+        ben.up()
+
+
+def test_run_for_one_service_records_only_its_table(team, empty):
+    anna, ben = team
+    anna.edit(quorum=3).edit_table(Proxy, max_connections=77)
+    records.finish_tables(anna.environment, ["proxy"])
+    ben.provision()
+    assert f"[proxy] of {records.operator(anna.environment)}: `max_con" in empty.lines[0]
+    assert "quorum" not in empty.lines[0]
+
+
+RELEASES = {"0.4.0": "07adac83", "0.5.0": "15990acd"}
+INVENTORY = """
+extends = "default"
+without = ["web1"]
+nodes = [{{ name = "redis1", roles = ["redis"] }}{nodes}]
+access.users = false
+{keys}
+"""
+APPLICATION_SERVER = ', { name = "app1", host = 21, roles = ["proxy"] }'
+RECORDS = (identity.INVENTORY, records.ACCESS_FILE)
+
+
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request, tmp_path_factory):
+    """Return a checkout of an earlier release."""
+    root = tmp_path_factory.mktemp("release") / request.param
+    root.mkdir()
+    paths = ("redis_ha", "files", "provision", "inventories", "tests/unit/procedures/fake")
+    command = ("git", "-C", PROJECT, "archive", RELEASES[request.param], *paths)
+    subprocess.run(("tar", "-xC", root), input=subprocess.check_output(command), check=True)
+    (root / "tests/__init__.py").touch()
+    return root
+
+
+def load(operator, keys="", nodes=""):
+    """Give an operator an inventory in a file, which earlier releases can read too."""
+    (path := operator.folder / "default.toml").write_text(INVENTORY.format(keys=keys, nodes=nodes))
+    operator.topology = inventory.load(str(path))
+    return operator
+
+
+def run_release(release, operator, *, is_first=False):
+    """Let the code of an earlier release compare an operator's inventory, and record it."""
+    machines = [node.machine for node in operator.environment.server_nodes]
+    files = {
+        m.name: {path: None if is_first else m.text(path) for path in RECORDS} for m in machines
+    }
+    output = subprocess.check_output(
+        (sys.executable, "-P", earlier_release.__file__, operator.topology.path, operator.folder),
+        input=json.dumps(files).encode(),
+        env={**os.environ, "PYTHONPATH": str(release)},
+    )
+    result = json.loads(output)
+    for machine in machines:
+        machine.files |= {
+            path: text.encode() for path, text in result["files"][machine.name].items()
+        }
+    return result
+
+
+def test_records_of_an_earlier_release_ask_only_the_colleague(team, empty, release):
+    anna, ben = team
+    load(anna, "sentinel.quorum = 3\nbackup.history_hours = 24", APPLICATION_SERVER).up()
+    run_release(release, anna, is_first=True)
+    assert "history_hours" not in empty.machine("redis1").text(identity.INVENTORY)
+    shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
+    impact = (
+        rf"{anna.folder}: it removes app1; .*`quorum` from 3 to 2; .*`history_hours` from 24 to 0"
+    )
+    with pytest.raises(ConfirmationNeeded, match=impact):
+        load(ben).up()
+    load(anna).up()
+    assert histories(empty) == {0}
+
+
+def test_history_stays_that_of_its_author_when_a_colleague_renews_the_records(team, release):
+    anna, ben = team
+    load(anna, "backup.history_hours = 24").up()
+    run_release(release, anna, is_first=True)
+    load(ben, 'backup.history_hours = 24\nredis.maxmemory = "100mb"').up()
+    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: `history_hours` from 24 to 0"):
+        ben.keep_history(0).up()
+
+
+def test_log_names_the_author_of_a_history_that_no_record_has(team, empty, release):
+    _, ben = team
+    load(ben, "backup.history_hours = 24").up()
+    run_release(release, load(ben), is_first=True)
+    lines = ("operator\tcarla@laptop", "changed\tguard.conf")
+    log = "".join(f"2030-01-02T03:04:05\t{line}\n" for line in lines)
+    empty.machine("redis2").files[audit.LOG] = log.encode()
+    with pytest.raises(ConfirmationNeeded, match="of carla@laptop: `history_hours` from 24 to 0"):
+        ben.up()
+
+
+def test_earlier_release_reads_and_writes_the_records(team, empty, release):
+    anna, ben = team
+    keys = "backup.history_hours = 24\naccess.allow_from = ['203.0.113.0/24']"
+    load(anna, keys, APPLICATION_SERVER).up()
+    result = run_release(release, load(ben))
+    assert result["nodes"] == ["redis1", "redis2", "redis3", "app1"]
+    assert re.search(rf"{anna.folder}: .*`allow_from` loses 203.0.113.0/24; no", result["lines"][0])
+    run_release(release, load(ben, f"{keys}\nsentinel.quorum = 3", APPLICATION_SERVER))
+    author = ben.folder if release.name == "0.5.0" else "another operator"
+    with pytest.raises(ConfirmationNeeded, match=f"{author}: .*`quorum` from 3 to 2"):
         anna.up()
 
 
-@pytest.mark.parametrize("text", [b"{", b"[]", b'{"nodes": 1, "pending": [{"inventory": {}}]}'])
+@pytest.mark.parametrize("release", ["0.5.0"], indirect=True)
+def test_earlier_release_reads_a_pending_change(team, release):
+    anna, ben = team
+    load(anna, "backup.history_hours = 24").edit(FIVE).fail("redis5 start guard")
+    (line,) = run_release(release, load(ben))["lines"]
+    assert re.search(rf"{anna.folder}: .*it removes redis4.*nothing was changed", line)
+
+
+DAMAGED = [
+    b"{",
+    b"[]",
+    b'{"nodes": 1, "pending": [{"inventory": {}}]}',
+    b'{"nodes": {"name": 1}, "redis": [], "pending": [{"inventory": {"nodes": [{}]}}]}',
+]
+
+
+@pytest.mark.parametrize("text", DAMAGED)
 def test_damaged_records_are_written_again(team, empty, text):
     anna, _ = team
     for machine in empty.world.machines.values():
-        machine.files |= dict.fromkeys((identity.INVENTORY, records.ACCESS), text)
+        machine.files |= dict.fromkeys((identity.INVENTORY, records.ACCESS_FILE), text)
     anna.up()
     assert records.read(anna.environment).applied.restored(anna.topology) == anna.topology
 

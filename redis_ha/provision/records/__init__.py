@@ -1,0 +1,240 @@
+"""What the nodes record: the whole applied inventory, and the changes that have begun since.
+
+Each record names its operator, because the operators of existing machines share them. A command
+calls `begin` before its first change, and `finish` after its last. Only `_write` changes the files.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+
+from redis_ha import state
+from redis_ha.concurrency import for_each, run_each
+from redis_ha.errors import RedisHaError
+from redis_ha.inventory import Inventory, NodeSpec
+from redis_ha.inventory.files import NODES
+from redis_ha.inventory.load import applied_text
+from redis_ha.nodes import Node, audit, read_from_all, write_file
+from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.identity import INVENTORY
+from redis_ha.providers import ExistingMachines
+from redis_ha.provision import guard
+from redis_ha.provision.records.diff import differences, protected
+from redis_ha.provision.records.files import ACCESS, ACCESS_FILE, Record, Records, parse, render
+from redis_ha.provision.records.files import place as place
+from redis_ha.provision.records.keys import Tables, tables_of
+from redis_ha.roles.guard import NAME as GUARD
+from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.text import printable
+
+TLS_KEYS = ("tls", "certificates")
+CHANGING = (Phase.ADDING, Phase.REMOVING)
+
+
+def operator(environment: Environment) -> str:
+    """Return the name of this operator and of the state folder, as `USER@HOST:FOLDER`."""
+    return printable(f"{audit.operator()}:{environment.folder}")
+
+
+def servers(topology: Inventory) -> dict[str, NodeSpec]:
+    """Return the node of each Redis and each Sentinel, by process and machine."""
+    return {
+        f"{process} {place(spec)}": spec
+        for spec in topology.nodes
+        for process in topology.processes(spec).of(REDIS, SENTINEL).names
+    }
+
+
+def applied_here(environment: Environment) -> str:
+    """Return the text of the inventory that this state folder has applied last, or none."""
+    file = environment.folder / state.APPLIED
+    return file.read_text(encoding="utf-8") if file.exists() else ""
+
+
+def _is_shared(environment: Environment) -> bool:
+    return isinstance(environment.provider, ExistingMachines)
+
+
+def read(environment: Environment) -> Records:
+    """Return the newest records of the nodes that answer.
+
+    A machine that returns to the inventory has old ones. Earlier releases do not number theirs, so
+    such a file counts if most nodes have it.
+    """
+    results = run_each(environment.server_nodes, _read_files)
+    texts = {name: files for name, files in results.items() if isinstance(files, dict)}
+    names = (node.name for node in environment.redis_nodes if node.name in texts)
+    found = [_parse(environment, texts[name]) for name in names]
+    found = [records for records in found if records != Records()]
+
+    def rank(records: Records) -> tuple[bool, int, int, bool]:
+        version = records.number, records.applied.without_access
+        copies = sum((other.number, other.applied.without_access) == version for other in found)
+        is_earlier = not records.number and NODES in records.applied.inventory
+        is_own = records.applied.operator == operator(environment)
+        return is_earlier and 2 * copies > len(found), records.number, copies, is_own
+
+    newest = max(found, key=rank, default=Records())
+    number = max((records.number for records in found), default=0)
+    return _with_history(environment, replace(newest, number=number, texts=texts))
+
+
+def _read_files(node: Node) -> dict[str, str | None]:
+    try:
+        texts = node.read(node.path(INVENTORY), node.path(ACCESS_FILE))
+    except OSError as error:  # local nodes are read directly
+        raise RedisHaError(f"{error.filename}: {error.strerror}", node=node.name) from None
+    return {path: texts[node.path(path)] for path in (INVENTORY, ACCESS_FILE)}
+
+
+def _parse(environment: Environment, texts: Mapping[str, str | None]) -> Records:
+    """Return the records of one node. Those of 0.4.0 and earlier do not name their operator."""
+    records = parse(texts)
+    if records.number or texts[INVENTORY] != applied_here(environment):
+        return records
+    # An import brings the colleague's copy, so only the table `access` tells who it was.
+    author = records.access_author or operator(environment)
+    return replace(records, applied=replace(records.applied, operator=author))
+
+
+def _with_history(environment: Environment, records: Records) -> Records:
+    """Complete the record of an earlier release with the history that the guards keep."""
+    applied = records.applied
+    if (
+        not _is_shared(environment)
+        or "backup" in applied.inventory
+        or NODES not in applied.inventory
+    ):
+        return records
+    config = environment.redis_nodes[0].processes.named(GUARD).config
+    texts = read_from_all(environment.redis_nodes, config).values()
+    hours = max(map(guard.history_hours, texts), default=0)
+    author = _guard_author(environment, applied.operator) if hours else applied.operator
+    return replace(
+        records,
+        applied=replace(
+            applied, inventory={**applied.inventory, "backup": {"history_hours": hours}}
+        ),
+        authors={**records.authors, "backup.history_hours": author},
+    )
+
+
+def _guard_author(environment: Environment, recorded: str) -> str:
+    """Return who has written the guards' file last. For that alone, no record named its operator.
+
+    Args:
+        recorded: the operator of the record. The log has only the first part of such a name.
+    """
+    entries, _ = audit.read(environment.redis_nodes)
+    for entry in reversed(entries):
+        if any(guard.CONFIG_NAME in steps for steps in entry.changes.values()):
+            return recorded if recorded.startswith(f"{entry.operator}:") else entry.operator
+    return recorded
+
+
+def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
+    """Record the inventory as pending, right before the first change that it causes.
+
+    Args:
+        leaving: machines that are no longer in it. An old inventory may name only such ones.
+    """
+    records = read(environment)
+    old, new = records.applied.inventory, _begun(environment)
+    if _is_shared(environment):
+        is_new = _merged(old, new) != old
+    else:  # with one operator, only the machines matter
+        is_new = old.get(NODES) not in (None, new[NODES])
+    if is_new:
+        _add_pending(environment, records, new, leaving)
+
+
+def begin_firewall(environment: Environment) -> None:
+    """Record other networks as pending. The firewall changes before the rest has been checked."""
+    if not _is_shared(environment):
+        return
+    records, networks = read(environment), _begun(environment)[ACCESS]["allow_from"]
+    if networks != records.applied.access.get("allow_from"):
+        _add_pending(environment, records, {ACCESS: {"allow_from": networks}})
+
+
+def finish(environment: Environment) -> None:
+    """Record the inventory as applied. A change of users or TLS stays pending until its end."""
+    records, new, pending = read(environment), _begun(environment), []
+    if environment.tls.is_changing or environment.phase in CHANGING:
+        record = Record(operator(environment), new)
+        pending = [] if record.access.items() <= records.applied.access.items() else [record]
+        new = record.without_access
+    finished = replace(_applying(records, new, operator(environment)), pending=pending)
+    _write(environment, records, finished, environment.server_nodes)
+    state.write_private(environment.folder / state.APPLIED, applied_text(environment.topology))
+
+
+def finish_tables(environment: Environment, names: Collection[str]) -> None:
+    """Record some tables as applied, after a run that has left the servers alone."""
+    records = read(environment)
+    if NODES in records.applied.inventory:
+        new = {name: table for name, table in _begun(environment).items() if name in names}
+        _write(environment, records, _applying(records, new, operator(environment)))
+
+
+def _begun(environment: Environment) -> Tables:
+    """Return the inventory without a change of TLS that has not begun: it may still be refused."""
+    inventory = tables_of(environment.topology)
+    if not _is_shared(environment):  # `ACCESS_FILE` only serves teams
+        del inventory[ACCESS]
+    elif environment.next_tls is not environment.tls.phase:
+        for key in TLS_KEYS:
+            del inventory[ACCESS][key]
+    return inventory
+
+
+def _merged(old: Tables, new: Tables) -> Tables:
+    """Return an inventory in which the given tables, and the given keys of `access`, are new."""
+    access = {ACCESS: old.get(ACCESS, {}) | new[ACCESS]} if ACCESS in new else {}
+    return old | new | access
+
+
+def _applying(records: Records, new: Tables, name: str) -> Records:
+    """Return the records after an operator has applied some tables."""
+    old = records.applied
+    inventory = _merged(old.inventory, new)
+    has_changed = NODES not in old.inventory or any(differences(old.without_access, inventory))
+    applied = Record(name if has_changed else old.operator, inventory)
+    values = protected(applied.without_access)
+    authors = dict.fromkeys(values, name)
+    for record in reversed((old, *records.pending)):  # the first one with a value has set it
+        known = records.authors if record is old else {}
+        for subject, value in protected(record.inventory).items():
+            if subject in values and values[subject] == value:
+                authors[subject] = known.get(subject, record.operator)
+    access_author = records.access_author if applied.access == old.access else name
+    return replace(records, applied=applied, authors=authors, access_author=access_author)
+
+
+def _add_pending(
+    environment: Environment, records: Records, inventory: Tables, leaving: Sequence[Node] = ()
+) -> None:
+    record = Record(operator(environment), inventory)
+    pending = [*(other for other in records.pending if other != record), record]
+    _write(environment, records, replace(records, pending=pending), leaving=leaving)
+
+
+def _write(
+    environment: Environment,
+    old: Records,
+    new: Records,
+    required: Sequence[Node] = (),
+    leaving: Sequence[Node] = (),
+) -> None:
+    """Write the files that differ, on the nodes that have answered and on the required ones."""
+    number = old.number + (new != old or not old.number)
+    texts = render(environment.topology.name, replace(new, number=number))
+
+    def write(node: Node) -> None:
+        for path, text in texts.items():
+            if old.texts.get(node.name, {}).get(path) != text or node in leaving:
+                write_file(node, path, text)
+
+    for_each([n for n in environment.server_nodes if n.name in old.texts or n in required], write)
+    for_each(leaving, write)  # they may have the same names

@@ -1,0 +1,247 @@
+"""A rule for each key of the inventory: how the nodes record it, and whether a change asks first.
+
+A new key needs a row in `RULES`. The tables of additional roles have none, and count as `SECRET`.
+"""
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from redis_ha.cluster.reading.config_file import PASSWORD
+from redis_ha.inventory import Inventory, NodeSpec
+from redis_ha.inventory.files import NODES
+from redis_ha.inventory.model import Backup, tables
+
+Table = dict[str, Any]
+Tables = dict[str, Any]
+"""An inventory as JSON: the list `nodes` and the tables, by name."""
+Question = Callable[[Inventory, Inventory], bool]
+"""Says whether the change from a colleague's inventory to another one needs a confirmation."""
+DIGEST = "digest:"
+
+
+def is_digest(value: Any) -> bool:
+    """Say whether a recorded value stands for one that may be secret."""
+    return isinstance(value, str) and value.startswith(DIGEST)
+
+
+def _digest(value: Any) -> Any:
+    """Replace text by a digest that shows a change, but is too short to identify a password."""
+    if not value or isinstance(value, int | float) or is_digest(value):
+        return value
+    return DIGEST + sha256(json.dumps(value).encode()).hexdigest()[:6]
+
+
+def _shared_path(path: Any) -> Any:
+    """Keep a path beside the inventory. Others are personal, and a URL may hold a password."""
+    is_relative = not str(path).startswith(("/", "~")) and ":" not in str(path)
+    return path if is_relative else _digest(path)
+
+
+def _without_passwords(directives: Any) -> Any:
+    if not isinstance(directives, dict):
+        return directives
+    return {
+        name: _digest(str(value)) if PASSWORD.search(name) else value
+        for name, value in directives.items()
+    }
+
+
+@dataclass(frozen=True)
+class Rule:
+    """What the records do with a key.
+
+    Args:
+        asks: None if no change needs a confirmation.
+        effect: what a change that needs one does, unless the values make that clear.
+        record: returns the form in which the nodes keep a value; None if they keep none.
+        is_compared: whether a different value is shown.
+    """
+
+    asks: Question | None = None
+    effect: str = ""
+    record: Callable[[Any], Any] | None = lambda value: value
+    is_compared: bool = True
+
+
+def _falls(protection: Callable[[Inventory], int]) -> Question:
+    return lambda old, new: protection(new) < protection(old)
+
+
+def _raises_lag(old: Inventory, new: Inventory) -> bool:
+    return new.redis.min_replicas_max_lag > old.redis.min_replicas_max_lag
+
+
+def _durability(inventory: Inventory) -> int:
+    return inventory.redis.is_append_only + inventory.redis.syncs_always
+
+
+def _history_hours(inventory: Inventory) -> int:
+    return inventory.table(Backup).history_hours
+
+
+SHOWN = Rule()
+"""A change is shown, and needs no confirmation."""
+PATH = Rule(record=_shared_path)
+"""The same for a path that may be one of the operator's machine."""
+SECRET = Rule(record=_digest)
+"""The same for text that may contain a password."""
+CONFIRMED = Rule(lambda _old, _new: True)
+"""Each change needs a confirmation."""
+PERSONAL = Rule(record=None)
+"""Each operator has a value of their own."""
+UNCOMPARED = Rule(is_compared=False)
+"""It may differ between operators, but is needed to stop a machine that has left the inventory."""
+SERVICES = Rule(is_compared=False)
+"""It says which services run where. The removal of one needs a confirmation."""
+
+RULES: Mapping[str, Rule] = {
+    "nodes.name": SHOWN,
+    "nodes.host": UNCOMPARED,
+    "nodes.roles": SERVICES,
+    "nodes.priority": SHOWN,
+    "nodes.sentinels": SHOWN,
+    "nodes.memory_mb": SHOWN,
+    "nodes.address": SERVICES,
+    "nodes.login": UNCOMPARED,
+    "redis.port": SHOWN,
+    "redis.maxmemory": SHOWN,
+    "redis.maxmemory_policy": SHOWN,
+    "redis.databases": SHOWN,
+    "redis.min_replicas_to_write": Rule(
+        _falls(lambda inventory: inventory.redis.min_replicas_to_write)
+    ),
+    "redis.min_replicas_max_lag": Rule(_raises_lag),
+    "redis.appendfsync": Rule(_falls(_durability)),
+    "redis.restart_grace_s": SHOWN,
+    "redis.purposes": SHOWN,
+    "redis.directives": Rule(_falls(_durability), record=_without_passwords),
+    "sentinel.quorum": Rule(_falls(lambda inventory: inventory.sentinel.quorum)),
+    "sentinel.master_name": SHOWN,
+    "sentinel.down_after_ms": SHOWN,
+    "sentinel.failover_timeout_ms": SHOWN,
+    "sentinel.parallel_syncs": SHOWN,
+    "sentinel.handover": SHOWN,
+    "sentinel.notification_script": PATH,
+    "sentinel.client_reconfig_script": PATH,
+    "sentinel.directives": Rule(record=_without_passwords),
+    "commander.port": SHOWN,
+    "commander.listen": SHOWN,
+    "commander.allow_from": SHOWN,
+    "commander.user": SHOWN,
+    "commander.read_only": SHOWN,
+    "commander.databases": SHOWN,
+    "commander.url_prefix": SHOWN,
+    "commander.trusted_proxies": SHOWN,
+    "proxy.port": SHOWN,
+    "proxy.status_port": SHOWN,
+    "proxy.check_port": SHOWN,
+    "proxy.max_connections": SHOWN,
+    "proxy.idle_timeout_s": SHOWN,
+    "web.port": SHOWN,
+    "web.listen": SHOWN,
+    "web.sessions": SHOWN,
+    "web.mode": SHOWN,
+    "web.session_database": SHOWN,
+    "web.session_lifetime_s": SHOWN,
+    "web.cache_lifetime_s": SHOWN,
+    "web.session_lock_s": SHOWN,
+    "web.page_s": SHOWN,
+    "web.children": SHOWN,
+    "web.connections": SHOWN,
+    "typo3.version": SHOWN,
+    "typo3.packages": SHOWN,
+    "typo3.mode": SHOWN,
+    "typo3.project": PATH,
+    "typo3.database": PATH,
+    "typo3.files": PATH,
+    "typo3.after_import": PATH,
+    "typo3.scheduler": SHOWN,
+    "typo3.outgoing": SHOWN,
+    "client.retry_budget_ms": SHOWN,
+    "client.library": SHOWN,
+    "client.options": SHOWN,
+    "access.allow_from": CONFIRMED,
+    "access.users": CONFIRMED,
+    "access.tls": CONFIRMED,
+    "access.certificates": Rule(CONFIRMED.asks, record=_shared_path),
+    "access.default": CONFIRMED,
+    "backup.folder": PATH,
+    "backup.keep": SHOWN,
+    "backup.recipient": SHOWN,
+    "backup.after": SECRET,
+    "backup.history_hours": Rule(_falls(_history_hours), effect="deletes history on all nodes"),
+    "monitor.precious": SHOWN,
+    "monitor.backup_hours": SHOWN,
+    "docker.subnet": SHOWN,
+    "docker.system": SHOWN,
+    "hosts.user": PERSONAL,
+    "hosts.port": PERSONAL,
+    "hosts.key": PERSONAL,
+    "hosts.jump": PERSONAL,
+    "hosts.password": PERSONAL,
+    "hosts.passphrase": PERSONAL,
+    "hosts.sudo_password": PERSONAL,
+    "hosts.allow": SHOWN,
+    "hosts.packages": SHOWN,
+    "hosts.package_wait_s": SHOWN,
+    "local.network": SHOWN,
+    "vagrant.provider": SHOWN,
+    "vagrant.system": SHOWN,
+    "vagrant.box": PATH,
+    "vagrant.box_checksum": SHOWN,
+    "vagrant.box_version": SHOWN,
+    "vagrant.network": SHOWN,
+    "vagrant.bridge": PERSONAL,
+    "vagrant.memory_mb": SHOWN,
+    "vagrant.cpus": SHOWN,
+    "adopted.redis_unit": SHOWN,
+    "adopted.redis_config": SHOWN,
+    "adopted.redis_log": SHOWN,
+    "adopted.sentinel_units": SHOWN,
+    "adopted.sentinel_configs": SHOWN,
+    "adopted.sentinel_logs": SHOWN,
+    "adopted.data": SHOWN,
+    "adopted.programs": SHOWN,
+    "adopted.account": SHOWN,
+    "adopted.group": SHOWN,
+    "adopted.redis_user": SHOWN,
+    "adopted.sentinel_user": SHOWN,
+    "adopted.kernel": SHOWN,
+}
+
+
+def rule(table: str, key: str) -> Rule:
+    """Return the rule for a key."""
+    return RULES.get(f"{table}.{key}", SECRET)
+
+
+def tables_of(topology: Inventory) -> Tables:
+    """Return the whole inventory as the nodes record it."""
+    values = {name: topology.table(table.kind) for name, table in tables().items()}
+    plain = {name: _as_json(type(value), value) for name, value in values.items()}
+    plain["access"]["allow_from"].sort()
+    plain["access"]["users"] = plain["access"]["users"] or values["access"].wants_users
+    return redacted({NODES: _as_json(tuple[NodeSpec, ...], topology.nodes), **plain})
+
+
+def _as_json(kind: Any, value: Any) -> Any:
+    return TypeAdapter(kind).dump_python(value, mode="json")
+
+
+def redacted(inventory: Tables) -> Tables:
+    """Return an inventory without passwords, and without paths of the operator's machine."""
+    return {
+        name: [_redacted(name, node) for node in table] if name == NODES else _redacted(name, table)
+        for name, table in inventory.items()
+    }
+
+
+def _redacted(name: str, table: Table) -> Table:
+    return {
+        key: record(value) for key, value in table.items() if (record := rule(name, key).record)
+    }
