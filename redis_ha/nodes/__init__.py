@@ -16,6 +16,8 @@ from redis_ha.roles.process import Processes
 from redis_ha.templates import scripts
 
 LOOPBACK = "127.0.0.1"
+LOCALE = {"LC_ALL": "C.UTF-8", "LANGUAGE": ""}
+"""The variables of every command on a node, because we parse messages, numbers and dates."""
 FOLLOW_S = 24 * 3600
 """The longest time that `Node.follow` runs a command."""
 TRANSFER_S = 24 * 3600

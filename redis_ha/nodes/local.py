@@ -120,7 +120,7 @@ class LocalNode(Node):
         """Return the environment variables, with the node's programs first on PATH."""
         folders = map(str, (self._folder.binaries, QUICK_PROGRAMS, Path(sys.executable).parent))
         path = os.pathsep.join([*folders, os.environ.get("PATH", os.defpath)])
-        return {**os.environ, "PATH": path}
+        return {**os.environ, **nodes.LOCALE, "PATH": path}
 
     def path(self, absolute: str) -> str:
         return f"{self._folder.root}{absolute}"

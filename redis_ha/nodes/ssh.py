@@ -65,6 +65,8 @@ STARTED = re.compile(rf"{_TOKEN}{_TOKEN}\r?\n")
 """The line before a command's output, on both streams. Login shells and sudo may print
 before it. A list of processes shows only half of it."""
 ANNOUNCE = 'echo "$0$0"; echo "$0$0" >&2; exec "$@"'
+SET_LOCALE = " ".join(["export", *map("=".join, nodes.LOCALE.items())])
+"""Runs after sudo, which may load the machine's locale again."""
 UMASK = "umask 022"
 """For root: servers have to read the files and folders that it makes."""
 NOT_FOR_ALL_SHELLS = re.compile(r"[\n!\\]")
@@ -187,7 +189,7 @@ class SshNode(Node):
     def _announced(self, argv: tuple[str, ...], password: str | None, *, sudo: bool) -> str:
         """Return the text of a command that prints `STARTED` first."""
         before, script = (self._sudo(password), f"{UMASK}; {ANNOUNCE}") if sudo else ((), ANNOUNCE)
-        return _command_text([*before, "sh", "-c", script, _TOKEN, *argv])
+        return _command_text([*before, "sh", "-c", f"{SET_LOCALE}; {script}", _TOKEN, *argv])
 
     def _result(self, argv: tuple[str, ...], status: int, stdout: str, stderr: str) -> Result:
         """Return the result of a command, without what was printed before it.

@@ -199,3 +199,11 @@ def test_old_upload_is_removed_with_the_next_one(node: LocalNode, folder: LocalH
     assert node.read_marks() == NodeMarks({}, {str(old): 0})
     with node.upload({"a": b"one"}):
         assert (old.exists(), new.exists()) == (False, True)
+
+
+def test_commands_do_not_get_the_locale_of_the_operator(
+    node: LocalNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LC_ALL", "de_DE.UTF-8")
+    monkeypatch.setenv("LANGUAGE", "de")
+    assert node.run("printenv", "LC_ALL", "LANGUAGE").stdout == "C.UTF-8\n\n"

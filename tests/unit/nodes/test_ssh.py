@@ -329,3 +329,11 @@ def test_old_upload_is_removed_with_the_next_one(node: SshNode) -> None:
     finally:
         for item in (new, others):
             item.rmdir()
+
+
+@pytest.mark.parametrize("sudo", [False, True])
+def test_commands_do_not_get_the_locale_of_the_machine(
+    node: SshNode, tmp_path: Path, sudo: bool
+) -> None:
+    program(tmp_path / "bin", "sudo", 'shift; LC_ALL=de_DE.UTF-8 LANGUAGE=de exec "$@"')
+    assert node.run("printenv", "LC_ALL", "LANGUAGE", sudo=sudo).stdout == "C.UTF-8\n\n"
