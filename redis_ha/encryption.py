@@ -59,7 +59,8 @@ class Key:
             RedisHaError: the file cannot be read, or the command fails.
         """
         if self.command:
-            result = proc.run("sh", "-c", self.command, check=False, shares_input=True)
+            command = ("sh", "-c", self.command)
+            result = proc.run(*command, check=False, shares_input=True, may_prompt=True)
             if not result.ok or not result.stdout.strip():
                 reason = last_line(result.stderr)
                 raise RedisHaError(f"`--key-command` prints no key: {reason}")

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
@@ -59,6 +59,7 @@ def run(
     on_line: OnLine | None = None,
     input_text: Input = "",
     shares_input: bool = False,
+    may_prompt: bool = False,
 ) -> Result:
     """Run a command on this machine and return its output.
 
@@ -67,12 +68,16 @@ def run(
         on_line: gets each line of standard output as soon as it arrives.
         input_text: its standard input.
         shares_input: the command reads the standard input of this process instead.
+        may_prompt: the command may use the terminal, as for a passphrase. What it prints there is
+            not in the result.
 
     Raises:
         CommandFailed: the exit status is not 0 and `check` is set, or it timed out.
         ProviderError: the program does not exist.
     """
     lines: list[str] = []
+    # The kernel stops a process that reads the terminal from another process group.
+    in_foreground = may_prompt and _has_terminal()
     with (
         tempfile.TemporaryFile("w+", errors="replace") as errors,
         _open_input(input_text) as standard_input,
@@ -82,12 +87,12 @@ def run(
                 argv,
                 cwd=cwd,
                 env=env,
-                stdin=None if shares_input else standard_input,
+                stdin=None if shares_input or (in_foreground and os.isatty(0)) else standard_input,
                 stdout=subprocess.PIPE,
-                stderr=errors,
+                stderr=None if in_foreground and os.isatty(2) else errors,
                 text=True,
                 errors="replace",
-                process_group=0,
+                process_group=None if in_foreground else 0,
             )
         except OSError as error:
             raise ProviderError(f"cannot run `{argv[0]}`: {error.strerror}", node=where) from error
@@ -106,6 +111,14 @@ def run(
     if timed_out.is_set():
         raise CommandFailed(where, argv, LATE, f"still running after {timeout_s:g} s")
     return result.checked(where) if check else result
+
+
+def _has_terminal() -> bool:
+    try:
+        os.close(os.open(os.ctermid(), os.O_RDONLY))
+    except OSError:
+        return False
+    return True
 
 
 def write_input(content: Input, stream: IO[bytes]) -> None:
@@ -216,6 +229,8 @@ def _kill(process: subprocess.Popen[str]) -> None:
 
 
 def _send(number: signal.Signals, process: subprocess.Popen[str]) -> None:
-    """Send a signal to a process and its children."""
-    with suppress(ProcessLookupError):
+    """Send a signal to a process, and to its children if it has a process group of its own."""
+    try:
         os.killpg(process.pid, number)
+    except ProcessLookupError:
+        process.send_signal(number)

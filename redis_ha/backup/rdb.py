@@ -134,7 +134,8 @@ def run_after(environment: Environment, file: BackupFile) -> None:
     record = result.path(file.path.parent, environment.topology.name)
     last = result.read(record)
     try:
-        proc.run("sh", "-c", command, "sh", str(file.path.absolute()), timeout_s=TRANSFER_S)
+        path = str(file.path.absolute())
+        proc.run("sh", "-c", command, "sh", path, timeout_s=TRANSFER_S, may_prompt=True)
     except CommandFailed as error:  # its message has the command, which may have a password
         output = environment.masked(printable(last_line(error.output)))
         reason = f"`backup.after` ended with status {error.status}: {output}"

@@ -83,7 +83,7 @@ def _from_command(command: str) -> str:
         words = shlex.split(command)
     except ValueError as error:
         raise RedisHaError(f"`{command}`: {error}") from None
-    result = proc.run(*words, check=False, timeout_s=COMMAND_S)
+    result = proc.run(*words, check=False, timeout_s=COMMAND_S, may_prompt=True)
     if not result.ok:
         raise RedisHaError(f"`{command}` failed: {last_line(result.stderr)}")
     return result.stdout.partition("\n")[0].rstrip("\r")

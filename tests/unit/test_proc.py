@@ -1,4 +1,6 @@
 import os
+import shlex
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -130,3 +132,35 @@ SCRIPTS = {
 def test_input_of_a_shell_is_recognised(script: str, output: str) -> None:
     command = ("bash", "-c", f"{script}; true", __file__, sys.executable, "-c", INPUT)
     assert proc.run(*command, input_text="one\ntwo\n").stdout == output
+
+
+def in_terminal(program: str, typed: str) -> str:
+    """Run Python code in a terminal of its own; return what that shows."""
+    ours, theirs = os.openpty()
+    code = f"import os; os.login_tty(0); {program}"
+    with os.fdopen(ours, "r+b", buffering=0) as terminal, os.fdopen(theirs, "rb") as device:
+        terminal.write(typed.encode())
+        subprocess.run([sys.executable, "-c", code], stdin=device, timeout=60, check=False)
+        os.write(theirs, b"END")
+        shown = b""
+        while not shown.endswith(b"END"):
+            shown += terminal.read(4096)
+    return shown.decode()
+
+
+ASKS = "printf Passphrase: >&2; read -r word </dev/tty; echo unlocked-by-$word"
+READERS = {
+    "--key-command": f"from redis_ha.encryption import Key; print(Key(command={ASKS!r}).read())",
+    "a password": "from redis_ha.providers.passwords import SOURCES; "
+    f"print(SOURCES['command']({shlex.join(['sh', '-c', ASKS])!r}))",
+}
+
+
+@pytest.mark.parametrize("program", READERS.values(), ids=READERS)
+def test_command_for_a_secret_can_ask_for_a_passphrase(program: str) -> None:
+    assert "Passphrase:unlocked-by-sesame" in in_terminal(program, "sesame\n")
+
+
+def test_prompt_without_an_answer_times_out() -> None:
+    program = "from redis_ha import proc; proc.run('cat', may_prompt=True, timeout_s=0.1)"
+    assert "still running after 0.1 s" in in_terminal(program, "")
