@@ -25,14 +25,16 @@ parse() {
 	[ -r "$BLOCK" ] && [ -n "$NAME" ] || die "--block and --name are needed"
 }
 
-# new_text - the hosts file with the new block
+# new_text - the hosts file with the new block. Without its end marker, nobody knows where the old one ends.
 new_text() {
 	local begin="# redis-ha $NAME begin" end="# redis-ha $NAME end"
 	awk -v begin="$begin" -v end="$end" '
-		$0 == begin { inside = 1 }
+		{ line = $0; gsub(/^[ \t]+|[ \t\r]+$/, "", line) }
+		line == begin { if (inside) exit; inside = 1 }
 		!inside { print }
-		$0 == end { inside = 0 }
-	' "$FILE"
+		line == end { inside = 0 }
+		END { exit inside }
+	' "$FILE" || die "$FILE is unchanged, because \`$begin\` has no end; add the line \`$end\` after that block"
 	[ ! -s "$BLOCK" ] || {
 		printf '%s\n' "$begin"
 		cat "$BLOCK"
@@ -48,7 +50,7 @@ main() {
 		report hosts ok
 		return
 	fi
-	[ -w "$FILE" ] || die "$FILE is not writable"
+	[ -w "$FILE" ] || die "$FILE is not writable; run it as root"
 	# Written in place: in a container the file is a mount and cannot be replaced.
 	printf '%s\n' "$text" >"$FILE"
 	report hosts changed

@@ -251,10 +251,15 @@ apt_upgrade() {
 	without_starting quietly apt_get -qq --only-upgrade --no-install-recommends --no-remove install "$@"
 }
 
-# dnf_stream NAME:STREAM - enable this module stream if the distribution has it
-dnf_stream() {
+# dnf_has_stream NAME:STREAM - whether the distribution has this module stream
+dnf_has_stream() {
 	use_packages dnf
-	! silently dnf "${SOURCES[@]}" -q module list "$1" || quietly dnf "${SOURCES[@]}" -q -y module enable "$1"
+	silently dnf "${SOURCES[@]}" -q module list "$1"
+}
+
+# dnf_stream NAME:STREAM - enable it if the distribution has it
+dnf_stream() {
+	! dnf_has_stream "$1" || quietly dnf "${SOURCES[@]}" -q -y module enable "$1"
 }
 
 # dnf_offer NAME - print the newest version in the repositories, or nothing

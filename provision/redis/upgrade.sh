@@ -8,6 +8,8 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
+STREAM=redis:7
+
 package_names() {
 	case $(package_family) in
 	apt) echo redis-tools redis-server redis-sentinel ;;
@@ -15,13 +17,21 @@ package_names() {
 	esac
 }
 
+# needs_stream NAMES - whether only the module stream has a supported Redis, as on Enterprise Linux 9 with Redis 6.2
+needs_stream() {
+	[ "$1" = redis ] && [[ $(dnf_versions redis) == 'redis '[1-6].* ]] && dnf_has_stream "$STREAM"
+}
+
 check() {
 	local names process
 	names=$(package_names)
-	# Without this stream, Enterprise Linux 9 stays at Redis 6.2
-	[ "$names" != redis ] || dnf_stream redis:7
-	# shellcheck disable=SC2086  # words
-	newer_packages $names | sed 's/^/package /'
+	if needs_stream "$names"; then
+		# dnf shows the versions of a stream only after it is enabled
+		echo "package $(dnf_versions redis) $STREAM"
+	else
+		# shellcheck disable=SC2086  # words
+		newer_packages $names | sed 's/^/package /'
+	fi
 	for process in "${PROCESSES[@]}"; do
 		if service_outdated "$process"; then echo "restart $process"; fi
 	done
@@ -30,6 +40,7 @@ check() {
 apply() {
 	local names process
 	names=$(package_names)
+	if needs_stream "$names"; then dnf_stream "$STREAM"; fi
 	# shellcheck disable=SC2086  # words
 	upgrade_packages $names
 	vendor

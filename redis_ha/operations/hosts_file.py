@@ -57,4 +57,4 @@ def _write_here(environment: Environment, block: bytes) -> None:
     flags = ("--block", str(file), "--name", name)
     result = proc.run("bash", str(PROJECT / SCRIPT), *flags, check=False)
     if not result.ok:
-        raise RedisHaError(f"/etc/hosts: {result.stderr.strip()}; run it as root")
+        raise RedisHaError(result.stderr.strip())

@@ -123,3 +123,17 @@ restarted() {
 	done
 	[ ! -s "$calls" ]
 }
+
+@test "Enterprise Linux 9: the stream with Redis 7 is announced by --check, and enabled by the upgrade" {
+	debian_machine
+	newer_enterprise
+	echo 6.2.7-1 >"$installed/redis"
+	limit_path dnf rpm systemctl
+	for tool in date sed; do ln -sf "$(command -v "$tool")" "$limited"; done
+	PATH=$limited upgrade --check
+	[ "$output" = 'package redis 6.2.7-1 redis:7' ]
+	refute grep -q 'module enable' "$calls"
+	PATH=$limited upgrade
+	[ "${lines[0]}" = ':: packages changed' ]
+	[ "$(grep '^dnf -q -y' "$calls")" = $'dnf -q -y module enable redis:7\ndnf -q -y upgrade redis' ]
+}
