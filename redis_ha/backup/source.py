@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -32,6 +33,8 @@ UNSAVED = (
 )
 NEXT_SNAPSHOT = re.compile(rb"\xff(?:.{8})?(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
 """The end of a snapshot, since RDB version 5 with a checksum, and the start of another."""
+ZIP = b"PK\x03\x04"
+"""The first bytes of a zip archive."""
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
@@ -61,6 +64,7 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
             encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
         if plain.is_file():
             plain = _unpacked(plain, Path(folder, f"unpacked{suffix}"), path)
+            _refuse_archive(plain, path)
         found = append_only.read(plain) or _snapshot(plain, path)
         yield found if plain == path else replace(found, origin=path)
 
@@ -84,6 +88,22 @@ def _unpacked(path: Path, target: Path, given: Path) -> Path:
             raise Unwritable("", str(target), str(error.strerror)) from None
         raise RedisHaError(f"{given} cannot be unpacked: {error}") from None
     return target
+
+
+def _refuse_archive(path: Path, given: Path) -> None:
+    """Refuse an archive of several files, with the command that unpacks it."""
+    with path.open("rb") as file:
+        header = file.read(tarfile.BLOCKSIZE)
+    try:
+        tarfile.TarInfo.frombuf(header, "utf-8", "replace")
+    except tarfile.HeaderError:
+        if not header.startswith(ZIP):
+            return
+    kind, program = ("zip", "unzip") if header.startswith(ZIP) else ("tar", "tar -xf")
+    raise RedisHaError(
+        f"{given} is a {kind} archive",
+        fix=f"unpack it with `{program}`, then name its {append_only.FOLDER} or its snapshot",
+    )
 
 
 def _snapshot(path: Path, given: Path) -> BackupFile:

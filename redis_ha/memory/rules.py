@@ -84,7 +84,9 @@ def _fragmentation_finding(memory: Memory) -> Iterator[Finding]:
     if limits.fragmentation > FRAGMENTED and lost > WORTH_MIB * MIB:
         now = f"{limits.fragmentation:.2f}, {mib(lost)} more than in use"
         why = "freed memory is in pieces that are too small to use again"
-        yield Finding("fragmentation", Severity.NOTE, now, "`activedefrag yes`", why)
+        # Debian's builds refuse `activedefrag`, and INFO does not tell them from others.
+        fix = f"a restart, as with `{CMD} restart --rolling`"
+        yield Finding("fragmentation", Severity.NOTE, now, fix, why)
 
 
 def _orphan_tags(memory: Memory) -> Iterator[Finding]:

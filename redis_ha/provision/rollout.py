@@ -9,7 +9,6 @@ from dataclasses import replace
 from itertools import groupby
 
 from redis_ha.cluster.changing import restart, wait
-from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -20,7 +19,7 @@ from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
 from redis_ha.roles.role import CONFIGURE, Role
-from redis_ha.wait import wait_until
+from redis_ha.wait import timed_out
 
 IN_PLACE = f"`{CMD} up --in-place` or `{CMD} provision --in-place` restarts it without a switchover"
 RESTART_ALL = (
@@ -152,10 +151,8 @@ def _wait_ready(environment: Environment, names: list[str]) -> Snapshot:
             if server.name in names
         ) and all(server.quorum_ok for server in snapshot.sentinels if server.node in names)
 
-    return wait_until(
-        lambda: query.read_snapshot(environment),
-        accept=is_ready,
-        show=lambda snapshot: wait.explain(environment, snapshot) or "healthy",
-        what=f"{', '.join(names)} in sync again",
-        timeout_s=wait.SETTLE_S,
-    )
+    snapshot = wait.wait_while_syncing(environment, is_ready)
+    if not is_ready(snapshot):
+        reasons = wait.explain(environment, snapshot) or "healthy"
+        raise timed_out(f"{', '.join(names)} in sync again", wait.SETTLE_S, reasons)
+    return snapshot

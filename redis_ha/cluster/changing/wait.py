@@ -1,5 +1,6 @@
 """Wait until the cluster has a certain state, with a deadline."""
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
@@ -10,6 +11,7 @@ from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.wait import now_s, poll, timed_out
 
 EXTRA_S = 5.0
@@ -63,6 +65,9 @@ def _failover_state(environment: Environment) -> Iterator[tuple[str | None, bool
 SETTLE_S = 60.0
 """The time that a cluster needs after a restart or a change of master: a node loads its data or
 copies all of it, and Sentinels read the state of a returned replica every 10 s."""
+PROGRESS = ("current_save_keys_processed", "master_sync_read_bytes", "loading_loaded_bytes")
+"""The fields of INFO that grow while a full sync is written, received and loaded."""
+UNFINISHED_SYNC = f"`{CMD} logs.redis` shows the sync: repeat the command when it has ended"
 STUCK_S = 5.0
 """The time for an operator to fix a problem that does not end by itself."""
 LEARNS_S = 15.0
@@ -114,6 +119,44 @@ def wait_for(
     )
 
 
+def wait_while_syncing(
+    environment: Environment,
+    accept: Accept,
+    timeout_s: float = SETTLE_S,
+    *,
+    snapshot: Snapshot | None = None,
+) -> Snapshot:
+    """Like `wait_for`, but the timeout starts again while a server copies or loads more data.
+
+    Only a new maximum counts as progress, so a copy that fails again and again ends the wait.
+    """
+    reached: Counter[tuple[str, str]] = Counter()
+
+    def has_advanced(state: Snapshot) -> bool:
+        return bool(_progress(state) - reached)
+
+    while True:
+        snapshot = wait_for(
+            environment, lambda now: accept(now) or has_advanced(now), timeout_s, snapshot=snapshot
+        )
+        if accept(snapshot) or not has_advanced(snapshot):
+            return snapshot
+        reached |= _progress(snapshot)
+
+
+def _progress(snapshot: Snapshot) -> Counter[tuple[str, str]]:
+    """Return the counters of `PROGRESS` by server and field; none without a sync or a load."""
+    if not any(server.is_syncing or server.info.get("loading") for server in snapshot.nodes):
+        return Counter()
+    return Counter(
+        {
+            (server.name, field): int(server.info.get(field, 0))
+            for server in snapshot.nodes
+            for field in PROGRESS
+        }
+    )
+
+
 def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
     """Return the state once no failover runs. During one, servers rewrite their files."""
 
@@ -150,7 +193,9 @@ def _wait_for_goal(
 ) -> Snapshot:
     snapshot = wait_for(environment, accept, min(timeout_s, STUCK_S), snapshot=snapshot)
     if not accept(snapshot) and not health.needs_intervention(snapshot):
-        snapshot = wait_for(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
+        # A caller with a short timeout asks whether the set is ready now.
+        wait = wait_for if timeout_s < SETTLE_S else wait_while_syncing
+        snapshot = wait(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
     if accept(snapshot):
         return snapshot
     reasons = explain(environment, snapshot)
@@ -163,6 +208,6 @@ def explain(environment: Environment, snapshot: Snapshot) -> str:
     """Return in words why not all servers work, or why the Sentinels have not settled."""
     problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
     waits = guards.wait_reasons(guards.read_guarded(environment, snapshot))
-    return "; ".join(
-        map(str, [*problems, *processes.diagnose_stops(environment, snapshot), *waits])
-    )
+    stops = processes.diagnose_stops(environment, snapshot)
+    advice = [UNFINISHED_SYNC] if _progress(snapshot) else []
+    return "; ".join(map(str, [*problems, *stops, *waits, *advice]))

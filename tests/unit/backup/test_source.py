@@ -5,6 +5,7 @@ import gzip
 import json
 import lzma
 import os
+import shutil
 import sys
 from pathlib import Path
 
@@ -185,3 +186,15 @@ def test_server_ends_before_the_machine_has_no_memory(tmp_path):
     options = (f"--server={local.locate_server()}", "--databases=1", "--memory=1")
     result = proc.run(sys.executable, "-I", str(trial.PROGRAM), *options, str(path))
     assert "too little free memory" in json.loads(result.stdout)["obstacle"]
+
+
+@pytest.mark.parametrize("name", ["appendonlydir", "appendonly.aof"])
+@pytest.mark.parametrize(
+    ("kind", "program"), [("tar", "tar -xf"), ("gztar", "tar -xf"), ("zip", "unzip")]
+)
+def test_archive_is_refused_with_the_command_that_unpacks_it(tmp_path, name, kind, program):
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/dump.rdb").write_bytes(EMPTY)
+    path = Path(shutil.make_archive(str(tmp_path / name), kind, tmp_path / "data"))
+    with pytest.raises(RedisHaError, match=f"archive; unpack it with `{program}`, then name"):
+        source.opened(path, Key()).__enter__()

@@ -124,3 +124,8 @@ def test_what_is_not_keys_is_named_from_a_tenth_of_the_limit(
 ) -> None:
     findings = rules.check_memory(memory(scripts=size, clients=size))
     assert [finding.setting for finding in findings] == settings
+
+
+def test_advice_on_fragmentation_works_on_builds_without_activedefrag() -> None:
+    (finding,) = rules.check_memory(memory(resident=200 * MIB))
+    assert "restart --rolling" in finding.better

@@ -126,3 +126,34 @@ def test_provisioning_does_not_wait_without_a_failover(fake, stopped):
     for name, process in stopped:
         fake.machine(name).stop(process)
     assert duration_s(fake, lambda: after_failover(fake)) < 1
+
+
+def sync_slowly(fake, monkeypatch, received_bytes, duration_s):
+    """Let redis3 report a full sync; `received_bytes` gets the seconds since its start."""
+    replica, start_s = fake.redis("redis3"), fake.world.now_s
+    synced_info = replica.info
+
+    def info():
+        if (age_s := fake.world.now_s - start_s) >= duration_s:
+            return synced_info()
+        return synced_info() | {
+            "master_link_status": "down",
+            "master_sync_in_progress": 1,
+            "master_sync_read_bytes": received_bytes(int(age_s)),
+        }
+
+    monkeypatch.setattr(replica, "info", info)
+
+
+def test_wait_lasts_while_a_full_sync_advances(fake, monkeypatch):
+    sync_slowly(fake, monkeypatch, lambda age_s: age_s << 20, 1.5 * wait.SETTLE_S)
+    assert duration_s(fake, lambda: wait.wait_healthy(fake.environment)) > wait.SETTLE_S
+
+
+@pytest.mark.parametrize(
+    "received_bytes", [lambda _: 1000, lambda age_s: age_s % 5], ids=["hangs", "starts again"]
+)
+def test_sync_that_does_not_advance_ends_the_wait(fake, monkeypatch, received_bytes):
+    sync_slowly(fake, monkeypatch, received_bytes, 2 * wait.SETTLE_S)
+    with pytest.raises(TimedOut, match=r"logs\.redis` shows the sync: repeat the command"):
+        wait.wait_healthy(fake.environment)
