@@ -29,7 +29,7 @@ remove_units() {
 }
 
 remove_files() {
-	remove "$ROOT$SCRIPTS"/{{block-promotion,check-data,guard,hold,info-period,mend-aof,{redis,sentinel}-address}.sh,transactions.py,redis-guard,redis_guard,bin,release}
+	remove "$ROOT$SCRIPTS"/{{block-promotion,check-data,guard,hold,info-period,mend-aof,{redis,sentinel}-address}.sh,transactions.py,redis-repair,redis_repair,redis-guard,redis_guard,bin,release}
 	remove "$ROOT"/etc/{{redis,redis-ha}/guard.conf,sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf}
 	remove "$ROOT"/var/lib/redis-ha/{guard,replication,due,inventory.json,identity,access.json,credentials}
 }

@@ -48,10 +48,14 @@ class Entry:
 
 
 @contextmanager
-def mapped(path: str | os.PathLike[str]) -> Iterator[mmap.mmap]:
-    """Yield the content of a file that is not empty. It can be read like a file too."""
-    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-        yield data
+def mapped(path: str | os.PathLike[str]) -> Iterator[bytes | mmap.mmap]:
+    """Yield the content of a file."""
+    with open(path, "rb") as file:
+        if not os.fstat(file.fileno()).st_size:
+            yield b""
+            return
+        with mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
+            yield data
 
 
 def read_commands(file: IO[bytes] | mmap.mmap) -> Iterator[Words]:
@@ -100,13 +104,11 @@ def scan(path: str | os.PathLike[str], pattern: str) -> Iterator[Entry]:
         pattern: matches a command from behind its `*` to the end of an argument, in any letter
             case. For example, `2\r\n\$3\r\nDEL` matches each DEL of one key.
     """
-    if not os.stat(path).st_size:  # noqa: PTH116
-        return
     others, wanted = _all_but(pattern), re.compile(rf"\*(?i:{pattern})\r".encode())
     position = database = released = 0
     is_open = False
     with mapped(path) as data, suppress(Damaged):
-        while True:
+        while isinstance(data, mmap.mmap):  # an empty file has no map
             if position - released > RESIDENT_BYTES:
                 data.madvise(mmap.MADV_DONTNEED)
                 released = position

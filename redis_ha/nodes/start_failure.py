@@ -9,6 +9,7 @@ from redis_ha.errors import CommandFailed, Diagnosis, NotStarted
 from redis_ha.places import CMD
 from redis_ha.proc import LATE, Result
 from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.aof_repair import REFUSAL
 from redis_ha.roles.process import PROGRAMS, Process, StartProblem
 from redis_ha.secrets import without_passwords
 
@@ -23,7 +24,7 @@ SUMMARY = re.compile(
     r"Failed listening on port"
 )
 """Warnings that follow the one with the cause. provision/redis/try.sh skips them too."""
-CAUSE = re.compile(r"Can't handle .*RDB format version")
+CAUSE = re.compile(r"Can't handle .*RDB format version|RDB file .*: Permission denied")
 """A warning that has the cause of the errors after it."""
 SYSTEMD = re.compile(
     r"(Starting|Started|Stopping|Stopped|Failed to start) |"
@@ -99,6 +100,8 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
 def relevant_line(lines: Sequence[str]) -> str:
     """Return the line at the end of a log that has the reason; empty for an empty log."""
     lines = [line.strip() for line in lines if line.strip() and not SYSTEMD.match(line.strip())]
+    if lines and lines[-1].startswith(REFUSAL):  # all lines of Redis are from earlier starts
+        return lines[-1]
     starts = [n for n, line in enumerate(lines) if START in line or CONFIG_ERROR in line]
     last_run = lines[starts[-1] + 1 :] if starts else lines
     if starts and CONFIG_ERROR in lines[starts[-1]]:

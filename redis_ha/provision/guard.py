@@ -17,7 +17,7 @@ from redis_ha.roles.guard import OLD_NOTE, STATE
 from redis_ha.roles.users import DEFAULT, GUARD
 
 CONFIG_NAME = "guard.conf"
-OLD_SCRIPTS = ("guard", "check-data", "block-promotion")
+OLD_SCRIPTS = ("guard.sh", "check-data.sh", "block-promotion.sh", "transactions.py")
 RIGHTS = {
     "+info": "INFO",
     "+fcall_ro": " ".join(mark.READ),
@@ -127,6 +127,6 @@ def _kept_hours(config: str | None) -> int:
 
 
 def remove_old_files(node: Node) -> None:
-    """Remove the scripts and the note of the guard of earlier releases."""
-    scripts = (f"/usr/local/lib/redis-ha/{name}.sh" for name in OLD_SCRIPTS)
+    """Remove the scripts of earlier releases, and the note of their guard."""
+    scripts = (f"/usr/local/lib/redis-ha/{name}" for name in OLD_SCRIPTS)
     node.run("rm", "-f", *map(node.path, (*scripts, OLD_NOTE)), sudo=True)

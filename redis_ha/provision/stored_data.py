@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from pathlib import PurePosixPath
 
 from redis_ha.cluster.changing import gaps, handover
 from redis_ha.cluster.reading import config_file
@@ -21,23 +22,38 @@ STOP_SCRIPT = "provision/redis/stop.sh"
 KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
-GAP_STEP = "half a transaction"
+GAP_STEP, NOTICE_STEP = "half a transaction", "notice for the repair"
 
 
 def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Rewrite the append-only files that have half a transaction, before any Redis restarts.
+    """Deal with append-only files that have half a transaction, before any Redis starts.
 
     Raises:
-        CheckFailed: a Redis cannot write its file.
+        CheckFailed: a running Redis cannot write its file.
     """
-    settings = {server.name: server.settings for server in snapshot.nodes}
+    servers = {server.name: server for server in snapshot.nodes}
 
     def close(node: Node) -> None:
-        if gaps.exist(node, settings.get(node.name, {}), run.log):
+        if servers[node.name].is_down:
+            _announce_gaps(run, node)
+        elif gaps.exist(node, servers[node.name].settings, run.log):
             run.step(node, GAP_STEP, partial(gaps.close, run.environment, node, run.log))
 
     if run.has_servers:
-        for_each(run.nodes, close)
+        for_each([node for node in run.nodes if node.name in servers], close)
+
+
+def _announce_gaps(run: ScriptRun, node: Node) -> None:
+    """Leave the gaps of a stopped Redis to the repair before its start."""
+    settings, adopted = run.environment.topology.redis, node.servers.adopted
+    if not settings.is_append_only:
+        return
+    folder, name = (_file_name("\n".join(settings.lines), key) for key in FILE_SETTINGS)
+    data = node.path(adopted.data if adopted else DATA)
+    manifest = PurePosixPath(f"{data}/{folder}/{name}.manifest")
+    if found := gaps.find(node, manifest, run.log):
+        run.log(f"{node.name}: {'; '.join(found)}")
+        run.step(node, NOTICE_STEP, partial(gaps.leave_notice, node, manifest))
 
 
 def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, overload
 if TYPE_CHECKING:  # slow to import
     from redis_ha.roles.adopted import Adopted
 
-PROGRAMS = ("redis-check-aof", "redis-check-rdb", "mv")
+PROGRAMS = ("redis-check-aof", "redis-check-rdb", "chown", "dd", "mv")
 """Programs that the fix of a start problem may contain."""
 
 

@@ -1,13 +1,13 @@
 """Redis: one master and its replicas."""
 
 from collections.abc import Callable, Iterator, Mapping
-from pathlib import Path
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from redis_ha.guard.view import HELD, NO_MASTER
 from redis_ha.places import CMD
+from redis_ha.roles import aof_repair
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then
@@ -234,6 +234,17 @@ NEWER_DUMP = r"Can't handle .*RDB format version"
 """The error of a server that reads the data of a newer version."""
 DAMAGED_DATA = (
     StartProblem(
+        r"(append|AOF|DB).*: Permission denied",
+        "if root has started Redis by hand, `{chown} -R --from=root --reference={root}{data} "
+        "{root}{data}` on {node} gives the files back to Redis; "
+        f"then run `{CMD} up`",
+    ),
+    StartProblem(
+        r"must not start: (?P<file>.+) has half a transaction at byte (?P<byte>\d+)",
+        "`printf '%-13s\\r\\n' '#' | {dd} of='{file}' bs=1 seek={byte} conv=notrunc` on {node} and "
+        f"then `{CMD} up` keep all writes, also those of that half; {COPY_AGAIN}",
+    ),
+    StartProblem(
         NEWER_DUMP,
         "the data are not damaged, but from a newer version, which this server cannot read. "
         "Install that version on {node}, and do not change the data",
@@ -254,14 +265,6 @@ DAMAGED_DATA = (
     ),
 )
 """Damages of the append-only file and its base file."""
-TRANSACTIONS_SOURCE = Path(__file__).parents[1] / "backup/transactions.py"
-TRANSACTIONS = File(
-    "",
-    "/usr/local/lib/redis-ha/transactions.py",
-    only_machines=True,
-    made=lambda _: TRANSACTIONS_SOURCE.read_text(encoding="utf-8"),
-)
-"""The program with which mend-aof.sh removes an unfinished transaction."""
 
 
 def address_script(role: str) -> File:
@@ -297,7 +300,9 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
             port=topology.table(Redis).port,
             port_key="redis.port",
             config=config,
-            program=Program(("redis-server", f"{{root}}{config}", *STARTS_HELD)),
+            program=Program(
+                ("redis-server", f"{{root}}{config}", *STARTS_HELD), wrapper=aof_repair.WRAPPER
+            ),
             troubles=DAMAGED_DATA,
             adopted=adopted if adopted.redis_unit else None,
             logfile=adopted.redis_log,
@@ -335,13 +340,7 @@ ROLE = Role(
     files=(
         configuration("redis/redis.conf.j2"),
         configuration("adopted/redis.conf.j2", is_adopted),
-        TRANSACTIONS,
-        File(
-            "redis/mend-aof.sh",
-            "/usr/local/lib/redis-ha/mend-aof.sh",
-            mode=0o755,
-            only_machines=True,
-        ),
+        *aof_repair.FILES,
         address_script(NAME),
         File("adopted/hold.sh", "/usr/local/lib/redis-ha/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf.j2", DROP_IN, only_machines=True, needed=is_own),

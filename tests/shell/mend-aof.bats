@@ -4,16 +4,19 @@
 
 load stubs
 
-# A node has both files in one folder
+# The files as a node has them
 setup_file() {
-	cp "$BATS_TEST_DIRNAME"/../../{files/redis/mend-aof.sh,redis_ha/backup/transactions.py} "$BATS_FILE_TMPDIR"
+	cp "$BATS_TEST_DIRNAME"/../../files/redis/{mend-aof.sh,redis-repair} "$BATS_FILE_TMPDIR"
+	mkdir "$BATS_FILE_TMPDIR/redis_repair"
+	cp "$BATS_TEST_DIRNAME"/../../redis_ha/backup/{aof,repair,transactions}.py "$BATS_FILE_TMPDIR/redis_repair"
 }
 
 # aof TEXT - create an append-only folder whose last file has this text, which is a format of printf
 aof() {
 	aof=$BATS_TEST_TMPDIR/data/appendonlydir
 	mkdir -p "$aof"
-	printf 'base\0' | tee "$aof/a.2.base.rdb" >"$aof/a.3.incr.aof"
+	printf 'base\0' >"$aof/a.2.base.rdb"
+	printf '*1\r\n$4\r\nPING\r\n' >"$aof/a.3.incr.aof"
 	printf 'file a.2.base.rdb seq 2 type b\nfile a.3.incr.aof seq 3 type i\nfile a.4.incr.aof seq 4 type i startoffset 9\n' >"$aof/appendonly.aof.manifest"
 	# shellcheck disable=SC2059  # the text is a format
 	printf "$1" >"$aof/a.4.incr.aof"
@@ -67,4 +70,20 @@ mend() {
 	[[ ${lines[1]} == 'removed 25 bytes of a transaction'* ]]
 	printf '*1\r\n$4\r\nPING\r\n' | cmp - "$aof/a.4.incr.aof"
 	printf '*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDE' | cmp - "$aof"/a.4.incr.aof.*.cut
+}
+
+@test "a gap whose end is unclear keeps Redis from starting" {
+	aof '*1\r\n$5\r\nMULTI\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n*1\r\n$4\r\nPING\r\n*1\r\n$5\r\nMULTI\r\n'
+	run bash "$BATS_FILE_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR/data"
+	[ "$status" -eq 1 ]
+	[[ $output == "Redis must not start: $aof/a.4.incr.aof has half a transaction at byte 0, "* ]]
+}
+
+@test "a failure of the repair does not" {
+	aof ''
+	rm "$aof/a.3.incr.aof"
+	mend
+	[[ $output == 'cannot repair the append-only files: '*a.3.incr.aof* ]]
+	cp "$BATS_FILE_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR"
+	bash "$BATS_TEST_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR/data"
 }

@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,16 +13,25 @@ import redis
 
 from redis_ha import proc
 from redis_ha.backup.merge.protocol import encode
-from redis_ha.roles.redis import TRANSACTIONS_SOURCE
-from redis_ha.templates import PROJECT
+from redis_ha.guard.mark import Mark
 from redis_ha.wait import wait_until
 from tests.php.servers import free_port
 from tests.servers import SERVERS, Server
 from tests.suites.support.bare_sets import provided
+from tests.unit.backup.half_transactions import install_repair
 
-MEND = PROJECT / "files/redis/mend-aof.sh"
 DATABASES, CUTS_PER_FILE = 3, 10
 BAIT = encode([("MULTI",), ("SELECT", 1), ("SET", "a", "b"), ("EXEC",)]).decode()
+TRAFFIC = [
+    encode([command]).decode()
+    for command in [
+        *[("SET", "a", "b")] * 9,
+        *(("MULTI",), ("EXEC",), ("SELECT", 0), ("SELECT", 1)),
+        Mark("abc", 1, 1, 1, "def").command,
+    ]
+]
+ENDINGS = ["", *(encode([("MULTI",), ("SET", "a", "b")]).decode()[:size] for size in (15, 30, -2))]
+"""Without its last line break, a value continues seamlessly into the real commands."""
 SCRIPT = """
 for at = 1, #ARGV, 3 do
   redis.call('SELECT', ARGV[at])
@@ -44,11 +53,15 @@ class Machine:
     def file(self) -> Path:
         return self.folder / "appendonlydir/appendonly.aof.1.incr.aof"
 
+    def mend(self) -> str:
+        """Run the repair, and return what it prints."""
+        script = install_repair(self.folder / "programs")
+        return proc.run("bash", str(script), str(self.folder)).stdout
+
     @contextmanager
     def running(self) -> Iterator[redis.Redis]:
         if self.mends:
-            shutil.copy(TRANSACTIONS_SOURCE, self.folder)  # a node has it beside the script
-            proc.run("bash", shutil.copy(MEND, self.folder), str(self.folder))
+            self.mend()
         port, program = free_port(), str(self.server.folder / "bin/redis-server")
         place = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder))
         files = ("--appendonly", "yes", "--appendfsync", "no", "--save", "", "--hz", "200")
@@ -66,9 +79,9 @@ class Machine:
             yield client
 
 
-def write(client: redis.Redis, chance: Random) -> Write:
+def write(client: redis.Redis, chance: Random, values: Sequence[str] = ()) -> Write:
     """Send a transaction, a script or a single command."""
-    values = (
+    values = values or (
         *("short", "x" * chance.randrange(300), BAIT[chance.randrange(9) :], "\0" * 9),
         "y" * chance.choice([1] * 30 + [50_000]),
     )
@@ -124,6 +137,42 @@ def faults(machine: Machine, chance: Random) -> Iterator[str]:
                 expected |= write(client, chance)
 
 
+def traffic(chance: Random) -> str:
+    """Return up to 200 kB of recorded traffic, which may begin and end anywhere."""
+    pieces = chance.choices(TRAFFIC, k=chance.choice([1, 5, 30, 1500, 6000]))
+    text = "".join([*pieces, chance.choice(ENDINGS)])[-200_000:]
+    return chance.choice(["", "\r\n"]) + text
+
+
+def write_traffic(machine: Machine, chance: Random) -> list[tuple[Write, int]]:
+    """Write a file, and stop cleanly; return each write with the size of the file after it."""
+    with machine.running() as client:
+        writes = [
+            (write(client, chance, (traffic(chance), "short")), machine.file.stat().st_size)
+            for _ in range(chance.randint(2, 8))
+        ]
+        client.shutdown()
+    return writes
+
+
+def traffic_faults(machine: Machine, chance: Random) -> Iterator[str]:
+    """Start after a clean stop, after a cut, and after later writes; yield what is wrong."""
+    writes = write_traffic(machine, chance)
+    content = machine.file.read_bytes()
+    if machine.mend() or machine.file.read_bytes() != content:
+        yield "the repair has changed a file after a clean stop"
+    cut = chance.randrange(len(content))
+    if chance.random() < 0.5:  # where the file seems to end with a whole command
+        cut = content.rfind(b"\r\n*", 0, cut) + 2
+    os.truncate(machine.file, cut)
+    expected = {key: value for new, end in writes if end <= cut for key, value in new.items()}
+    for start in ("first", "second"):
+        with machine.running() as client:
+            if read(client) != expected:
+                yield f"the {start} start after a cut at {cut} has not just the whole transactions"
+            expected |= write(client, chance)
+
+
 @pytest.fixture
 def machine_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     def make(server: Server, seed: int, *, mends: bool = True) -> Machine:
@@ -141,6 +190,16 @@ def machine_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
 def test_transactions_are_whole_or_absent(machine_of, server: Server, cuts: int) -> None:
     for seed in range(cuts // CUTS_PER_FILE):
         assert [*faults(machine_of(server, seed), Random(seed))] == [], f"seed {seed}"
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("files", [4, pytest.param(500, marks=pytest.mark.night)])
+@pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
+def test_no_value_is_taken_for_commands(machine_of, server: Server, files: int) -> None:
+    for seed in range(files):
+        machine = machine_of(server, seed)
+        assert [*traffic_faults(machine, Random(seed))] == [], f"seed {seed}"
+        shutil.rmtree(machine.folder)
 
 
 def test_server_alone_applies_half_a_transaction_or_drops_writes(machine_of) -> None:

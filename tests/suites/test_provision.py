@@ -128,9 +128,6 @@ def test_reset_master_makes_the_preferred_node_master(environment: Environment) 
     assert checks.reset_master(environment) == f"{preferred} is master already"
 
 
-@pytest.mark.only_on(
-    "docker", "vagrant", reason="only machines repair their append-only file when Redis starts"
-)
 def test_redis_starts_with_a_file_that_a_power_cut_has_torn(environment: Environment) -> None:
     node = environment.node(query.read_snapshot(environment).replicas[0].name)
     folder = node.path("/var/lib/redis/appendonlydir")
@@ -144,6 +141,7 @@ def test_redis_starts_with_a_file_that_a_power_cut_has_torn(environment: Environ
     node.units.start("redis")
     assert wait.wait_healthy(environment).master
     sizes = node.run("find", folder, "-name", "*.cut", "-printf", "%s\\n", sudo=True).stdout
+    node.run("find", folder, "-name", "*.cut", "-delete", sudo=True)
     assert str(len(torn)) in sizes.split()
 
 

@@ -1,11 +1,14 @@
 """Redis 7.0 has the same data after a restart, and after a start from files of another Redis."""
 
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from redis_ha import proc
+from redis_ha.backup import repair
 from redis_ha.backup.merge.protocol import encode
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client
@@ -15,7 +18,7 @@ from tests.contract.inv import Inv
 from tests.servers import SERVERS
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import NODES, LocalSet, succeeded
-from tests.unit.backup.half_transactions import FILLER, replace_filler
+from tests.unit.backup.half_transactions import FILLER, commands, replace_filler
 
 pytestmark = pytest.mark.timeout(900)
 NETWORK = 204
@@ -56,15 +59,83 @@ def test_set_has_the_data_that_the_trial_has_loaded(nodes: LocalSet) -> None:
     assert on_master(nodes, ("MGET", "old", "new")) == [None, "1"]
 
 
-@pytest.mark.parametrize("commands", [["up", "restart"], ["restart"]], ids=["up", "restart"])
-def test_file_with_half_a_transaction_is_rewritten_first(nodes: LocalSet, commands) -> None:
+@pytest.mark.parametrize("tasks", [["up", "restart"], ["restart"]], ids=["up", "restart"])
+def test_file_with_half_a_transaction_is_rewritten_first(nodes: LocalSet, tasks) -> None:
     on_master(nodes, ("DEL", "later"), FILLER)
     for node in nodes.environment.redis_nodes:
         replace_filler(Path(node.path(DATA)), ("SET", "half", 1))
     on_master(nodes, ("MULTI",), ("INCR", "later"), ("INCR", "later"), ("EXEC",))
-    rewrites = [nodes.run(name).err.count("which has half a transaction") for name in commands]
-    assert rewrites == [3, 0][: len(commands)]
+    rewrites = [nodes.run(name).err.count("which has half a transaction") for name in tasks]
+    assert rewrites == [3, 0][: len(tasks)]
     assert on_master(nodes, ("MGET", "half", "later")) == [None, "2"]
+
+
+def stop_and_append(nodes: LocalSet, content: bytes, count: int = 3) -> list[Path]:
+    """Stop the set, and add bytes to the last file of some nodes, the master first."""
+    master = wait.wait_healthy(nodes.environment).master
+    nodes.run("down")
+    chosen = sorted(nodes.environment.redis_nodes, key=lambda node: node.name != master)[:count]
+    files = [max(Path(node.path(DATA)).glob("appendonlydir/*.incr.aof")) for node in chosen]
+    for file in files:
+        file.write_bytes(file.read_bytes() + content)
+    return files
+
+
+def test_recorded_traffic_in_a_value_costs_no_write(nodes: LocalSet) -> None:
+    traffic = (commands("SET a 1") * 2000 + commands("MULTI, SET a 1")).decode().rstrip()
+    on_master(nodes, ("SET", "traffic", traffic), *[("INCR", "after traffic")] * 100)
+    stop_and_append(nodes, b"")
+    nodes.run("up")
+    assert on_master(nodes, ("MGET", "traffic", "after traffic")) == [traffic, "100"]
+
+
+def test_start_removes_a_torn_transaction(nodes: LocalSet) -> None:
+    stop_and_append(nodes, commands("MULTI, SET torn 1, SET torn 2")[:-3])
+    nodes.run("up")
+    on_master(nodes, ("MULTI",), ("INCR", "after torn"), ("INCR", "after torn"), ("EXEC",))
+    assert "half a transaction" not in nodes.run("down").err
+    nodes.run("up")
+    assert on_master(nodes, ("MGET", "torn", "after torn")) == [None, "2"]
+
+
+LONG = encode([("SET", "long", "x" * repair.WINDOW)])
+"""It puts a gap out of reach of the quick look before a start."""
+
+
+def test_up_repairs_a_certain_gap_of_a_stopped_set(nodes: LocalSet) -> None:
+    gap = commands("SELECT 0, MULTI, SET certain 1, SELECT 0, SET behind 1") + LONG
+    stop_and_append(nodes, gap)
+    assert nodes.run("up").err.count("has half a transaction at byte") == 3
+    assert on_master(nodes, ("MGET", "certain", "behind")) == [None, "1"]
+
+
+def test_up_starts_no_server_with_an_unclear_gap_and_its_advice_works(nodes: LocalSet) -> None:
+    half = commands("SELECT 0, MULTI, SELECT 1, SET unclear 1")
+    later = commands("SELECT 0, SET kept 1, MULTI, SET a 1, EXEC") + LONG
+    files = stop_and_append(nodes, half + later)
+    contents = [*map(Path.read_bytes, files)]
+    refusal = nodes.inv("up")
+    assert refusal.status != 0
+    assert [*map(Path.read_bytes, files)] == contents
+    assert not any(node.units.is_active("redis") for node in nodes.environment.redis_nodes)
+    findings = " ".join(nodes.inv("status", "--json").record["problems"])
+    advice = re.findall(r"`(printf [^`]+)`", findings)
+    assert len(advice) == 3
+    assert any(command in refusal.error for command in advice), refusal.err
+    for command in advice:
+        proc.run("bash", "-c", command)
+    nodes.run("up")
+    assert on_master(nodes, ("GET", "kept")) == "1"
+
+
+def test_other_servers_start_beside_one_with_an_unclear_gap(nodes: LocalSet) -> None:
+    on_master(nodes, ("SET", "confirmed", 1))
+    stop_and_append(nodes, commands("SELECT 0, MULTI, SELECT 1, SET a 1, SELECT 0, MARK") + LONG, 1)
+    (advice,) = re.findall(r"`(mv [^`]+)`", nodes.inv("up").error)
+    assert wait.wait_for(nodes.environment, lambda snapshot: bool(snapshot.master)).master
+    proc.run("bash", "-c", advice)
+    nodes.run("up")
+    assert on_master(nodes, ("GET", "confirmed")) == "1"
 
 
 def test_advice_of_doctor_keeps_flushed_keys_gone(nodes: LocalSet) -> None:

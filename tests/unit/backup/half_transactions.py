@@ -3,8 +3,12 @@
 from pathlib import Path
 
 from redis_ha.backup.merge.protocol import encode
+from redis_ha.guard.mark import Mark
+from redis_ha.roles import aof_repair
+from redis_ha.templates import read_source
 from redis_ha.wait import wait_until
 
+MARK = encode([Mark("abc", 1, 1, 1, "def").command])
 FILLER = ("SET", "filler", "x" * 200)
 """The server runs this first. It would overwrite bytes that a test appends to its file."""
 
@@ -17,3 +21,18 @@ def replace_filler(data: Path, *commands: tuple[object, ...]) -> None:
     with path.open("r+b") as file:
         file.seek(path.read_bytes().index(old))
         file.write(new + b"\r\n".rjust(len(old) - len(new), b"#"))
+
+
+def commands(text: str) -> bytes:
+    """Return the bytes of commands with commas between."""
+    parts = (MARK if line == "MARK" else encode([line.split()]) for line in text.split(", "))
+    return b"".join(parts) if text else b""
+
+
+def install_repair(folder: Path) -> Path:
+    """Give a folder the files of the repair, as a machine has them; return its script."""
+    for file in aof_repair.FILES:
+        path = folder / Path(file.path).relative_to(aof_repair.FOLDER)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(str(file.made(None)) if file.made else read_source(file.source))
+    return folder / "mend-aof.sh"

@@ -159,6 +159,34 @@ def test_data_of_a_newer_server_are_not_damaged() -> None:
     assert "`" not in words
 
 
+@pytest.mark.parametrize(
+    "warnings",
+    [
+        ["Can't open the append-only file appendonly.aof.1.incr.aof: Permission denied"],
+        ["Fatal error: can't open the AOF manifest file a.manifest for reading: Permission denied"],
+        ["Fatal error loading the DB: Permission denied. Exiting."],
+        [
+            "Fatal error: can't open the RDB file dump.rdb for reading: Permission denied",
+            "Fatal error loading the DB, check server logs. Exiting.",
+        ],
+    ],
+)
+def test_files_of_root_are_not_damaged(warnings: list[str]) -> None:
+    node = Node(*(f"1:M {AT} # {warning}" for warning in warnings))
+    fix = start_failure.start_reason(node, node, REDIS).fix
+    assert "`sudo chown -R --from=root --reference=/var/lib/redis /var/lib/redis` on redis2" in fix
+    assert ANEW not in fix
+
+
+def test_refusal_of_the_repair_counts_more_than_an_earlier_run() -> None:
+    refusal = "Redis must not start: /a b/c.incr.aof has half a transaction at byte 23, and it is"
+    node = Node(*STARTS["Redis 8"], f"1:M {AT} # User requested shutdown...", refusal, *SYSTEMD)
+    words = str(start_failure.start_reason(node, node, REDIS))
+    assert f"its log ends: {refusal}; " in words
+    assert "| sudo dd of='/a b/c.incr.aof' bs=1 seek=23 conv=notrunc` on redis2" in words
+    assert ANEW in words
+
+
 def test_reason_without_a_known_fix_is_reported() -> None:
     node = Node("bind: Address already in use")
     assert str(start_failure.start_reason(node, node, REDIS)) == (

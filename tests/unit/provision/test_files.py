@@ -13,7 +13,7 @@ from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.files import NodeFile, initial_sentinel_config
-from redis_ha.roles import guard
+from redis_ha.roles import aof_repair, guard
 from redis_ha.templates import PROJECT
 from tests.unit import builders
 
@@ -153,6 +153,7 @@ def test_only_machines_have_systemd_units_and_firewall() -> None:
         "/etc/redis/guard.conf",
         "/usr/local/lib/redis-ha/redis-guard",
         "/usr/local/lib/redis-ha/release",
+        *(file.path for file in aof_repair.FILES if not file.only_machines),
         *(file.path for file in guard.ROLE.files if file.path.startswith(guard.PACKAGE)),
         "/etc/redis-commander/local-development.json",
     }

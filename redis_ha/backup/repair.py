@@ -1,0 +1,224 @@
+"""Remove from the append-only files of a stopped Redis what a power cut has left unfinished.
+
+A transaction is removed only after its file has been parsed from the first byte. A quick look at
+the end of a file can only decide that nothing is to be done.
+
+This module runs on nodes before each start of Redis: Python 3.9, and few imports.
+"""
+# ruff: noqa: PTH107, PTH109, PTH110, PTH119, PTH123 - importing pathlib would slow each start
+
+from __future__ import annotations
+
+import mmap
+import os
+import re
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+
+from .aof import EXEC, LENGTH, MULTI, Damaged, mapped, read_commands
+from .transactions import GAP, Transaction, unfinished
+
+NAMES = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
+"""The directives that name the files, with their defaults."""
+NOTICE = ".gap"
+"""`up` puts a file with this suffix beside the manifest if it has found a gap. No quick look counts
+until the gap is gone."""
+REFUSAL = "Redis must not start: "
+REFUSED = 3
+"""The exit status after a refusal. No other failure of the repair keeps Redis from starting."""
+WINDOW = 1 << 20
+"""The quick look reads this many bytes. Only a longer value can make a torn file look whole."""
+SHORT, LONG_LENGTH = 1024, re.compile(rb"\$(\d{4,})\r\n")
+"""A value whose length has fewer digits ends within this many bytes."""
+LINE = 500
+"""Redis reads annotations of up to 1,024 bytes."""
+
+
+class UnclearGap(Exception):
+    """A file has a gap whose end is not certain."""
+
+
+def repair(folder: str, name: str) -> Iterator[str]:
+    """Repair the files of a manifest, and yield a line for each change.
+
+    Raises:
+        UnclearGap: no transaction was removed.
+    """
+    paths, notice = _files_with_commands(folder, name), f"{folder}/{name}{NOTICE}"
+    for path in paths:
+        yield from _remove_zeros(path)
+    is_last_whole = bool(paths) and not os.path.exists(notice) and _ends_well(paths[-1])
+    found = [
+        (path, transaction)
+        for path in (paths[:-1] if is_last_whole else paths)
+        for transaction in unfinished(path)
+    ]
+    for path, transaction in found:
+        if not transaction.is_certain:
+            raise UnclearGap(describe(path, transaction))
+    for path, transaction in found:
+        yield _remove(path, transaction.start, transaction.end, "transaction")
+    for path in paths[:-1]:  # Redis itself removes an incomplete command only from the last file
+        yield from _remove_incomplete_command(path)
+    if os.path.exists(notice):
+        os.remove(notice)
+
+
+def describe(path: str, gap: Transaction) -> str:
+    """Return a gap in words."""
+    doubt = "" if gap.is_certain else ", and it is unclear where the later writes begin"
+    return f"{path} has half a transaction at byte {gap.start}{doubt}"
+
+
+def _files_with_commands(folder: str, name: str) -> list[str]:
+    """Return the incremental files of a manifest in their order; none before the first start."""
+    entries = re.findall(
+        rb'(?m)^file (.+) seq \d+ type i(?: [^"\n]*)?$', _read(f"{folder}/{name}.manifest")
+    )
+    return [f"{folder}/{_unquoted(entry)}" for entry in entries]
+
+
+def _read(path: str) -> bytes:
+    with suppress(FileNotFoundError), open(path, "rb") as file:
+        return file.read()
+    return b""
+
+
+def _unquoted(name: bytes) -> str:
+    """Redis quotes a name with spaces or other special bytes, and escapes these as C does."""
+    if name.startswith(b'"'):
+        name = name[1:-1].decode("unicode_escape").encode("latin-1")
+    elif name.startswith(b"'"):  # only in a configuration
+        name = name[1:-1]
+    return os.fsdecode(name)
+
+
+def _remove_zeros(path: str) -> Iterator[str]:
+    """Zeros stand for data that had not reached the disk. No command ends with one."""
+    with mapped(path) as data:
+        size = end = len(data)
+        while end and not data[end - 1]:
+            start = max(0, end - WINDOW)
+            end = start + len(data[start:end].rstrip(b"\0"))
+    if end < size:
+        os.truncate(path, end)
+        yield (
+            f"removed {size - end} zeros from the end of {os.path.basename(path)}: "
+            "a power loss had interrupted its last write"
+        )
+
+
+def _ends_well(path: str) -> bool:
+    """Take a quick look: say whether the last command is complete, and in no transaction."""
+    with mapped(path) as data, suppress(Damaged):
+        if not isinstance(data, mmap.mmap):
+            return True
+        tail = data[-WINDOW:]
+        last = found + 2 if (found := data.rfind(b"\r\n*")) >= 0 else 0
+        data.seek(last)
+        return (
+            next(read_commands(data), None) is not None
+            and data.tell() == len(data)
+            and tail.rfind(MULTI) <= tail.rfind(EXEC)
+            and not _may_be_in_value(data, last)
+        )
+    return False
+
+
+def _may_be_in_value(data: mmap.mmap, position: int) -> bool:
+    """Say whether anything before a position reads as the length of a value that covers it."""
+    return any(
+        length.end() + int(length[1]) + 2 > position
+        for pattern, reach in ((LENGTH, SHORT), (LONG_LENGTH, WINDOW))
+        for length in pattern.finditer(data, max(0, position - reach), position)
+    )
+
+
+def _remove_incomplete_command(path: str) -> Iterator[str]:
+    if _ends_well(path):
+        return
+    with mapped(path) as data, suppress(Damaged):
+        end = size = len(data)
+        if isinstance(data, mmap.mmap):
+            for _ in read_commands(data):
+                pass
+            end = data.tell()
+    if end < size:
+        yield _remove(path, end, size, "command")
+
+
+def _remove(path: str, start: int, end: int, what: str) -> str:
+    """Remove a part of a file, and return that in words. Later commands keep their positions."""
+    with open(path, "r+b") as file:
+        file.seek(start)
+        result = _keep(
+            f"{path}.{time.strftime('%Y-%m-%d-%H%M%S')}-{start}.cut", file.read(end - start)
+        )
+        is_last = not file.read(1)
+        file.seek(start)
+        if is_last:
+            file.truncate()
+        else:
+            file.write(_annotations(end - start))
+            file.flush()
+        os.fsync(file.fileno())
+    return f"removed {end - start} bytes of a {what} that a power loss had interrupted; {result}"
+
+
+def _annotations(size: int) -> bytes:
+    """Return annotations of this size, which Redis skips."""
+    count = max(0, size // LINE - 1)
+    return b"".join(b"#" * (line - 2) + b"\r\n" for line in (*[LINE] * count, size - count * LINE))
+
+
+def _keep(path: str, content: bytes) -> str:
+    """Save removed bytes, all or none; return the result in words."""
+    try:
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError as error:
+        with suppress(OSError):
+            os.remove(path)
+        return f"they could not be saved: {error.strerror}"
+    return f"they are saved in {path}"
+
+
+def _print(line: str) -> None:
+    with suppress(OSError):  # the log may be on a full disk
+        os.write(sys.stdout.fileno(), os.fsencode(f"{line}\n"))
+
+
+def mend(data: str, folder: str, name: str) -> int:
+    """Repair the files, and return the exit status. The arguments are `dir` and the `NAMES`."""
+    try:
+        for line in repair(f"{data}/{folder}", name):
+            _print(line)
+    except UnclearGap as gap:
+        _print(f"{REFUSAL}{gap}")
+        return REFUSED
+    except Exception as error:  # Redis decides whether it can load them
+        _print(f"cannot repair the append-only files: {error}")
+    return 0
+
+
+def start(server: str, config: str, *options: str) -> int:
+    """Repair the files of a local node, which is in its data folder, and become its server."""
+    directives = dict(re.findall(rb"(?m)^(append\w+name) +(.+)$", _read(config)))
+    names = (_unquoted(directives.get(key.encode(), name.encode())) for key, name in NAMES.items())
+    if not mend(os.getcwd(), *names):
+        os.execv(server, [server, config, *options])  # noqa: S606
+    return 1  # as Redis at damaged data: supervisord does not try again
+
+
+def gaps(*paths: str) -> int:
+    """Print the gaps of files, and change nothing."""
+    for path in paths:
+        with suppress(FileNotFoundError):  # a rewrite has replaced it
+            for transaction in unfinished(path):
+                if transaction.state == GAP:
+                    _print(describe(path, transaction))
+    return 0

@@ -1,0 +1,28 @@
+"""The repair of the append-only files before each start: its files on a node."""
+
+import os
+import sys
+from pathlib import Path
+
+from redis_ha.roles.file import File, copies
+from redis_ha.templates import read_source
+
+FOLDER = "/usr/local/lib/redis-ha"
+PACKAGE = "redis_repair"
+SOURCES, MODULES = Path(__file__).parents[1] / "backup", ("aof.py", "repair.py", "transactions.py")
+PROGRAM = File("redis/redis-repair", f"{FOLDER}/redis-repair")
+FILES = (
+    *copies(SOURCES, MODULES, f"{FOLDER}/{PACKAGE}"),
+    PROGRAM,
+    File("redis/mend-aof.sh", f"{FOLDER}/mend-aof.sh", mode=0o755, only_machines=True),
+)
+NOTICE, REFUSAL = ".gap", "Redis must not start: "
+"""As in `backup.repair`, which imports nothing from here because it runs on nodes."""
+WRAPPER = (os.path.realpath(sys.executable), "-ES", f"{{root}}{PROGRAM.path}", "start")
+"""Local nodes have no unit that runs the repair, so it starts their Redis."""
+
+
+def as_folder() -> dict[str, bytes]:
+    """Return the program as the files of a folder that Python can run, for an upload."""
+    modules = {f"{PACKAGE}/{name}": (SOURCES / name).read_bytes() for name in MODULES}
+    return {"__main__.py": read_source(PROGRAM.source).encode(), **modules}
