@@ -12,6 +12,7 @@ from redis_ha.doctor.hooks import Rule
 from redis_ha.doctor.settings import ProcessSettings, Settings
 from redis_ha.finding import Finding, Severity, worst_first
 from redis_ha.inventory.model import Client
+from redis_ha.roles.redis import FENCED_DOWN_AFTER_MS
 
 SHORTEST_MS = 1_000
 """A down-after up to this is risky. Without the hand-over, Sentinel pings and reconnects once in
@@ -32,7 +33,7 @@ def down_after(settings: Settings) -> Iterator[Finding]:
     """Check that a short pause causes no failover, and that a failure is noticed soon."""
     if not settings.sentinels:
         return
-    now, better = settings.down_after_ms, (settings.max_lag_s + 1) * 1000
+    now, better = settings.down_after_ms, _safe_down_after_ms(settings)
     if now <= SHORTEST_MS:
         severity = Severity.RISKY
         why = f"one reply of the master that takes {now / 1000:g} s causes a failover"
@@ -42,6 +43,13 @@ def down_after(settings: Settings) -> Iterator[Finding]:
     else:
         return
     yield Finding("down-after-milliseconds", severity, str(now), str(better), why)
+
+
+def _safe_down_after_ms(settings: Settings) -> int:
+    """Return the shortest down-after with which an isolated master stops in time."""
+    if settings.topology.sentinel.handover:
+        return FENCED_DOWN_AFTER_MS
+    return (settings.max_lag_s + 1) * 1000
 
 
 def failover_timeout(settings: Settings) -> Iterator[Finding]:
@@ -108,11 +116,6 @@ def predicted_s(settings: Settings, *, is_silent: bool = True) -> float:
     return failover_time.estimate(inputs).median_s
 
 
-LAG_ROUNDS_S = 2
-"""An isolated master stops this much later than max-lag: Redis checks the lag once per second, in
-whole seconds."""
-GUARDED_LAG_S = 1.5
-"""The same with the hand-over: the guard does not let Redis wait for its next check."""
 PAIR = 2
 """With two nodes, writes cannot wait for a replica and also survive the loss of a node."""
 
@@ -121,17 +124,18 @@ def two_masters(settings: Settings) -> Iterator[Finding]:
     """Check that an isolated master stops before the new one accepts writes."""
     if not settings.min_replicas or not settings.sentinels:
         return
-    lag = settings.max_lag_s
-    late_s = GUARDED_LAG_S if settings.topology.sentinel.handover else LAG_ROUNDS_S
-    stops, begins = lag + late_s, predicted_s(settings, is_silent=False)
+    lag, is_fenced = settings.max_lag_s, bool(settings.topology.sentinel.handover)
+    stops = failover_time.stop_time_s(lag, is_fenced=is_fenced)
+    begins = predicted_s(settings, is_silent=False)
     if begins > stops:
         return
-    shorter = min(lag, ceil(begins - late_s) - 1)
+    shorter = 0 if is_fenced else min(lag, ceil(begins - failover_time.LAG_ROUNDS_S) - 1)
     yield Finding(
         "down-after-milliseconds",
         Severity.RISKY,
         f"{settings.down_after_ms} with min-replicas-max-lag {lag}",
-        f"{(lag + 1) * 1000}" + (f", or min-replicas-max-lag {shorter}" if shorter > 0 else ""),
+        str(_safe_down_after_ms(settings))
+        + (f", or min-replicas-max-lag {shorter}" if shorter > 0 else ""),
         f"an isolated master acknowledges writes for up to {stops:g} s, the new master from "
         f"{begins:.2f} s on: for up to {stops - begins:.2f} s both do, and the writes to the old "
         "one are lost",

@@ -120,8 +120,6 @@ NOT_ELECTED = "-failover-abort-not-elected"
 SPLIT_VOTE = (
     "split vote: no Sentinel got a majority; the next election follows after 2 x failover-timeout"
 )
-STOPS_S = 2.0
-"""An isolated master may exceed max-lag by this: Redis counts the lag in whole seconds."""
 DEMOTES_S = 8.0
 """After this time Sentinel demotes a former master, and closes the connections of its clients."""
 
@@ -168,8 +166,8 @@ def _is_during_fault(write: Operation | None, evidence: Evidence) -> bool:
 def _forbidden_writes(analysis: Analysis) -> Iterator[str]:
     """Yield the writes that were acknowledged by mistake."""
     evidence, old_master = analysis.evidence, analysis.old_master
-    if analysis.expected in (Expected.REFUSES, Expected.OUTAGE):
-        from_s = evidence.fault_s + evidence.strike.max_lag_s + STOPS_S
+    if analysis.expected in drill_expected.STOPS:
+        from_s = evidence.fault_s + drill_expected.stops_s(evidence.strike)
         if count := sum(
             write.acknowledged and write.invoked_s > from_s and write.ended_s < evidence.healing_s
             for write in analysis.writes

@@ -98,6 +98,8 @@ class Injection:
     """The longest interval at which a Sentinel pings the servers."""
     guards_disconnect: bool = False
     """A guard closes the connections of clients when it demotes a master."""
+    guards_fence: bool = False
+    """The guard stops a master that is cut off from its replicas and the Sentinels."""
     syncs_always: bool = False
     """The servers sync each write to disk before they reply (`appendfsync always`)."""
 

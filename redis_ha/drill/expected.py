@@ -11,6 +11,7 @@ from redis_ha.cluster.judging.failover_time import FailoverInputs
 from redis_ha.cluster.reading.sentinel import INFO_S
 from redis_ha.drill.history import Seconds
 from redis_ha.drill.timeline import Phases
+from redis_ha.roles.redis import SHORTEST_LAG_S
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -40,6 +41,8 @@ class Expected(StrEnum):
 
 MOVES = (Expected.FAILOVER, Expected.SWITCHOVER)
 """Results with another master at the end."""
+STOPS = (Expected.REFUSES, Expected.OUTAGE)
+"""Results without a master that takes writes during the fault."""
 
 
 def expected_result(injection: Injection) -> Expected:
@@ -60,6 +63,20 @@ def remaining_sentinels(injection: Injection) -> int:
         return injection.sentinels(_sides(injection)[1])
     lost = injection.targets if injection.takes_sentinels else ()
     return injection.sentinels() - injection.sentinels(lost)
+
+
+def stops_s(injection: Injection) -> float:
+    """Return the time after the fault within which a master without enough replicas must stop.
+
+    Its guard stops it early only if the fault also takes the Sentinels' support.
+    """
+    if not (injection.is_silent or injection.cuts):  # Redis notices closed connections at once
+        return failover_time.stop_time_s(SHORTEST_LAG_S, is_fenced=False)
+    lost = injection.targets if injection.takes_sentinels else ()
+    silent = injection.sentinels(_sides(injection)[1] if injection.cuts else lost)
+    is_cut_off = silent >= injection.quorum or 2 * silent >= injection.sentinels()
+    is_fenced = injection.guards_fence and is_cut_off
+    return failover_time.stop_time_s(injection.max_lag_s, is_fenced=is_fenced)
 
 
 def _without_majority(injection: Injection) -> Expected:

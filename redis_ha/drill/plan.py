@@ -111,6 +111,7 @@ class DrillPlan:
             hands_over=self.handover and bool(topology.sentinel.handover),
             guards_announce=bool(topology.sentinel.handover),
             guards_disconnect=True,
+            guards_fence=bool(topology.sentinel.handover),
             syncs_always=topology.redis.syncs_always,
         )
 

@@ -329,6 +329,8 @@ def _wait_for_failover(load: Workload, injection: Injection, fault_s: float, pin
         pause_until(now_s() + AFTERMATH_S)
     else:
         pause_until(fault_s + injection.down_after_s + OBSERVATION_S)
+        if drill_expected.expected_result(injection) in drill_expected.STOPS:
+            pause_until(fault_s + drill_expected.stops_s(injection) + AFTERMATH_S)
 
 
 def _wait_recovered(

@@ -3,6 +3,7 @@
 docs/design.md explains the rules and the words: mark, term, tail, note, intact, backed, held.
 
     loop                      look, decide, act
+    fence                     beside the loop: stop a master that is cut off
     survey, view              what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions

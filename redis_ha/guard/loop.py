@@ -127,8 +127,6 @@ class Guard:
         start_s, server = self._system.monotonic(), self._own.read()
         self._observe(server)
         self._own.hold()
-        if self._config.hands_over:
-            self._own.recount_replicas()
         self._keep_house(server)
         own = self._with_report(server)
         view, action = self._decide(own)

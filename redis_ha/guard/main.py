@@ -6,10 +6,12 @@ import json
 import os
 import signal
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from . import watchdog
 from .config import Config
+from .fence import Fence
 from .handover import Handover
 from .heir import Declined
 from .loop import Guard
@@ -21,11 +23,20 @@ from .system import System
 def main(path: str) -> None:
     """Run a guard until SIGTERM, or until its supervisor has ended."""
     config, parent = Config.read(Path(path)), os.getppid()
-    guard = Guard(config, System(config, watchdog.start()))
+    system = System(config, watchdog.start())
     signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda number, _: signals.append(number))
-    while not signals and os.getppid() == parent:
+    run(config, system, lambda: bool(signals) or os.getppid() != parent)
+
+
+def run(config: Config, system: System, must_end: Callable[[], bool]) -> None:
+    """Run the loop of a guard, and with the hand-over its fence."""
+    guard = Guard(config, system)
+    fence = system.start_thread(Fence(config, system).run) if config.hands_over else None
+    while not must_end():
+        if fence is not None and not fence.is_alive():  # the supervisor starts a new guard
+            raise RuntimeError("the thread of the fence has failed")
         guard.tick()
         guard.pause()
     guard.end()

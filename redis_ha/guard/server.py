@@ -10,29 +10,9 @@ from .connection import Connection, checked, pairs
 from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
 from .system import System
-from .view import (
-    CHANGES,
-    HELD,
-    NAME,
-    NO_MASTER,
-    Report,
-    Server,
-    is_rewriting,
-    released_user,
-    replicas_in,
-)
+from .view import CHANGES, HELD, NAME, NO_MASTER, Report, Server, is_rewriting, released_user
 
-MAX_LAG = "min-replicas-max-lag"
-SETTINGS = (
-    "masteruser",
-    "masterauth",
-    "replica-priority",
-    "min-replicas-to-write",
-    MAX_LAG,
-    *disk.PLACES,
-)
-LATE_S = 0.2
-"""Redis measures the lag in whole seconds. So a healthy replica can seem late for a moment."""
+SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
 POLL_S = 0.005
 ENDS_WITHIN = 20
 """The attempts to connect after which a process that has ended must refuse connections."""
@@ -59,7 +39,6 @@ class OwnServer:
         self.is_full = False
         self._config, self._system = config, system
         self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
-        self._late_since_s: float | None = None
 
     def read(self) -> Server:
         """Read its state and settings."""
@@ -143,30 +122,10 @@ class OwnServer:
             never = ("CONFIG", "SET", "replica-priority", 0)
             self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
 
-    def recount_replicas(self) -> None:
-        """Let a master refuse writes as soon as its replicas are late, before another one begins.
-
-        Redis counts its good replicas only once a second, and when the limit for their lag changes.
-        """
-        now_s = self._system.monotonic()
-        if not self._counts_late_replicas():
-            self._late_since_s = None
-        elif self._late_since_s is None:
-            self._late_since_s = now_s
-        elif now_s - self._late_since_s >= LATE_S:
-            set_limit, limit = ("CONFIG", "SET", MAX_LAG), int(self.settings[MAX_LAG])
-            self.connection.batch((*set_limit, limit + 1), (*set_limit, limit))
-
-    def _counts_late_replicas(self) -> bool:
-        if not 0 < self.min_replicas <= int(self.info.get("min_slaves_good_slaves", 0)):
-            return False
-        lags = (int(entry["lag"]) for entry in replicas_in(self.info) if entry["state"] == "online")
-        return sum(lag <= int(self.settings[MAX_LAG]) for lag in lags) < self.min_replicas
-
     def drop_applications(self) -> None:
         """Close the connections of applications. A command of redis-ha may be at work here."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
-        entries = map(_client_fields, clients.splitlines())
+        entries = map(client_fields, clients.splitlines())
         if kills := [
             ("CLIENT", "KILL", "ID", entry["id"]) for entry in entries if _is_application(entry)
         ]:
@@ -206,7 +165,8 @@ class OwnServer:
         self._changes_at_mark, self._replicas_at_mark = parse_info(info)[CHANGES], self._replicas
 
 
-def _client_fields(line: str) -> dict[str, str]:
+def client_fields(line: str) -> dict[str, str]:
+    """Return the fields of a line of `CLIENT LIST`."""
     return dict(word.partition("=")[::2] for word in line.split())
 
 

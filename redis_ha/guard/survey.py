@@ -40,14 +40,14 @@ def parse_server(address: str, info: dict[str, str], reply: object, clients: str
     text = reply if isinstance(reply, str) else None
     server = Server.of(address, info, text, REPORTS.findall(clients))
     return server._replace(
-        follows=_address(server.follows),
-        syncing=tuple(map(_address, server.syncing)),
+        follows=address_of(server.follows),
+        syncing=tuple(map(address_of, server.syncing)),
         is_loading=server.is_loading or str(reply).startswith("LOADING"),
         is_elected=f" name={ELECTED} " in clients,
     )
 
 
-def _address(host: str) -> str:
+def address_of(host: str) -> str:
     """Return the address of a host: adopted servers may announce names."""
     if host and not _is_address(host):
         with suppress(OSError):
@@ -109,7 +109,7 @@ class Survey:
             if address != config.address
         }
         self._sentinels = {
-            name: self._peer(name, _place(name), config.sentinel, self._read_sentinel)
+            name: self._peer(name, place_of(name), config.sentinel, self._read_sentinel)
             for name in config.sentinels
         }
         self._peers = {**self._servers, **self._sentinels}
@@ -173,17 +173,17 @@ class Survey:
         commands = [("SENTINEL", question, self._config.master_name) for question in questions]
         fields, (named, _), replicas = checked(self.connection(name).pipeline(*commands))
         master = pairs(fields)
-        servers = {_address(entry["ip"]): entry for entry in (*map(pairs, replicas), master)}
+        servers = {address_of(entry["ip"]): entry for entry in (*map(pairs, replicas), master)}
         # During a failover, Sentinel names the promoted replica, and still lists the old master.
-        named_fields = servers.get(_address(named), {})
+        named_fields = servers.get(address_of(named), {})
         promoted = (address for address, server in servers.items() if "promoted" in server["flags"])
         return Sentinel(
             name=name,
-            master=_address(named),
+            master=address_of(named),
             epoch=int(master["config-epoch"]),
             is_down="s-down-time" in named_fields,
             down_s=int(named_fields.get("s-down-time", 0)) / 1000,
-            replaces=_address(master["ip"]) if "failover-state" in master else "",
+            replaces=address_of(master["ip"]) if "failover-state" in master else "",
             is_candidate=master.get("failover-state") == "wait_start",
             expects_restart=int(master["down-after-milliseconds"]) > self._config.down_after_ms,
             preferred=tuple(
@@ -206,6 +206,7 @@ class Survey:
         return bool(server["runid"]) and has_replied and not is_overdue
 
 
-def _place(name: str) -> tuple[str, int]:
+def place_of(name: str) -> tuple[str, int]:
+    """Return both parts of `ADDRESS:PORT`."""
     host, _, port = name.rpartition(":")
     return host, int(port)

@@ -212,7 +212,7 @@ def load(name: str) -> Inventory:
         by_file[[*by_file][-1]].append(f"and {len(errors) - MAX_ERRORS} more")
     if by_file:
         raise InvalidValues(by_file)
-    return inventory
+    return inventory if merged.has("redis.min_replicas_max_lag") else inventory.with_default_lag()
 
 
 def _file_errors(

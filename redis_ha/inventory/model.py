@@ -21,7 +21,7 @@ from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles import adopted
 from redis_ha.roles.process import Processes
-from redis_ha.roles.redis import Redis
+from redis_ha.roles.redis import FENCED_DOWN_AFTER_MS, FENCED_LAG_S, SHORTEST_LAG_S, Redis
 from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
 from redis_ha.text import did_you_mean
 from redis_ha.values import (
@@ -102,12 +102,15 @@ class Inventory:
         name: the name of the environment in messages and in the state folder.
         tables: all tables by class, with defaults for those that the file does not have.
         path: the file of the inventory.
+        default_lag_s: the value that stands in for `redis.min_replicas_max_lag`; None if the file
+            has that key.
     """
 
     name: str
     nodes: tuple[NodeSpec, ...]
     tables: Mapping[type[Any], Any]
     path: Path = field(default=Path(), compare=False)
+    default_lag_s: int | None = field(default=None, compare=False)
 
     def table(self, kind: type[Kind]) -> Kind:
         """Return the table of this class."""
@@ -118,6 +121,18 @@ class Inventory:
         """Return a copy of the inventory with other tables."""
         changed = {type(table): table for table in tables}
         return replace(self, tables=MappingProxyType({**self.tables, **changed}))
+
+    def with_default_lag(self) -> "Inventory":
+        """Return a copy with the `redis.min_replicas_max_lag` that suits its other keys."""
+        sentinel = self.sentinel
+        is_fenced = sentinel.handover and sentinel.down_after_ms >= FENCED_DOWN_AFTER_MS
+        lag_s = FENCED_LAG_S if is_fenced and adopted.is_own(self) else SHORTEST_LAG_S
+        changed = self.with_tables(replace(self.redis, min_replicas_max_lag=lag_s))
+        return replace(changed, default_lag_s=lag_s)
+
+    @property
+    def has_default_lag(self) -> bool:
+        return self.redis.min_replicas_max_lag == self.default_lag_s
 
     @property
     def redis(self) -> Redis:

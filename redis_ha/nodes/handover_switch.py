@@ -29,7 +29,8 @@ def is_configured(guard_config: str | None) -> bool:
 
 def with_value(topology: Inventory, *, is_on: bool) -> Inventory:
     """Return an inventory with a value for the missing key."""
-    return topology.with_tables(replace(topology.sentinel, handover=is_on or None))
+    changed = topology.with_tables(replace(topology.sentinel, handover=is_on or None))
+    return changed.with_default_lag() if changed.has_default_lag else changed
 
 
 def assume(topology: Inventory, folder: Path) -> Inventory:

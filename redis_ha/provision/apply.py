@@ -33,6 +33,7 @@ from redis_ha.provision import (
     inventory_changes,
     live_settings,
     machines,
+    max_lag,
     moved,
     plan,
     records,
@@ -129,12 +130,13 @@ def provision(
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
         tls.confirm_clients(run.environment, snapshot, _logged(log) if is_check else confirm_tls)
-    snapshot = _prepare(run, snapshot)
-    change = _plan_change(run, snapshot)
-    if uses_state and not is_check:
-        identity.publish(environment)
-    _make_change(run, change)
-    _admit_servers(run, change)
+    with max_lag.raised_last(run, snapshot, _install_changed):
+        snapshot = _prepare(run, snapshot)
+        change = _plan_change(run, snapshot)
+        if uses_state and not is_check:
+            identity.publish(environment)
+        _make_change(run, change)
+        _admit_servers(run, change)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
     if not is_check:
@@ -342,7 +344,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
 
 
 def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
-    """Provision those of the roles whose files differ, as one step in a change of TLS."""
+    """Provision those of the roles whose files differ, as one step of a longer change."""
     snapshot = query.read_snapshot(run.environment)
     part = replace(run, roles=roles)
     master = current_master.find_master(run.environment, snapshot)

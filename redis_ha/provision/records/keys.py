@@ -73,7 +73,9 @@ def _falls(protection: Callable[[Inventory], int]) -> Question:
 
 
 def _raises_lag(old: Inventory, new: Inventory) -> bool:
-    return new.redis.min_replicas_max_lag > old.redis.min_replicas_max_lag
+    """The default is longer only where the guards stop a master that is cut off."""
+    is_longer = new.redis.min_replicas_max_lag > old.redis.min_replicas_max_lag
+    return is_longer and not new.has_default_lag
 
 
 def _durability(inventory: Inventory) -> int:

@@ -132,6 +132,12 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         RISKY,
         "2000",
     ),
+    "a shorter lag does not help the hand-over": (
+        with_handover(down_after_ms=1800, max_lag_s=5),
+        DOWN,
+        RISKY,
+        "2000",
+    ),
     "quorum of one": (cluster(quorum=1), "quorum", RISKY, "2"),
     "two nodes with two Sentinels each": (
         cluster(2, sentinels=(2, 2), min_replicas=0),
@@ -294,6 +300,7 @@ ACCEPTED: dict[str, tuple[Settings, str]] = {
     "five Sentinels": (cluster(5), "Sentinels"),
     "quorum of the majority": (cluster(5, quorum=3), "quorum"),
     "shipped times with the hand-over": (with_handover(), DOWN),
+    "long lag with the hand-over": (with_handover(max_lag_s=5), DOWN),
     "retry time that is enough with the hand-over": (with_handover(4000), BUDGET),
     "one Sentinel on a web node": (cluster(2, sentinels=(1, 1, 1)), PER_NODE),
     "two Sentinels on each of three nodes": (cluster(sentinels=(2, 2, 2), quorum=4), PER_NODE),

@@ -5,7 +5,7 @@ import pytest
 
 from redis_ha import faults, inventory
 from redis_ha.drill.evidence import ClusterMember
-from redis_ha.drill.expected import Expected, expected_result, remaining_sentinels
+from redis_ha.drill.expected import Expected, expected_result, remaining_sentinels, stops_s
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory
@@ -233,3 +233,26 @@ def test_expected_result_uses_settings_of_drill(tmp_path: Path) -> None:
         expected_result(DrillPlan("kill", Path(), min_replicas=0).injection(scene))
         is Expected.STAYS
     )
+
+
+@pytest.mark.parametrize(
+    ("fault", "target", "has_handover", "expected_s"),
+    [
+        ("partition", "master", True, 2.5),
+        ("partition", "replicas", True, 2.5),
+        ("power", "replicas", True, 2.5),
+        ("hang", "replicas", True, 7),
+        ("kill", "replicas", True, 3),
+        ("partition", "master", False, 7),
+    ],
+)
+def test_master_must_stop_early_only_if_it_loses_the_sentinels_too(
+    fault, target, has_handover, expected_s, tmp_path
+):
+    topology = nodes(3)
+    topology = topology.with_tables(
+        replace(topology.redis, min_replicas_max_lag=5),
+        replace(topology.sentinel, handover=has_handover),
+    )
+    scene = builders.scene(builders.folders(tmp_path, topology), fault, target)
+    assert stops_s(DrillPlan(fault, Path()).injection(scene)) == expected_s

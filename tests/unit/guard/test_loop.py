@@ -221,7 +221,7 @@ def test_decision_waits_for_a_slow_server(bench):
 def test_closed_connection_to_a_working_master_begins_no_hand_over(start):
     bench = start(hands_over=True)
     master = bench.nodes[0]
-    bench.before(master, "INFO", master.redis.drop_clients)
+    bench.before(master, "INFO server", master.redis.drop_clients)
     bench.run(1.5)
     assert bench.sent(master, "^cannot go on")
     assert not bench.sent(master, "^(hands over|leaves)")

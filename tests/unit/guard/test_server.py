@@ -5,7 +5,6 @@ import pytest
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation import faults
-from tests.unit.guard.simulation.clock import sleep
 from tests.unit.guard.simulation.redis_server import LIMIT
 
 MARK = Mark("set", 9, 9, 9, "master")
@@ -208,31 +207,3 @@ def test_copy_needs_a_new_mark_although_no_client_writes(bench):
     faults.boot(replica)
     bench.run(2)
     assert bench.sent(master, "FUNCTION LOAD")[-1].at_s > bench.sent(replica, "^joins")[0].at_s
-
-
-@pytest.mark.parametrize(("hands_over", "is_early"), [(True, True), (False, False)])
-def test_master_that_is_cut_off_stops_before_redis_would_count(start, hands_over, is_early):
-    bench = start(hands_over=hands_over)
-    master = bench.nodes[0]
-    bench.world.write()
-    faults.cut_off(master)
-    assert (bench.run_until(master.redis.refusal) < 2.9) is is_early
-    assert master.redis.settings["min-replicas-max-lag"] == "2"
-    bench.packets.clear()
-    bench.run(3)
-    assert not bench.sent(master, "SET min-replicas-max-lag")
-
-
-def test_replicas_that_are_late_for_a_moment_stop_no_write(bench):
-    master = bench.nodes[0]
-
-    def look(guard):
-        for late_s in (2.5, 0, 2.5, 2.5):
-            for link in master.redis.links:
-                link.ack_s = bench.clock.now - late_s
-            guard.own.read()
-            guard.own.recount_replicas()
-            sleep(0.15)
-
-    bench.in_place_of_guard(master, look)
-    assert not bench.sent(master, "SET min-replicas-max-lag")

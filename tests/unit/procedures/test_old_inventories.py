@@ -182,6 +182,16 @@ def test_lower_protection_needs_a_confirmation_only_from_the_other_operator(team
     anna.provision()
 
 
+def test_longer_lag_needs_a_confirmation_unless_it_is_the_default(team):
+    anna, ben = team
+    anna.edit(maxmemory="100mb").provision()
+    topology = ben.topology.with_tables(replace(ben.topology.sentinel, handover=True))
+    ben.topology = topology.with_default_lag()
+    with pytest.raises(ConfirmationNeeded, match="`min_replicas_max_lag` from 1 to 4"):
+        ben.edit(min_replicas_max_lag=4).provision()
+    ben.edit(min_replicas_max_lag=5).provision()
+
+
 def test_other_changes_are_only_shown_and_a_saved_plan_needs_no_answer(team, empty):
     anna, ben = team
     anna.edit(maxmemory="100mb").provision()

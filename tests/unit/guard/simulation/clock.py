@@ -4,6 +4,7 @@ Everything runs in one thread, in the order of one queue. So a sequence replays 
 """
 
 from heapq import heappop, heappush
+from inspect import ismethod
 from itertools import count
 
 from greenlet import GreenletExit, getcurrent, greenlet
@@ -85,12 +86,19 @@ class Process:
 
 
 class Thread(greenlet):
-    """What the guard uses of `threading.Thread`."""
+    """What the guard uses of `threading.Thread`.
+
+    Attributes:
+        purpose: the class whose method it runs, or else the purpose of the thread that started it.
+    """
 
     def __init__(self, process, work):
         super().__init__()
         self.process, self._work, self.ended = process, work, Signal()
         self.wait_number, self._has_ended = 0, False
+        self.purpose = (
+            type(work.__self__) if ismethod(work) else getattr(getcurrent(), "purpose", None)
+        )
 
     def run(self):
         self._work()

@@ -5,9 +5,11 @@ from contextlib import contextmanager
 from functools import partial
 from types import SimpleNamespace
 
+from greenlet import getcurrent
+
 from redis_ha.guard import main
 from redis_ha.guard.config import Config, Login
-from redis_ha.guard.loop import Guard
+from redis_ha.guard.fence import Fence
 from tests.unit.guard.simulation.clock import Process, Signal, sleep
 from tests.unit.guard.simulation.data import File
 from tests.unit.guard.simulation.network import Stream
@@ -24,13 +26,14 @@ class Node:
         files: the guard's folder.
         lags: its replica keeps its link, and gets nothing.
         is_damaged: its disk has lost more than a power cut takes.
+        hindered_s: the last time at which its Redis or its guard did not run at full speed.
         noted: the writes whose loss its guard has to notice.
     """
 
     def __init__(self, world, number):
         self.world, self.name, self.address = world, f"redis{number}", f"10.0.0.{number}"
         self.has_power, self.is_slow, self.lags, self.is_damaged = True, False, False, False
-        self.is_disk_full, self.answers_since_s = False, 0
+        self.is_disk_full, self.answers_since_s, self.hindered_s = False, 0, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
         self.file, self.files, self.saved = File(), {}, None
         self.kept_files, self.files_age_s = KeptFiles(self), 0
@@ -91,10 +94,7 @@ class Node:
 
 
 def _guard(program):
-    guard = Guard(program.node.config, program)
-    while True:
-        guard.tick()
-        guard.pause()
+    main.run(program.node.config, program, lambda: False)
 
 
 def _hand_over(program):
@@ -162,6 +162,8 @@ class Program(Process):
         """Here the world may go on, and a fault may fall."""
         self.require_life()
         world = self.world
+        if not is_change and getcurrent().purpose is Fence:
+            return  # its many reads would crowd out the moments between the other commands
         if world.is_due(self, is_change):
             sleep(world.random.choice((0.001, 0.001, 0.2)))
         elif self.node.is_slow and world.random.random() < 0.3:

@@ -7,7 +7,7 @@ from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation.data import WRITE_BYTES
 from tests.unit.guard.simulation.network import BLOCKED, Server, deliver
 
-MAX_LAG_S, REPL_TIMEOUT_S = 2, 60
+REPL_TIMEOUT_S = 60
 NO_HISTORY = "0" * 40
 LIMIT = "1000000"
 
@@ -22,6 +22,7 @@ class Link:
     is_closed: bool = False
     ack_s: float = 0
     acked: int = 0
+    offset: int = 0
 
     @property
     def is_flowing(self):
@@ -43,7 +44,6 @@ class Redis(Server):
             "masterauth": "secret",
             "replica-priority": "0",
             "min-replicas-to-write": str(self.world.setup.min_replicas),
-            "min-replicas-max-lag": str(MAX_LAG_S),
             "maxmemory": LIMIT,
             "appendonly": "yes",
         }
@@ -53,7 +53,7 @@ class Redis(Server):
         self.link = self.handshake = self.link_down_s = None
         self.links, self.last_io_s = [], 0
         self.changes = self.paused_until_s = self.promoted_s = self.lost_before = 0
-        self._counted_s = self.unconfirmed = 0
+        self.unconfirmed = 0
         """The writes for which clients wait with WAIT."""
         self.client_kills = 0
         self.after(self.world.random.random(), self._cron)
@@ -84,9 +84,9 @@ class Redis(Server):
 
     @property
     def good_replicas(self):
-        """Return the last count. It is up to a second old."""
-        counted_s = max(self._counted_s, self.clock.now - 1)
-        return sum(link.is_online and counted_s - link.ack_s <= MAX_LAG_S for link in self.links)
+        """Return the count at its slowest: it is a second old, and the lag has whole seconds."""
+        oldest_s = self.clock.now - 1 - (self.world.setup.max_lag_s + 1)
+        return sum(link.is_online and link.ack_s >= oldest_s for link in self.links)
 
     @property
     def is_paused(self):
@@ -138,10 +138,10 @@ class Redis(Server):
         if offset > self.offset and not self.is_paused:
             self._store(data)
             self.offset, self.last_io_s = offset, self.clock.now
-        master.soon(master.acknowledge, link, self.data.writes)
+        master.soon(master.acknowledge, link, self.data.writes, self.offset)
 
-    def acknowledge(self, link, writes):
-        link.ack_s, link.acked = self.clock.now, link.acked | writes
+    def acknowledge(self, link, writes, offset):
+        link.ack_s, link.acked, link.offset = self.clock.now, link.acked | writes, offset
         self._confirm()
 
     def _confirm(self):
@@ -188,9 +188,9 @@ class Redis(Server):
         elif link is self.link:
             self._unlink()
 
-    def drop_replicas(self):
-        links, self.links = self.links, []
-        for link in links:
+    def drop_replicas(self, only=None):
+        for link in [link for link in self.links if only in (None, link.replica.node)]:
+            self.links.remove(link)
             link.is_closed = True
             if self.node.reaches(link.replica.node):
                 link.replica.soon(link.replica.forget, link)
@@ -307,13 +307,16 @@ class Redis(Server):
                 return [word for pair in found for word in pair]
             case ("CONFIG", "SET", *words):
                 self.settings.update(zip(words[::2], map(str, words[1::2]), strict=True))
-                if "min-replicas-max-lag" in words:
-                    self._counted_s = self.clock.now
+            case ("CLIENT", "LIST", "TYPE", "replica"):
+                addresses = (link.replica.node.address for link in self.links)
+                return "".join(f"id={one} addr={one}:50000\n" for one in addresses)
             case ("CLIENT", "LIST", *_):
                 names = [one.name for one in self.streams] + [""] * self.world.has_client(self)
                 return "".join(f"id=1 addr= name={name} age=1 flags=N\n" for name in names)
             case ("CLIENT", "KILL", "TYPE", kind):
                 self._kill_clients(kind, stream)
+            case ("CLIENT", "KILL", "ID", address) if address in self.world.by_address:
+                self.drop_replicas(self.world.by_address[address])
             case ("CLIENT", "KILL", "ID", _):  # only the application's is asked for
                 self.client_kills += 1
             case ("CLIENT", "PAUSE", duration_ms, "WRITE"):
@@ -383,7 +386,7 @@ class Redis(Server):
             f"aof_current_size:{len(self.node.file.states)}",
             *(["role:master"] if self.is_master else self._replica_info()),
             f"connected_slaves:{len(self.links)}",
-            f"min_slaves_good_slaves:{self.good_replicas}",
+            *[f"min_slaves_good_slaves:{self.good_replicas}"] * bool(self.world.setup.min_replicas),
             f"master_replid:{self.history}",
             f"master_replid2:{self.parent[0]}",
             f"master_repl_offset:{self.offset}",
@@ -392,8 +395,8 @@ class Redis(Server):
         ]
         for number, link in enumerate(self.links):
             state = "online" if link.is_online else "wait_bgsave"
-            lag = int(self.clock.now - link.ack_s) + 1
-            lines.append(f"slave{number}:ip={link.replica.node.address},state={state},lag={lag}")
+            ack = f"offset={link.offset},lag={int(self.clock.now) - int(link.ack_s)}"
+            lines.append(f"slave{number}:ip={link.replica.node.address},state={state},{ack}")
         if self.data.writes and not self.is_loading:
             lines.append("db0:keys=1")
         return "\r\n".join(lines)

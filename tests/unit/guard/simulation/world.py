@@ -10,6 +10,8 @@ from tests.unit.guard.simulation.node import Node
 
 NOTICED_S = 5
 """By Design, a guard notices the loss of a mark that it has watched for this long."""
+FENCED_S = 2.5
+"""By Guarantees, a guard stops a master that is cut off within this time."""
 
 
 class Violation(AssertionError):
@@ -49,6 +51,10 @@ class Setup:
     @property
     def majority(self):
         return self.sentinel_count // 2 + 1
+
+    @property
+    def max_lag_s(self):
+        return 5 if self.hands_over else 1
 
     @property
     def has_guarantee(self):
@@ -160,6 +166,16 @@ class World:
             if self.is_without_guard(redis.node) and (not mark or mark.master_id != redis.run_id):
                 self.excused["unmarked"] |= bit
             redis.append(redis.data.with_write(bit))
+            self._check_fence(redis)
+
+    def _check_fence(self, master):
+        """By Guarantees, a guard stops its master before a successor takes writes."""
+        node, setup, now = master.node, self.setup, self.clock.now
+        if not (setup.hands_over and setup.has_guarantee) or now - node.hindered_s < FENCED_S:
+            return
+        rivals = (one.redis for one in self.masters if one.redis.promoted_s > master.promoted_s)
+        if any(not rival.refusal() for rival in rivals):
+            self.violations.append(f"{node} acknowledges a write beside its successor")
 
     def confirm(self, master, writes):
         self.confirmed |= writes
@@ -178,6 +194,8 @@ class World:
         now = self.clock.now
         for node in self.nodes:
             redis = node.redis
+            if self.is_without_guard(node) or node.is_slow or getattr(redis, "is_frozen", True):
+                node.hindered_s = now
             if self.is_without_guard(node) or not redis.is_alive or not redis.is_running:
                 node.watched.clear()
             elif redis.is_linked or (redis.is_master and not redis.refusal()):

@@ -1,0 +1,56 @@
+"""The order in which `min-replicas-max-lag` rises to its default.
+
+The longer lag is safe only if the guards stop a master that is cut off. Those of earlier releases
+do not, nor do those without the hand-over. But running servers get their settings before the guards
+get their files.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+
+from redis_ha.cluster.state import Snapshot
+from redis_ha.provision.live_settings import STEP
+from redis_ha.provision.scripts import ScriptRun, StepResult
+from redis_ha.roles import redis
+from redis_ha.roles.role import Role
+
+SETTING = "min-replicas-max-lag"
+
+
+@contextmanager
+def raised_last(
+    run: ScriptRun, snapshot: Snapshot, install: Callable[[ScriptRun, Sequence[Role]], None]
+) -> Iterator[None]:
+    """Keep the shortest lag during the block, which installs the guards; raise it afterwards.
+
+    Args:
+        install: provisions the changed files of roles.
+    """
+    wanted = run.environment.topology.redis
+    if not (names := _servers_to_raise(run, snapshot)):
+        yield
+        return
+    shortest = replace(wanted, min_replicas_max_lag=redis.SHORTEST_LAG_S)
+    run.environment = run.environment.with_tables(shortest)
+    yield
+    run.environment = run.environment.with_tables(wanted)
+    run.log(f"{SETTING} rises to {wanted.min_replicas_max_lag} once all guards are up to date")
+    if run.is_check:
+        for name in names:
+            run.on_step(StepResult(name, STEP, "due", 0.0))
+    else:
+        install(run, [redis.ROLE])
+
+
+def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:
+    """Return those that run with a shorter lag. One that is down starts together with its guard."""
+    topology = run.environment.topology
+    if not (run.has_servers and topology.has_default_lag):
+        return []
+    lag_s = topology.redis.min_replicas_max_lag
+    return [
+        server.name
+        for server in snapshot.nodes
+        if 0 < int(server.settings.get(SETTING, lag_s)) < lag_s
+    ]
