@@ -191,6 +191,8 @@ class Kind(StrEnum):
     )
     CHANGED = "changed", WARNING, "a running server differs from the inventory", SSH
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
+    CUT_FILES = "cut_files", WARNING, "the repair before a start has saved removed writes", SSH
+    TEMPORARY_FILES = "temporary_files", WARNING, "a killed Redis has left temporary files", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
     RELEASE = "release", WARNING, "the nodes have another release of redis-ha", SSH

@@ -19,7 +19,6 @@ from .aof import EXEC, MULTI, Damaged, Entry, Words, mapped, read_commands, scan
 __all__ = ["EXEC", "GAP", "MULTI", "TORN", "Transaction", "mapped", "unfinished"]
 
 TORN, GAP = "torn", "gap"
-BORDERS = r"1\r\n\$[45]\r\n(?:MULTI|EXEC)"
 MARK, MARK_CODE = [b"FUNCTION", b"LOAD", b"REPLACE"], b"#!lua name=redis_ha\n"
 """The guard's mark, which is never part of a client's transaction."""
 
@@ -41,22 +40,27 @@ def unfinished(path: str | os.PathLike[str]) -> list[Transaction]:
     transactions = []
     with mapped(path) as data, suppress(Damaged):
         if isinstance(data, mmap.mmap) and data.find(MULTI) >= 0:
-            for multi in _without_exec(path):
-                if multi.end <= len(data):
+            for multi in _suspects(path):
+                if multi.end <= len(data) and not _is_whole(data, multi):
                     transactions.append(_examine(data, multi))
     return transactions
 
 
-def _without_exec(path: str | os.PathLike[str]) -> Iterator[Entry]:
-    """Yield each MULTI that another MULTI or the end of the file follows."""
-    multi = None
-    for border in scan(path, BORDERS):
-        is_multi = border.words[0].upper() == b"MULTI"
-        if multi and is_multi:
-            yield multi
-        multi = border if is_multi else None
-    if multi:
-        yield multi
+def _suspects(path: str | os.PathLike[str]) -> Iterator[Entry]:
+    """Yield each MULTI that is still open at the next one, and the last one."""
+    previous = None
+    for multi in scan(path, r"1\r\n\$5\r\nMULTI"):
+        if previous and multi.is_in_transaction:
+            yield previous
+        previous = multi
+    if previous:
+        yield previous
+
+
+def _is_whole(data: mmap.mmap, multi: Entry) -> bool:
+    data.seek(multi.end)
+    names = (words[0].upper() for words in read_commands(data))
+    return next((name for name in names if name in (b"MULTI", b"EXEC")), None) == b"EXEC"
 
 
 def _examine(data: mmap.mmap, multi: Entry) -> Transaction:
@@ -69,7 +73,7 @@ def _examine(data: mmap.mmap, multi: Entry) -> Transaction:
     data.seek(start := multi.end)
     commands = read_commands(data)
     database, follows_select = multi.database, False
-    ends: list[tuple[bool, int]] = []  # whether the end is unlikely, and its position
+    ends: list[tuple[bool, int]] = []  # whether an end is unlikely, and its position
     for words in commands:
         name = words[0].upper()
         if name == b"SELECT":

@@ -13,6 +13,7 @@ from redis_ha.cluster.judging import (
     old_votes,
     processes,
     rights,
+    stray_files,
     witnesses,
 )
 from redis_ha.cluster.judging.failover import Failover, layout_warnings
@@ -140,6 +141,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         replaced = pool.submit(guards.read_replaced, environment)
         files = pool.submit(processes.diagnose_files, environment)
         checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
+        checks.append(pool.submit(stray_files.diagnose, environment))
         snapshot, others = read_snapshot(), releases.result()
         stops = pool.submit(processes.diagnose_stops, environment, snapshot)
         guardless = {name for name, installed in others.items() if not installed.has_guard}

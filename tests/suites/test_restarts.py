@@ -96,6 +96,7 @@ def test_start_removes_a_torn_transaction(nodes: LocalSet) -> None:
     assert "half a transaction" not in nodes.run("down").err
     nodes.run("up")
     assert on_master(nodes, ("MGET", "torn", "after torn")) == [None, "2"]
+    assert ".cut" in " ".join(nodes.status()["warnings"])
 
 
 LONG = encode([("SET", "long", "x" * repair.WINDOW)])

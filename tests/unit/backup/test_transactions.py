@@ -48,3 +48,8 @@ def test_value_neither_hides_a_gap_nor_ends_it(tmp_path):
 def test_transaction_at_the_end_is_no_gap(tmp_path):
     last = commands("MULTI, SELECT 0, SET a 1, SELECT 1, SET b 1")
     assert unfinished(tmp_path, BEFORE + last) == [(last, transactions.TORN, True)]
+
+
+def test_transaction_with_an_exec_is_whole_whatever_it_contains(tmp_path):
+    whole = commands("MULTI, SET a 1, SELECT 0, MARK, EXEC")
+    assert unfinished(tmp_path, BEFORE + whole * 2) == []

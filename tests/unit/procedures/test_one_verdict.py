@@ -76,6 +76,10 @@ def alarm(fake):
     fake.machine("redis2").files |= {f"{REPLACED}/old": b"", f"{REPLACED}/old{ALARM}": b""}
 
 
+def cut_file(fake):
+    fake.machine("redis2").files["/var/lib/redis/appendonlydir/a.1.incr.aof.23.cut"] = b"*1"
+
+
 def unfinished_rotation(fake):
     fake.add_application("app", fake.environment.secrets["user_app"])
     rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
@@ -130,6 +134,7 @@ STATES = {
     ),
     "the master is full": (report("redis1", maxmemory=1, used_memory=2), {"memory"}, True),
     "an alarm": (alarm, {"replaced_data"}, True),
+    "a cut file": (cut_file, {"cut_files"}, True),
     "an unfinished rotation": (unfinished_rotation, {"old_passwords"}, True),
     "maintenance": (
         lambda fake: maintenance.begin(fake.environment, "all", fake.log),

@@ -131,6 +131,8 @@ class FakeNode(Node):
                 return sorted({path.partition("/")[0] for path in paths})
             case ["find", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
                 return self._data_files(note, old_note)
+            case ["find", _, "-maxdepth", "2", "-type", "f", "(", "-name", "*.cut", *_]:
+                return [path for path in machine.below(DATA) if path.endswith(".cut")]
             case ["setpriv", *_, "!", "-writable"]:
                 return machine.unwritable
             case ["true"] | ["test", "-x", "/usr/bin/redis-server"]:

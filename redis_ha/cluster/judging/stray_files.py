@@ -1,0 +1,55 @@
+"""Files in the data folder that no Redis loads, and that only an operator can judge.
+
+No command removes them: another Redis may share the folder, and a cut file may hold good data.
+"""
+
+import re
+import shlex
+from collections.abc import Iterator
+
+from redis_ha.concurrency import run_each
+from redis_ha.errors import Diagnosis
+from redis_ha.kinds import Kind
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.roles.adopted import Adopted
+from redis_ha.text import printable
+
+TEMPORARY = re.compile(r"/temp-(?:rewriteaof-(?:bg-)?|\d+\.)?(?P<pid>\d+)\.(?:aof|rdb)$")
+"""The file of a rewrite, a snapshot or a full sync, named after the process that writes it."""
+RENAMED_MINUTES = "0.05"
+"""After this time, Redis has renamed the file of a child process that has finished."""
+
+
+def diagnose(environment: Environment) -> list[Diagnosis]:
+    """Return the warnings about the nodes that take commands."""
+    results = run_each(environment.redis_nodes, lambda node: [*_warnings(node)]).values()
+    return [warning for result in results if isinstance(result, list) for warning in result]
+
+
+def _warnings(node: Node) -> Iterator[Diagnosis]:
+    folder = node.path((node.servers.adopted or Adopted()).data)
+    names = ("-name", "*.cut", "-o", "-name", "temp-*", "-mmin", f"+{RENAMED_MINUTES}")
+    paths = sorted(_find(node, f"{folder}/", "-maxdepth", "2", "-type", "f", "(", *names, ")"))
+    if cut := [path for path in paths if path.endswith(".cut")]:
+        yield Diagnosis(
+            f"the repair before a start has moved writes to {printable(', '.join(cut))}, "
+            "and that of redis-ha 0.5.0 may have taken good ones",
+            node=node.name,
+            fix="judge them by docs/troubleshooting.md#cut-files, and then remove the files",
+            kind=Kind.CUT_FILES,
+        )
+    writers = {path: f"/proc/{match['pid']}" for path in paths if (match := TEMPORARY.search(path))}
+    living = _find(node, *writers.values(), "-maxdepth", "0") if writers else []
+    if abandoned := [path for path, writer in writers.items() if writer not in living]:
+        command = f"{node.manual_command('rm')} {shlex.join(abandoned)}"
+        yield Diagnosis(
+            "a Redis that was killed has left temporary files, which take up disk space",
+            node=node.name,
+            fix=f"`{printable(command)}` there removes them",
+            kind=Kind.TEMPORARY_FILES,
+        )
+
+
+def _find(node: Node, *words: str) -> list[str]:
+    return node.run("find", *words, sudo=True, check=False).stdout.splitlines()
