@@ -9,7 +9,7 @@ MARGIN_S = 1.5
 """A pause with guards may be this much longer than with Sentinel alone."""
 UNCONFIRMED_MARGIN_S = 0.5
 """After a change of master, the unconfirmed writes of this much more time may be lost."""
-CUT_OFF_S = 3.0
+CUT_OFF_S = 2.5
 """Guarantees lets a master that is cut off acknowledge unconfirmed writes for this long."""
 NEVER = math.inf
 """The pause of a set that does not recover by itself."""
