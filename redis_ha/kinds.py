@@ -169,6 +169,7 @@ class Kind(StrEnum):
         "a Redis reports a failed save or a failed replicated command",
     )
     LOW_DISK = "low_disk", WARNING, "a data disk is 95 % full"
+    UNDO_FILES = "undo_files", WARNING, "a node holds append-only files for an unfinished undo"
     CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate ends within 30 days"
     VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"
     CLOCK_DIFFERS = (

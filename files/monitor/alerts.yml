@@ -153,6 +153,15 @@ groups:
           summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is nearly full"
           description: With a full disk Redis refuses writes. Free some space; `redis-ha events` names replaced data that the node keeps.
 
+      - alert: RedisHaUndoUnfinished
+        expr: redis_ha_warning{kind="undo_files"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: {{ $labels.node }} holds the files of an unfinished undo"
+          description: They grow with each write. `redis-ha status` says how to finish the undo, or to release them.
+
       - alert: RedisHaCertificateEnds
         expr: redis_ha_warning{kind="certificate_ends"}
         labels:

@@ -14,7 +14,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, lru_cache
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,14 +37,14 @@ class Entry:
 
     Attributes:
         database: the one that is selected before it.
-        is_in_transaction: a MULTI precedes it, and no EXEC since.
+        transaction: the start of the last MULTI before it; None if an EXEC has followed that.
     """
 
     def __init__(
-        self, start: int, end: int, words: Words, database: int, *, is_in_transaction: bool
+        self, start: int, end: int, words: Words, database: int, transaction: int | None
     ) -> None:
         self.start, self.end, self.words = start, end, words
-        self.database, self.is_in_transaction = database, is_in_transaction
+        self.database, self.transaction = database, transaction
 
 
 @contextmanager
@@ -88,6 +88,7 @@ def read_commands(file: IO[bytes] | mmap.mmap) -> Iterator[Words]:
         yield words
 
 
+@lru_cache(maxsize=4096)  # a few lines make up most files
 def _number(sign: bytes, line: bytes) -> int | None:
     """Return the number of a line such as `*3` or `$5`; None if the file ends in that line."""
     if line[:1] == sign and line[-2:] == b"\r\n" and line[1:-2].isdigit() and line != b"*0\r\n":
@@ -97,48 +98,74 @@ def _number(sign: bytes, line: bytes) -> int | None:
     raise Damaged(f"the append-only file has {line[:20]!r} in place of a command")
 
 
-def scan(path: str | os.PathLike[str], pattern: str) -> Iterator[Entry]:
+def scan(
+    path: str | os.PathLike[str],
+    pattern: str,
+    *,
+    in_transactions: str = "",
+    position: int = 0,
+    database: int = 0,
+) -> Iterator[Entry]:
     r"""Yield the complete commands of a file that match a pattern, up to any damage.
 
     Args:
         pattern: matches a command from behind its `*` to the end of an argument, in any letter
             case. For example, `2\r\n\$3\r\nDEL` matches each DEL of one key.
+        in_transactions: such a pattern for commands that are wanted only if a transaction has
+            several of them. It may also yield the only one of a transaction.
+        position, database: the beginning of a command, and the database that is selected there.
     """
-    others, wanted = _all_but(pattern), re.compile(rf"\*(?i:{pattern})\r".encode())
-    position = database = released = 0
-    is_open = False
+    inner = f"{pattern}|{in_transactions}" if in_transactions else pattern
+    inside, outside = (re.compile(rf"\*(?i:{one})\r".encode()) for one in (inner, pattern))
+    released, transaction = position, None
     with mapped(path) as data, suppress(Damaged):
         while isinstance(data, mmap.mmap):  # an empty file has no map
             if position - released > RESIDENT_BYTES:
                 data.madvise(mmap.MADV_DONTNEED)
                 released = position
-            if wanted.match(data, position):
+            if (outside if transaction is None else inside).match(data, position):
                 data.seek(position)
                 if not (words := next(read_commands(data), None)):
                     return
                 start, position, name = position, data.tell(), words[0].upper()
-                yield Entry(start, position, words, database, is_in_transaction=is_open)
+                yield Entry(start, position, words, database, transaction)
                 database = int(words[1]) if name == b"SELECT" else database
-                is_open = name == b"MULTI" or (is_open and name != b"EXEC")
-            elif match := others.match(data, position):
+                transaction = {b"MULTI": start, b"EXEC": None}.get(name, transaction)
+            elif match := (
+                (transaction is None and _all_but(pattern, in_transactions).match(data, position))
+                or _all_but(inner, "").match(data, position)
+            ):
                 position, database = match.end(), int(match[1] or database)
-                is_open = match[2].upper() == b"MULTI" if match[2] else is_open
+                transaction = _transaction_at_end(match) if match[2] else transaction
             elif match := LENGTH.match(data, position):
                 position = min(match.end() + int(match[1]) + 2, len(data))
             else:
                 return
 
 
+def _transaction_at_end(match: re.Match[bytes]) -> int | None:
+    return match.end(2) + len(b"\r\n") - len(MULTI) if match[2].upper() == b"MULTI" else None
+
+
 @cache
-def _all_but(pattern: str) -> re.Pattern[bytes]:
+def _all_but(pattern: str, in_transactions: str) -> re.Pattern[bytes]:
     """Return a pattern that passes other commands. A loop in Python would take ten times as long.
 
     It stops before a long argument. It captures the last database that the commands select, and the
-    last MULTI or EXEC.
+    last MULTI or EXEC. With `in_transactions`, it passes a transaction only as a whole, and only if
+    that has at most one such command.
     """
     select = r"2\r\n\$6\r\n(?i:SELECT)\r\n\$\d+\r\n(\d+)"
     border = r"1\r\n\$[45]\r\n((?i:MULTI|EXEC))"
-    line = rf"\${_lengths()}|\*(?!(?i:{pattern})\r)(?:{select}|{border}|\d+)|#[^\r]*"
+    whole = ""
+    if in_transactions:
+        multi = r"1\r\n\$5\r\n(?i:MULTI)"
+        pattern += f"|{multi}"
+        ending = rf"{pattern}|{in_transactions}|1\r\n\$4\r\nEXEC|2\r\n\$6\r\nSELECT"
+        others = rf"(?:(?:\${_lengths()}|\*(?!(?i:{ending})\r)\d+)\r\n){{0,1000}}"
+        part = rf"\*(?:{multi}|(?=(?i:{in_transactions})\r)\d+)\r\n{others}"
+        whole = rf"|(?=\*{multi})(?:{part}){{1,2}}\*1\r\n\$4\r\nEXEC"
+    line = rf"\${_lengths()}|\*(?!(?i:{pattern})\r)(?:{select}|{border}|\d+)|#[^\r]*{whole}"
     return re.compile(rf"(?:(?:{line})\r\n){{1,1000}}".encode(), re.DOTALL)
 
 

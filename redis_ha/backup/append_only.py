@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha.backup import rdb, trial
-from redis_ha.backup.transactions import mapped
+from redis_ha.backup.aof import mapped
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
 from redis_ha.proc import Result

@@ -72,11 +72,15 @@ def hold(history: Path, manifest: Path) -> None:
     folder = history.with_name(HELD)
     for chain in sorted(history.glob("*"))[-1:]:
         link(history_files.files_of(history, manifest, chain.name), _made(folder / chain.name))
-    chains = (
-        history_files.files_of(history, manifest, chain.name) for chain in folder.glob("[0-9]*")
-    )
-    if not any(history_files.is_current(files, manifest) for files in chains):
+    if not has_current_chain(history, manifest):
         link(history_files.present_files(manifest), _made(folder / f"{time.time_ns():020}"))
+
+
+def has_current_chain(history: Path, manifest: Path) -> bool:
+    """Say whether Redis still appends to a held chain."""
+    names = (chain.name for chain in history.with_name(HELD).glob("[0-9]*"))
+    chains = (history_files.files_of(history, manifest, name) for name in names)
+    return any(history_files.is_current(files, manifest) for files in chains)
 
 
 def _made(folder: Path) -> Path:
@@ -90,16 +94,20 @@ def _made(folder: Path) -> Path:
 
 def main(
     history: str, manifest: str, *, begins: Sequence[str] = (), ends: Sequence[str] = ()
-) -> list[str]:
-    """Hold files for the undo of some deletions, or release them; return the ids from before."""
-    folder = Path(history).with_name(HELD)
-    before = [*filter(None, (disk.read(folder / IDS) or "").split(","))]
-    if ids := sorted({*before, *begins} - {*ends}):
-        disk.write(_made(folder) / IDS, ",".join(ids))
-    else:
+) -> bool:
+    """Hold files for the undo of some deletions, or release them; return `has_current_chain`.
+
+    A repeated undo holds no further chain: one that began after a full copy is of no use to it.
+    """
+    folder, paths = Path(history).with_name(HELD), (Path(history), Path(manifest))
+    before = {*filter(None, (disk.read(folder / IDS) or "").split(","))}
+    ids = {*before, *begins} - {*ends}
+    if ends and not ids:
         shutil.rmtree(folder, ignore_errors=True)
-    for _ in range(ATTEMPTS if begins else 0):
+    elif ids != before:
+        disk.write(_made(folder) / IDS, ",".join(sorted(ids)))
+    for _ in range(ATTEMPTS if ids - before else 0):
         with suppress(FileNotFoundError):
-            hold(Path(history), Path(manifest))
+            hold(*paths)
             break
-    return before
+    return has_current_chain(*paths)

@@ -3,7 +3,7 @@
 import math
 import re
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -42,8 +42,8 @@ class Deletion:
         keys: how many it names, None for a flush.
         is_marked: a mark follows it. Until then its id is not final.
         is_uncertain: a clock has stepped, so its time may be wrong.
-        prefix: what its keys have in common.
-        last_id: that of its last command. A node may have only the end of a run.
+        prefix: what its keys have in common, up to the last separator.
+        ends: the ids of its first and its last command. A node may have only a part of a run.
         parts: the large commands of a run. Each can be undone alone.
     """
 
@@ -55,7 +55,7 @@ class Deletion:
     is_marked: bool = True
     is_uncertain: bool = False
     prefix: str = ""
-    last_id: str = ""
+    ends: tuple[str, ...] = ()
     parts: tuple["Deletion", ...] = ()
 
     @property
@@ -66,8 +66,14 @@ class Deletion:
 
     def as_json(self) -> dict[str, Any]:
         fields = {"command": self.command, "database": self.database, "keys": self.keys}
-        fields["prefix"] = self.prefix
-        return {"id": self.id, "time": iso(self.at_s), "uncertain": self.is_uncertain, **fields}
+        when = {"time": iso(self.at_s), "uncertain": self.is_uncertain}
+        parts = [part.as_json() for part in self.parts]
+        return {"id": self.id, **when, **fields, "prefix": self.prefix, "parts": parts}
+
+    def dated(self, periods: Sequence[Period]) -> "Deletion":
+        """Return it with the knowledge of the periods in which times may be wrong."""
+        parts = tuple(part.dated(periods) for part in self.parts)
+        return replace(self, is_uncertain=bool(period_of(self.at_s, periods)), parts=parts)
 
     def __str__(self) -> str:
         place = "" if self.database is None else f" in database {self.database}"
@@ -82,6 +88,7 @@ class Chain:
     Args:
         is_current: its Redis still appends to it.
         uncertain: the periods in which its times may be wrong.
+        selected: the deletions with the ids that were asked for.
     """
 
     name: str
@@ -91,15 +98,15 @@ class Chain:
     deletions: tuple[Deletion, ...]
     uncertain: tuple[Period, ...] = ()
     node: str = ""
+    selected: tuple[Deletion, ...] = ()
 
     @property
     def end_s(self) -> float:
         return time.time() if self.is_current else self.until_s
 
-    @property
-    def undoable(self) -> dict[str, Deletion]:
-        """Return its deletions and their parts by their ids."""
-        return {part.id: part for whole in self.deletions for part in (whole, *whole.parts)}
+    def can_undo(self, ids: Collection[str]) -> bool:
+        """Say whether it has some selected deletions, and all writes since then."""
+        return self.is_current and {deletion.id for deletion in self.selected} >= {*ids}
 
 
 def is_kept(environment: Environment) -> bool:
@@ -120,10 +127,13 @@ def require_files(environment: Environment) -> None:
         )
 
 
-def read(environment: Environment) -> list[Chain]:
+def read(environment: Environment, ids: Collection[str] = ()) -> list[Chain]:
     """Return the chains of all nodes, with their deletions; it fails as `require_files` does."""
     require_files(environment)
-    found = for_each(environment.redis_nodes, lambda node: read_on(environment, node, lists=True))
+    found = for_each(
+        environment.redis_nodes,
+        lambda node: read_on(environment, node, now_s=time.time(), ids=[*ids]),
+    )
     return [chain for chains in found.values() for chain in chains]
 
 
@@ -135,13 +145,9 @@ def read_available(environment: Environment) -> list[Chain] | None:
     return [chain for chains in found.values() if isinstance(chains, list) for chain in chains]
 
 
-def read_on(environment: Environment, node: Node, *, lists: bool = False) -> list[Chain]:
-    """Return the chains of one node.
-
-    Args:
-        lists: read all their commands, to find the deletions and the uncertain periods.
-    """
-    reply = run_on(environment, node, now_s=time.time() if lists else None)
+def read_on(environment: Environment, node: Node, **request: object) -> list[Chain]:
+    """Return the chains of one node. The request has arguments of `history_files.main`."""
+    reply = run_on(environment, node, **request)
     chains = TypeAdapter(list[Chain]).validate_json(reply)
     return [replace(chain, node=node.name) for chain in chains]
 
@@ -166,19 +172,16 @@ def run_on(environment: Environment, node: Node, **request: object) -> str:
 
 def deletions(chains: Sequence[Chain]) -> list[Deletion]:
     """Return each deletion once, the oldest first, and of a run the most that a node has."""
-    periods = uncertain(chains)
     listed = [deletion for chain in chains for deletion in chain.deletions]
-    ascending = sorted(listed, key=lambda deletion: deletion.keys or 0)
-    longest = {deletion.last_id or deletion.id: deletion for deletion in ascending}
-    found = {
-        deletion.id: deletion
-        for deletion in listed
-        if longest[deletion.last_id or deletion.id] is deletion
-    }
-    return [
-        replace(deletion, is_uncertain=bool(period_of(deletion.at_s, periods)))
-        for deletion in sorted(found.values(), key=lambda deletion: deletion.at_s)
-    ]
+    ends: set[str] = set()
+    longest: set[str] = set()
+    for deletion in sorted(listed, key=lambda deletion: -(deletion.keys or 0)):
+        if ends.isdisjoint(deletion.ends):
+            longest.add(deletion.id)
+        ends.update(deletion.ends)
+    found = {deletion.id: deletion for deletion in listed if deletion.id in longest}
+    periods = uncertain(chains)
+    return [one.dated(periods) for one in sorted(found.values(), key=lambda one: one.at_s)]
 
 
 def uncertain(chains: Iterable[Chain]) -> list[Period]:

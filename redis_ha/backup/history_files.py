@@ -6,21 +6,23 @@ the clock: they follow each write within a fraction of a second, and are the sam
 
 from __future__ import annotations
 
-import mmap
+import math
 import re
 import shutil
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
-from redis_ha.backup import deletions, transactions
+from redis_ha.backup import aof, deletions, transactions
 from redis_ha.backup.clock import Clock
-from redis_ha.backup.deletions import DELETIONS, Command, Deletion, Part
+from redis_ha.backup.deletions import DELETIONS, RUN_PAUSE_S, Command, Deletion, Part
 from redis_ha.guard import disk
 from redis_ha.guard.history import HELD
-from redis_ha.guard.mark import Mark
+from redis_ha.guard.mark import CODE, Mark
 
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
 MANIFEST = f"file {BASE} seq 1 type b\nfile {COMMANDS} seq 1 type i\n"
@@ -31,99 +33,18 @@ Files = dict[str, Path]
 """The files of a chain by name: `N.incr` has commands, and `N.base` the data before them."""
 Gaps = dict[str, dict[int, int]]
 """For each file with commands, the starts and the ends of its unfinished transactions."""
-
-
-def _lengths(digits: str = "") -> str:
-    r"""Return a pattern for the length and the bytes of an argument of less than 1000 bytes.
-
-    A pattern cannot read a number, so it has a branch for each: `3\r\n.{3}|31\r\n.{31}|…`.
-    """
-    ends = [rf"\r\n.{{{digits}}}"] if digits else []
-    more = [] if len(digits) == len("999") or digits == "0" else "0123456789"
-    return f"(?:{'|'.join([*ends, *(digit + _lengths(digits + digit) for digit in more)])})"
-
-
-def _all_but(commands: str) -> re.Pattern[bytes]:
-    """Return a pattern that passes other commands. A loop in Python would take ten times as long.
-
-    It captures the last database that they select, and the last MULTI or EXEC.
-    """
-    select = r"\*2\r\n\$6\r\n(?i:SELECT)\r\n\$\d\r\n(\d+)"
-    transaction = r"\*1\r\n\$[45]\r\n((?i:MULTI|EXEC))"
-    line = rf"\${_lengths()}|{select}|{transaction}|\*(?!(?i:{commands})\r)\d+|#[^\r]*"
-    return re.compile(rf"(?:(?:{line})\r\n){{1,1000}}".encode(), re.DOTALL)
-
-
-NOTABLE = (
-    r"\d\r\n\$[78]\r\n(?:FLUSHDB|FLUSHALL|FUNCTION)|(?:[3-9]|\d\d+)\r\n\$[36]\r\n(?:DEL|UNLINK)"
-)
-"""Flushes, marks, and deletions of several keys."""
-HEADER = re.compile(rb"\*(\d+)\r\n\$\d+\r\n(\w*)")
-LENGTH = re.compile(rb"\$(\d+)\r\n")
-OWN_KEY = re.compile(rb"\$\d+\r\nredis-ha[:-]")
-"""A key of a drill or of another test by this tool."""
-
-
-def scan(files: Files, name: str, commands: str = NOTABLE) -> Iterator[Command]:
-    """Yield the complete commands of a file that match a pattern."""
-    if not files[name].stat().st_size:
-        return
-    others = _all_but(commands)
-    with files[name].open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-        position = database = released = 0
-        border = b""
-        while position < len(data):
-            if position - released > CHUNK:
-                data.madvise(mmap.MADV_DONTNEED)
-                released = position
-            if match := others.match(data, position):
-                position, database = match.end(), int(match[1] or database)
-                border = match[2] or border
-            elif match := HEADER.match(data, position):
-                start, word, count = position, match[2].decode().upper(), int(match[1])
-                position = _skip(data, data.find(b"\n", start) + 1, count)
-                is_open = border.upper() == b"MULTI"
-                if position <= len(data):
-                    command = Command(name, start, position, word, database, count - 1, is_open)
-                    yield _with_details(command, data)
-            else:
-                position = _skip(data, position, 1)
-
-
-def _with_details(command: Command, data: mmap.mmap) -> Command:
-    if command.name == "FUNCTION" and (mark := disk.MARK.match(data, command.start, command.end)):
-        return command._replace(mark=mark[1].decode())
-    if command.name in DELETIONS:
-        if len(OWN_KEY.findall(data, command.start, command.end)) == command.keys:
-            return command._replace(is_hidden=True)
-        keys = _keys(data[command.start : command.end])
-        return command._replace(prefix=deletions.common_prefix(keys))
-    return command
-
-
-def _keys(command: bytes) -> list[bytes]:
-    """Return the arguments of a complete command."""
-    words, position = [], command.index(b"\n") + 1
-    while match := LENGTH.match(command, position):
-        position = match.end() + int(match[1]) + 2
-        words.append(command[match.end() : position - 2])
-    return words[1:]
-
-
-def keys_of(files: Files, command: Command) -> list[bytes]:
-    """Return the keys that a deletion names."""
-    with files[command.file].open("rb") as file:
-        file.seek(command.start)
-        return _keys(file.read(command.end - command.start))
-
-
-def _skip(data: mmap.mmap, position: int, count: int) -> int:
-    """Return the position after some arguments; beyond the end if they are not complete."""
-    for _ in range(count):
-        if not (match := LENGTH.match(data, position)):
-            return len(data) + 1
-        position = match.end() + int(match[1]) + 2
-    return position
+RECORD = b"redis-ha:undo"
+"""The key to which an undo writes its progress."""
+MARKS = r"4\r\n\$8\r\nFUNCTION"
+FLUSHES = r"\d\r\n\$[78]\r\n(?:FLUSHDB|FLUSHALL)"
+DELETING_ONE = r"2\r\n\$[36]\r\n(?:DEL|UNLINK)"
+DELETING_SEVERAL = r"(?:[3-9]|\d\d+)\r\n\$[36]\r\n(?:DEL|UNLINK)"
+RECORDS = rf"\d+\r\n\$5\r\nRPUSH\r\n\${len(RECORD)}\r\n{RECORD.decode()}"
+"""These are patterns for `aof.scan`."""
+MARK_CODE = re.compile(re.escape(CODE.encode()) % rb"([\w.-]+)")
+BORDER = re.compile(rb"\*1\r\n\$[45]\r\n(MULTI|EXEC)\r\n")
+OWN_KEYS = (b"redis-ha:", b"redis-ha-")
+"""The prefixes of the keys of drills and of other tests by this tool."""
 
 
 def incremental(number: int) -> str:
@@ -177,41 +98,147 @@ def present_files(manifest: Path) -> Files:
     return {min(files).replace("incr", "base"): bases[0], **files} if files and bases else {}
 
 
-class Content(NamedTuple):
+class Content:
     """What the commands of a chain show.
 
-    Args:
-        last_mark: the last one before the time that was asked for.
+    Attributes:
+        parts: the commands that delete several keys, the oldest first.
+        records: as `deletions.Records`.
+        last_mark: the last one before the time `before_s`.
     """
 
-    deletions: list[Deletion]
-    clock: Clock
-    last_mark: Command | None
-    gaps: Gaps
+    def __init__(self, files: Files, before_s: float = 0) -> None:
+        self.parts: list[Part] = []
+        self.records: dict[str, tuple[str, int]] = {}
+        self.last_mark: Command | None = None
+        self.clock, self.gaps = Clock(files[min(files)].stat().st_mtime), _gaps(files)
+        self._before_s, self._mark, self._flushes = before_s, "", 0
+        self._unnamed: dict[object, Command] = {}
+        self._undated: list[Part] = []
+        self._recent_marks: deque[tuple[float, Command | None]] = deque([(-math.inf, None)])
+        pattern = f"{MARKS}|{FLUSHES}|{DELETING_SEVERAL}|{RECORDS}"
+        for name in self.gaps:
+            for entry in aof.scan(files[name], pattern, in_transactions=DELETING_ONE):
+                self._read(name, entry)
+        self._name(f"after {self._mark}", is_marked=False)
+        for part in self._undated:
+            self.parts.append(part._replace(at_s=files[part.command.file].stat().st_mtime))
+
+    def _read(self, file: str, entry: aof.Entry) -> None:
+        name = entry.words[0].decode().upper()
+        if name == "FUNCTION":
+            if mark := _mark_of(entry):
+                self._read_mark(mark, Command(file, entry.start, entry.end, name, entry.database))
+        elif name == "RPUSH":
+            self.records.setdefault(entry.words[2].decode(errors="replace"), (file, entry.start))
+        else:
+            self._read_deletion(_deleting(file, name, entry, self.gaps[file]), entry.transaction)
+
+    def _read_deletion(self, command: Command, transaction: int | None) -> None:
+        self._flushes += command.is_flush
+        if command.is_flush or command.keys > 1:
+            self._unnamed[command.file, command.start] = command
+        elif command.is_in_transaction and not command.is_hidden:
+            place = command.file, transaction, command.database, self._flushes
+            if batch := self._unnamed.get(place):
+                prefix = deletions.common_prefix((batch.prefix, command.prefix))
+                keys = batch.keys + 1
+                command = batch._replace(end=command.end, keys=keys, prefix=prefix, is_batch=True)
+            self._unnamed[place] = command
+
+    def _name(self, mark: str, *, is_marked: bool) -> None:
+        if self._unnamed:
+            parts = deletions.named(self._unnamed.values(), mark, is_marked=is_marked)
+            self._undated += [part for part in parts if not part.command.is_hidden]
+            self._unnamed.clear()
+
+    def _read_mark(self, mark: str, command: Command) -> None:
+        self._mark, recent = mark, self._recent_marks
+        self._name(mark, is_marked=True)
+        if not (at_s := _read_time(mark, self.clock)):
+            return
+        recent.append((at_s, command))
+        while recent[1][0] < at_s - RUN_PAUSE_S:
+            recent.popleft()
+        self.parts += [part._replace(at_s=at_s, earlier=recent[0][1]) for part in self._undated]
+        self._undated.clear()
+        if at_s < self._before_s:
+            self.last_mark = command
 
 
-def read_chain(files: Files, before_s: float = 0) -> Content:
-    """Read all commands of a chain."""
-    clock, last_mark, mark = Clock(files[min(files)].stat().st_mtime), None, ""
-    gaps = _gaps(files)
-    parts: list[Part] = []
-    undated: list[Part] = []
-    unnamed: list[Command] = []
-    for command in (command for name in gaps for command in scan(files, name)):
-        if command.name != "FUNCTION":
-            is_lost = any(start <= command.start < end for start, end in gaps[command.file].items())
-            unnamed.append(command._replace(is_hidden=True) if is_lost else command)
-        elif command.mark:
-            mark = command.mark
-            undated += deletions.named(unnamed, mark, is_marked=True)
-            unnamed.clear()
-            if at_s := _read_time(mark, clock):
-                parts += [part._replace(at_s=at_s) for part in undated]
-                undated.clear()
-                last_mark = command if at_s < before_s else last_mark
-    for part in (*undated, *deletions.named(unnamed, f"after {mark}", is_marked=False)):
-        parts.append(part._replace(at_s=files[part.command.file].stat().st_mtime))
-    return Content(deletions.grouped(parts), clock, last_mark, gaps)
+def _mark_of(entry: aof.Entry) -> str:
+    """Return the text of the mark that a FUNCTION writes; empty for other functions."""
+    match = MARK_CODE.fullmatch(entry.words[-1])
+    return match[1].decode() if match else ""
+
+
+def _deleting(file: str, name: str, entry: aof.Entry, gaps: Mapping[int, int]) -> Command:
+    """Return a flush, a DEL or an UNLINK."""
+    keys = entry.words[1:] if name in DELETIONS else []
+    is_own = bool(keys) and all(key.startswith(OWN_KEYS) for key in keys)
+    is_lost = bool(gaps) and any(start <= entry.start < end for start, end in gaps.items())
+    # After a gap, all commands seem to be in its transaction.
+    is_in_transaction = entry.transaction is not None and entry.transaction not in gaps
+    prefix = deletions.common_prefix(keys) if keys else b""
+    place = file, entry.start, entry.end
+    return Command(
+        *place, name, entry.database, len(keys), is_in_transaction, is_own or is_lost, prefix
+    )
+
+
+def with_keys(files: Files, commands: Iterable[Command]) -> Iterator[tuple[Command, aof.Words]]:
+    """Yield deleting commands with their keys. A batch yields each of its commands."""
+    for name, group in groupby(commands, lambda command: command.file):
+        with files[name].open("rb") as file:
+            for command in group:
+                if command.is_batch:
+                    yield from _commands_of_batch(files[name], command)
+                else:
+                    file.seek(command.start)
+                    yield command, [] if command.is_flush else next(aof.read_commands(file))[1:]
+
+
+def _commands_of_batch(path: Path, batch: Command) -> Iterator[tuple[Command, aof.Words]]:
+    for entry in aof.scan(path, DELETING_ONE, position=batch.start, database=batch.database):
+        keys = entry.words[1:]
+        if entry.database == batch.database and not keys[0].startswith(OWN_KEYS):
+            yield batch._replace(start=entry.start, end=entry.end, keys=1, is_batch=False), keys
+        if entry.end == batch.end:
+            return
+
+
+def deleted_meanwhile(
+    files: Files, deletion: Deletion, undone: Collection[tuple[str, int]]
+) -> set[bytes]:
+    """Return the keys with the prefix of a deletion that were deleted within `RUN_PAUSE_S` of it.
+
+    Args:
+        undone: the files and the ends of the commands to leave out.
+    """
+    first, prefix = deletion.parts[0], deletion.prefix
+    until_ms = (deletion.parts[-1].at_s + RUN_PAUSE_S) * 1000
+    keys: set[bytes] = set()
+    undated: list[bytes] = []
+    for file, entry in _scan_after(files, first.earlier):
+        if entry.words[0].upper() != b"FUNCTION":
+            if entry.database == first.command.database and (file, entry.end) not in undone:
+                undated += [key for key in entry.words[1:] if key.startswith(prefix)]
+        elif mark := Mark.parse(_mark_of(entry)):
+            if mark.time_ms > until_ms:
+                break
+            keys.update(undated)
+            undated.clear()
+    return keys
+
+
+def _scan_after(files: Files, mark: Command | None) -> Iterator[tuple[str, aof.Entry]]:
+    """Yield the marks and the deletions of keys, after a mark or from the beginning."""
+    pattern = f"{MARKS}|{DELETING_ONE}|{DELETING_SEVERAL}"
+    position, database = (mark.end, mark.database) if mark else (0, 0)
+    for name in commands_from(files, mark.file if mark else min(files)):
+        for entry in aof.scan(files[name], pattern, position=position, database=database):
+            yield name, entry
+        position = database = 0
 
 
 def _gaps(files: Files) -> Gaps:
@@ -219,11 +246,19 @@ def _gaps(files: Files) -> Gaps:
     return {
         name: {
             transaction.start: transaction.end
-            for transaction in transactions.unfinished(files[name])
+            for transaction in _unfinished(files[name])
             if transaction.state == transactions.GAP or name != max(files)
         }
         for name in commands_from(files, min(files))
     }
+
+
+def _unfinished(path: Path) -> list[transactions.Transaction]:
+    """Parse a file a second time only if MULTI and EXEC do not alternate in it."""
+    with aof.mapped(path) as data:
+        lengths = bytes(map(len, BORDER.findall(data)))
+    is_paired = lengths == bytes([len("MULTI"), len("EXEC")]) * (len(lengths) // 2)
+    return [] if is_paired else transactions.unfinished(path)
 
 
 def _read_time(text: str, clock: Clock) -> float | None:
@@ -237,11 +272,14 @@ def _read_time(text: str, clock: Clock) -> float | None:
     return mark.time_ms / 1000
 
 
-def describe(name: str, files: Files, manifest: Path, now_s: float | None) -> dict[str, Any]:
+def describe(
+    name: str, files: Files, manifest: Path, now_s: float | None, ids: Collection[str]
+) -> dict[str, Any]:
     """Return the fields of `history.Chain`.
 
     Args:
         now_s: the latest time that a true mark can have; None reads no commands.
+        ids: those of the deletions to select.
     """
     chain = {
         "name": name,
@@ -252,16 +290,19 @@ def describe(name: str, files: Files, manifest: Path, now_s: float | None) -> di
     }
     if now_s is None:
         return chain
-    started_s, content = time.monotonic(), read_chain(files)
-    uncertain = content.clock.uncertain(now_s + time.monotonic() - started_s)
-    return {**chain, "deletions": [*map(_as_json, content.deletions)], "uncertain": uncertain}
+    started_s, content = time.monotonic(), Content(files)
+    return {
+        **chain,
+        "uncertain": content.clock.uncertain(now_s + time.monotonic() - started_s),
+        "deletions": [*map(_as_json, deletions.listed(content.parts))],
+        "selected": [*map(_as_json, deletions.selected(content.parts, ids, content.records))],
+    }
 
 
 def _as_json(deletion: Deletion) -> dict[str, Any]:
     """Return the fields of `history.Deletion`."""
     first, last = deletion.parts[0], deletion.parts[-1]
     command = first.command
-    large = [part for part in deletion.parts if part.command.is_large and part.id != deletion.id]
     return {
         "id": deletion.id,
         "at_s": first.at_s,
@@ -270,8 +311,8 @@ def _as_json(deletion: Deletion) -> dict[str, Any]:
         "keys": None if command.is_flush else deletion.keys,
         "is_marked": last.is_marked,
         "prefix": deletion.prefix.decode(errors="backslashreplace"),
-        "last_id": last.id,
-        "parts": [_as_json(Deletion(part)) for part in large],
+        "ends": [first.id, last.id],
+        "parts": [*map(_as_json, deletion.large_parts)],
     }
 
 
@@ -309,8 +350,8 @@ def write_before(
                 if old.file == name
             ]
             target.writelines(_edited(files[name], sorted([*edits, (size, size, b"")])))
-        if command and _is_in_transaction(files, command, gaps):
-            target.write(transactions.EXEC)
+        if command and command.is_in_transaction:
+            target.write(aof.EXEC)
 
 
 def _edited(path: Path, edits: Sequence[tuple[int, int, bytes]]) -> Iterator[bytes]:
@@ -323,15 +364,9 @@ def _edited(path: Path, edits: Sequence[tuple[int, int, bytes]]) -> Iterator[byt
             file.seek(end)
 
 
-def _is_in_transaction(files: Files, command: Command, gaps: Gaps) -> bool:
-    """After a gap all commands seem to be in one."""
-    if not command.is_in_transaction:
-        return False
-    with transactions.mapped(files[command.file]) as data:
-        return data.rfind(transactions.MULTI, 0, command.start) not in gaps[command.file]
-
-
-def list_chains(history: Path, manifest: Path, now_s: float | None) -> list[dict[str, Any]]:
+def list_chains(
+    history: Path, manifest: Path, now_s: float | None, ids: Collection[str]
+) -> list[dict[str, Any]]:
     """Describe the chains in a folder, and those that an undo holds.
 
     Without that folder, the present files are one too.
@@ -341,27 +376,33 @@ def list_chains(history: Path, manifest: Path, now_s: float | None) -> list[dict
     chains = {name: files_of(history, manifest, name) for name in names}
     if not (history.exists() or any(is_current(files, manifest) for files in chains.values())):
         chains[PRESENT] = present_files(manifest)
-    return [describe(name, files, manifest, now_s) for name, files in chains.items() if files]
+    return [describe(name, files, manifest, now_s, ids) for name, files in chains.items() if files]
 
 
 def write_until(files: Files, at_s: float, folder: Path) -> int:
     """Write a base and the commands up to the last mark before a time; return their size."""
-    content = read_chain(files, at_s)
+    content = Content(files, at_s)
     mark = content.last_mark
     write_before(files, mark and mark._replace(start=mark.end), folder, content.gaps)
     return sum(file.stat().st_size for file in folder.iterdir())
 
 
 def main(
-    history: str, manifest: str, *, now_s: float | None = None, until: Sequence[Any] = ()
+    history: str,
+    manifest: str,
+    *,
+    now_s: float | None = None,
+    ids: Sequence[str] = (),
+    until: Sequence[Any] = (),
 ) -> Any:
     """Return the chains, or the size of the data that it has built.
 
     Args:
         now_s: the operator's time. With it, the chains have their deletions.
+        ids: those of the deletions that the chains should select.
         until: the name of a chain, a time, and the folder for the data of that time.
     """
     if until:
         chain, at_s, folder = until
         return write_until(files_of(Path(history), Path(manifest), chain), at_s, Path(folder))
-    return list_chains(Path(history), Path(manifest), now_s and Clock.horizon_s(now_s))
+    return list_chains(Path(history), Path(manifest), now_s and Clock.horizon_s(now_s), ids)

@@ -1,8 +1,9 @@
 """Let the nodes hold the files of an undo until it is finished. `held_files` does the work."""
 
 import json
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 
 from redis_ha.backup import history, trial
 from redis_ha.backup.held_files import IDS
@@ -21,13 +22,23 @@ class Hold:
     """The files for the undo of some deletions, on all nodes that can hold them.
 
     Attributes:
-        is_needed: the undo is unfinished, so the files stay after the command.
+        is_needed: the undo has written something and is unfinished, so the files stay after the
+            command.
     """
 
     def __init__(self, environment: Environment, ids: Collection[str], log: Log) -> None:
-        self._environment, self._log = environment, log
+        self._environment, self._ids, self._log = environment, ids, log
         self.is_needed = False
-        self._new_ids = {*ids} - self._call("hold", begins=[*ids])
+        earlier = _ids_by_node(environment).values()
+        self._new_ids = {*ids}.difference(*(text.split(",") for text in earlier))
+
+    def begin(self) -> None:
+        """Hold the files."""
+        self._call(self._environment.redis_nodes, "hold", begins=[*self._ids])
+
+    def keep_only_on(self, names: Collection[str]) -> None:
+        """Release the files of the other nodes, which cannot serve this undo."""
+        self._release(node for node in self._environment.redis_nodes if node.name not in names)
 
     def finish(self, ids: Collection[str]) -> None:
         """Note that the undo of some deletions is finished, also an earlier one."""
@@ -35,54 +46,108 @@ class Hold:
 
     def end(self) -> None:
         """Release the files, unless an unfinished undo needs them."""
-        if self._new_ids and not self.is_needed:
-            self._call("release", ends=[*self._new_ids])
+        if not self.is_needed:
+            self._release(self._environment.redis_nodes)
 
-    def _call(self, action: str, **request: object) -> set[str]:
-        """Return the ids for which the nodes had held files."""
+    def _release(self, nodes: Iterable[Node]) -> None:
+        if self._new_ids:
+            self._call(nodes, "release", ends=[*self._new_ids])
 
-        def call(node: Node) -> list[str]:
-            paths = history.paths_on(self._environment, node)
-            result = trial.run_module(node, "held_files", {**paths, **request})
-            if not result.ok:
-                raise RedisHaError(last_line(result.stderr))
-            return list(json.loads(last_line(result.stdout)))
-
-        ids: set[str] = set()
-        for name, reply in run_each(self._environment.redis_nodes, call).items():
-            if isinstance(reply, list):
-                ids.update(reply)
-            else:
+    def _call(self, nodes: Iterable[Node], action: str, **request: object) -> None:
+        replies = run_each(nodes, lambda node: _run_on(self._environment, node, **request))
+        for name, reply in replies.items():
+            if isinstance(reply, RedisHaError):
                 self._log(f"warning: {name} cannot {action} the files of the undo: {reply}")
-        return ids
+
+
+def _run_on(environment: Environment, node: Node, **request: object) -> bool:
+    """Return the reply of `held_files` on a node."""
+    result = trial.run_module(node, "held_files", history.paths_on(environment, node) | request)
+    if not result.ok:
+        raise RedisHaError(last_line(result.stderr))
+    return bool(json.loads(last_line(result.stdout)))
 
 
 @contextmanager
 def holding(environment: Environment, ids: Collection[str], log: Log) -> Iterator[Hold]:
-    """Hold the files during a block. They stay after Ctrl-C, and while they are needed."""
+    """Hold the files during a block, and afterwards while they are needed."""
     hold = Hold(environment, ids, log)
     try:
+        hold.begin()
         yield hold
-    except RedisHaError:
+    finally:
         hold.end()
-        raise
-    hold.end()
+
+
+def _folder(node: Node) -> str:
+    return f"{node.path(DATA)}/{HELD}"
+
+
+def _ids_by_node(environment: Environment) -> dict[str, str]:
+    """Return the ids of the unfinished undos, with commas between. Nodes that fail are left out."""
+
+    def read(node: Node) -> str | None:
+        path = f"{_folder(node)}/{IDS}"
+        return node.read(path)[path]
+
+    replies = run_each(environment.redis_nodes, read)
+    return {name: ids for name, ids in replies.items() if isinstance(ids, str) and ids}
+
+
+@dataclass(frozen=True)
+class HeldFiles:
+    """What a node holds for unfinished undos.
+
+    Args:
+        can_continue: the files have all writes up to now.
+    """
+
+    node: str
+    folder: str
+    ids: str
+    can_continue: bool
+
+    @property
+    def command(self) -> str:
+        return f"`{CMD} restore --without {printable(self.ids)}`"
+
+
+def read_held(environment: Environment) -> list[HeldFiles]:
+    """Return what the nodes hold. Nodes that fail are left out."""
+    ids = _ids_by_node(environment)
+    nodes = [*map(environment.node, ids)]
+    replies = run_each(nodes, lambda node: _run_on(environment, node))
+    return [
+        HeldFiles(node.name, _folder(node), ids[node.name], replies[node.name] is not False)
+        for node in nodes
+    ]
 
 
 def notes(environment: Environment) -> list[str]:
-    """Return the files that unfinished undos hold, in words. Nodes that fail are left out."""
+    """Return the files that unfinished undos hold, in words."""
+    held = read_held(environment)
+    can_continue = any(files.can_continue for files in held)
+    nodes: dict[str, list[str]] = {}
+    for files in held:
+        way_on = (
+            f"{files.command} finishes it"
+            if can_continue
+            else f"it can no longer be finished, because no node has all writes since the "
+            f"deletion; `{CMD} history` shows how far `restore --until` can go back with them"
+        )
+        text = (
+            f"an unfinished undo holds append-only files in {files.folder}; {way_on}, and "
+            f"`rm -r {files.folder}` there releases them"
+        )
+        nodes.setdefault(text, []).append(files.node)
+    return [f"{', '.join(names)}: {text}" for text, names in nodes.items()]
 
-    def read(node: Node) -> tuple[str, str | None]:
-        folder = f"{node.path(DATA)}/{HELD}"
-        return folder, node.read(f"{folder}/{IDS}")[f"{folder}/{IDS}"]
 
-    nodes: dict[tuple[str, str], list[str]] = {}
-    for name, reply in run_each(environment.redis_nodes, read).items():
-        if isinstance(reply, tuple) and reply[1]:
-            nodes.setdefault((reply[0], reply[1]), []).append(name)
-    return [
-        f"{', '.join(names)}: an unfinished undo holds append-only files in {folder}; "
-        f"`{CMD} restore --without {printable(ids)}` finishes it, and `rm -r {folder}` there "
-        "releases them"
-        for (folder, ids), names in nodes.items()
-    ]
+def warnings(environment: Environment, losing: Collection[str]) -> Iterator[str]:
+    """Yield a warning if only some nodes can finish an undo, and these are to lose that ability."""
+    held = [files for files in read_held(environment) if files.can_continue]
+    if held and all(files.node in losing for files in held):
+        yield (
+            "an undo is unfinished, and this can make it impossible to finish; run "
+            f"{held[0].command} first"
+        )

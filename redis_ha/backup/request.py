@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
-from redis_ha.backup import history, restore, rewind, source, undo
+from redis_ha.backup import history, hold, restore, rewind, source, undo
 from redis_ha.backup.plan import Plan
 from redis_ha.cluster.changing import living
 from redis_ha.encryption import Key
@@ -56,7 +56,9 @@ class Request:
             else:
                 ids = [word.strip() for word in self.without.split(",")]
                 planning = undo.planned(environment, ids, log)
-            yield stack.enter_context(planning)
+            plan = stack.enter_context(planning)
+            ended = () if self.without else hold.warnings(environment, environment.nodes)
+            yield replace(plan, warnings=[*plan.warnings, *ended])
 
     def _require_up(self, environment: Environment) -> None:
         try:

@@ -11,10 +11,10 @@ from pathlib import Path
 
 from redis_ha import archive, encryption, input_files
 from redis_ha.backup import append_only, rdb, trial
+from redis_ha.backup.aof import mapped
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.history import shown
 from redis_ha.backup.rdb import BackupFile
-from redis_ha.backup.transactions import mapped
 from redis_ha.errors import Diagnosis, RedisHaError, Unwritable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment

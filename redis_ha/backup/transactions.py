@@ -14,9 +14,7 @@ import os
 from collections.abc import Iterator
 from contextlib import suppress
 
-from .aof import EXEC, MULTI, Damaged, Entry, Words, mapped, read_commands, scan
-
-__all__ = ["EXEC", "GAP", "MULTI", "TORN", "Transaction", "mapped", "unfinished"]
+from .aof import MULTI, Damaged, Entry, Words, mapped, read_commands, scan
 
 TORN, GAP = "torn", "gap"
 MARK, MARK_CODE = [b"FUNCTION", b"LOAD", b"REPLACE"], b"#!lua name=redis_ha\n"

@@ -58,6 +58,7 @@ class Report:
     Args:
         examples: the database and the name of some keys.
         created: the keys that a database would gain.
+        left: for each prefix, how many keys other commands have deleted at about the same time.
         needed_bytes, free_bytes: the memory of the old keys, and what the master has left.
         error, is_full: why it has stopped early.
         least_done: the keys that it was known to have done, if it has ended without its counts.
@@ -66,6 +67,7 @@ class Report:
     counts: Mapping[Outcome, int] = field(default_factory=dict)
     examples: Mapping[Outcome, Sequence[tuple[int, str]]] = field(default_factory=dict)
     created: Counts = field(default_factory=dict)
+    left: Mapping[str, int] = field(default_factory=dict)
     needed_bytes: int = 0
     free_bytes: int = 0
     error: str = ""
@@ -102,12 +104,14 @@ class Report:
 class Progress:
     """The number of keys that a run on the node has done."""
 
-    def __init__(self, log: Log) -> None:
-        self._log, self._logged_s, self.done = log, now_s(), 0
+    def __init__(self, log: Log, files: hold.Hold) -> None:
+        self._log, self._files, self._logged_s, self.done = log, files, now_s(), 0
 
     def read(self, line: str) -> None:
         """Note a line of its output."""
-        if line.startswith("done "):
+        if line == "writing":
+            self._files.is_needed = True
+        elif line.startswith("done "):
             self.done = int(line.removeprefix("done "))
             if now_s() - self._logged_s > PROGRESS_S:
                 self._logged_s = now_s()
@@ -138,7 +142,7 @@ class Undo:
         Args:
             conflicts: the file for old values. Without it nothing is written.
         """
-        progress = Progress(log)
+        progress = Progress(log, self.files)
         with restore.upload_folder(self.node) as folder:
             request = {
                 **history.paths_on(self.environment, self.node),
@@ -155,6 +159,7 @@ class Undo:
             try:
                 result = trial.run_module(self.node, "merge.main", request, progress.read)
             except RedisHaError as error:
+                self.files.is_needed = bool(conflicts)  # it may have written without a report
                 return Report(error=str(error), least_done=progress.done)
             except KeyboardInterrupt:
                 log(f"at least {progress.done:,} keys are done")
@@ -172,7 +177,6 @@ class Undo:
         """
         file = f"{self.deletions[0].id}-{time.strftime('%Y%m%d-%H%M%S')}.aof"
         path = self.node.path(f"{CONFLICTS}/{file}")
-        self.files.is_needed = True
         report = self.run(log, path)
         stopped = f"the undo has stopped after {report.done} keys"
         if report.is_full:
@@ -188,7 +192,7 @@ class Undo:
             f"{self.environment.topology.name} has the data without {self}: {back:,} keys are "
             f"back, and {merged:,} are merged"
         )
-        notes = [*_saved(report, f"{path} on {self.node.name}")]
+        notes = [*_left(report), *_saved(report, f"{path} on {self.node.name}")]
         return Done(verdict, query.read_snapshot(self.environment), notes)
 
 
@@ -202,10 +206,11 @@ def planned(environment: Environment, ids: Sequence[str], log: Log) -> Iterator[
     """
     history.require_files(environment)
     with hold.holding(environment, ids, log) as files:
-        chains = history.read(environment)
+        chains = history.read(environment, ids)
         deletions = _find(chains, {*ids})
         master = environment.node(health.require_master(query.read_snapshot(environment)))
         chain = _chain(chains, deletions, master)
+        files.keep_only_on({one.node for one in chains if one.can_undo(ids)})
         yield _plan(Undo(environment, deletions, chain, master, files), log)
 
 
@@ -213,7 +218,6 @@ def _plan(undo: Undo, log: Log) -> Plan:
     environment, master = undo.environment, undo.master
     report = undo.run(log)
     if report.error:
-        undo.files.is_needed = True
         raise RedisHaError(report.error, node=undo.node.name, fix=UNCHANGED)
     now = count_keys(environment, master) or {}
     numbers = {*now, *report.created}
@@ -223,19 +227,16 @@ def _plan(undo: Undo, log: Log) -> Plan:
         f"copy the deleted keys to the master {master.name}; no server stops, and clients go on",
         f"save each old value that may not come back whole, in {CONFLICTS} on {undo.node.name}",
     )
-    warnings = [*WARNINGS, *_warnings(environment, report)]
+    warnings = [*WARNINGS, *_warnings(environment, report), *_left(report)]
     question = f"this adds the deleted keys to the data of {environment.topology.name}"
     return Plan(question, steps, undo.apply, now, afterwards, warnings, report.groups)
 
 
 def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
-    known = {name: deletion for chain in chains for name, deletion in chain.undoable.items()}
-    known |= {deletion.id: deletion for deletion in history.deletions(chains)}
-    found = sorted(
-        (deletion for deletion in known.values() if deletion.id in ids),
-        key=lambda deletion: deletion.at_s,
-    )
-    if unknown := ids - {deletion.id for deletion in found}:
+    known = {deletion.id: deletion for chain in chains for deletion in chain.selected}
+    periods = history.uncertain(chains)
+    found = sorted((one.dated(periods) for one in known.values()), key=lambda one: one.at_s)
+    if unknown := ids - known.keys():
         raise RedisHaError(
             f"the history has no `{printable(min(unknown))}`", fix=f"`{CMD} history` lists the ids"
         )
@@ -250,8 +251,7 @@ def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
 def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node) -> Chain:
     """Return a chain with all writes since the deletions. That of the master has them first."""
     ids, first = {deletion.id for deletion in deletions}, deletions[0]
-    current = (chain for chain in chains if chain.is_current)
-    if not (fitting := [chain for chain in current if ids <= chain.undoable.keys()]):
+    if not (fitting := [chain for chain in chains if chain.can_undo(ids)]):
         until = "TIME" if first.is_uncertain else f"'{shown(first.at_s)}'"
         raise RedisHaError(
             f"no node has all writes since the {first}: each has got other data since then",
@@ -284,6 +284,15 @@ def _warnings(environment: Environment, report: Report) -> Iterator[str]:
         )
     if not history.is_kept(environment):
         yield f"{history.OFF}; this undo holds its files until it is finished"
+
+
+def _left(report: Report) -> Iterator[str]:
+    for prefix, count in report.left.items():
+        yield (
+            f"{count:,} other keys with the prefix `{printable(shorten(prefix))}` stay deleted: "
+            "other commands deleted them at about the same time, or they expired; "
+            f"`{CMD} restore --until TIME` brings back all keys, but drops the later writes"
+        )
 
 
 def _saved(report: Report, place: str) -> Iterator[str]:

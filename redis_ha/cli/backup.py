@@ -17,7 +17,7 @@ from redis_ha.places import CMD
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from redis_ha.backup.history import Chain
+    from redis_ha.backup.history import Chain, Deletion
     from redis_ha.backup.plan import Plan
     from redis_ha.backup.request import Request
     from redis_ha.nodes.environment import Environment
@@ -29,6 +29,8 @@ KEY_OPTIONS = {
     ),
     "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
 }
+PARTS_SHOWN = 3
+"""`history` shows this many of the large commands of a run."""
 
 
 @server_task(
@@ -150,8 +152,8 @@ def history(environment: Environment, json: bool = False) -> None:
     """List flushes and large deletions that can be undone.
 
     The nodes keep their writes for `backup.history_hours`, or else until Redis
-    rewrites its files. A large deletion has 99 keys or more: one command, or
-    a run of commands whose keys share a prefix.
+    rewrites its files. A large deletion has 99 keys or more: one command,
+    one transaction, or a run of commands whose keys have the same prefix.
     """
     from redis_ha.backup import history as kept
     from redis_ha.cluster.changing import living
@@ -175,13 +177,23 @@ def _show_history(chains: Sequence[Chain]) -> None:
     for period in kept.uncertain(chains):
         say(f"{kept.doubt(period)}; `--until` refuses them")
     rows = [
-        (*deletion.row, "--without" if deletion.id in continued else "--until")
+        row
         for deletion in deletions
+        for row in _deletion_rows(deletion, "--without" if deletion.id in continued else "--until")
     ]
     if rows:
         columns = ("=id", "=time", "command", ">database", ">keys", "prefix", "=undo")
         output.show(output.table("", columns, rows))
         say(f"`{CMD} restore --without ID` keeps the later writes, and `--until TIME` drops them")
+    if any(deletion.parts for deletion in deletions):
+        say("an indented id undoes only that command of the run above it; `--json` lists them all")
+
+
+def _deletion_rows(deletion: Deletion, form: str) -> Iterator[tuple[object, ...]]:
+    """Yield the row of a deletion, and below it those of the largest commands of a run."""
+    yield *deletion.row, form
+    for part in sorted(deletion.parts, key=lambda part: -(part.keys or 0))[:PARTS_SHOWN]:
+        yield f"  {part.id}", *part.row[1:], form
 
 
 def _show_plan(plan: Plan) -> None:

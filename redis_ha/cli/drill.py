@@ -8,7 +8,7 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 from redis_ha import report
-from redis_ha.cli import drill_tables, options, output
+from redis_ha.cli import drill_tables, options, output, unfinished_undo
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import (
@@ -106,6 +106,7 @@ def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
     """Lock the environment, and give its TYPO3 site the mode."""
     from redis_ha.drill.hooks import TEMPORARY_MODE
 
+    unfinished_undo.confirm(environment)
     with environment.changing():
         if not mode:
             yield environment

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import proc, roles
-from redis_ha.cli import connect, hooks, options, output, parser, status
+from redis_ha.cli import connect, hooks, options, output, parser, status, unfinished_undo
 from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
@@ -114,7 +114,10 @@ def up(
     from redis_ha.operations import lifecycle
 
     steps = output.Steps()
-    with downgrading(is_wanted=downgrade):
+    with (
+        downgrading(is_wanted=downgrade),
+        unfinished_undo.confirming(environment, yes=yes),
+    ):
         result = lifecycle.up(
             environment,
             steps.add,
@@ -289,10 +292,13 @@ def switchover(environment: Environment, to: str = "") -> None:
 def restart(environment: Environment, rolling: bool = False, confirm: str = "") -> None:
     """Restart Redis and Sentinel on all nodes."""
     from redis_ha.cluster.changing import restart as cluster_restart
+    from redis_ha.cluster.reading import query
 
     if not rolling:
         require_permission(environment, "restart", confirm)
     environment = require_servers(environment)
+    staying = None if rolling else query.read_snapshot(environment, requires_password=False).master
+    unfinished_undo.confirm(environment, environment.nodes.keys() - {staying})
     with environment.changing(), output.spinner("restarting") as log:
         if rolling:
             cluster_restart.restart_rolling(environment, log)
@@ -316,6 +322,7 @@ def upgrade(environment: Environment) -> None:
             pending = provision_upgrade.pending(environment)
         for node, packages in pending.items():
             say(f"{node}: {packages}")
+        unfinished_undo.confirm(environment, pending)
         with output.Steps(listed=True) as steps:
             provision_upgrade.run(environment, pending, steps.add, progress)
     say(f"upgraded: {', '.join(pending)}" if pending else "all packages are up to date")

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import roles
-from redis_ha.cli import options, output
+from redis_ha.cli import options, output, unfinished_undo
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
 from redis_ha.cli.permission import CONFIRM_TLS
@@ -77,6 +77,7 @@ def provision(
     with (
         downgrading(is_wanted=downgrade),
         environment.changing(only_here=check),
+        unfinished_undo.confirming(environment, yes=yes or check),
         _writing(steps, json),
         steps,
     ):

@@ -77,7 +77,9 @@ def show_status(current: EnvironmentStatus) -> None:
     output.say(found.failover_line, style="" if found.is_ready else "yellow")
     for line in (*explain_two_masters(current.snapshot), *explain_stopped(found.states)):
         output.say(line)
-    for warning in (*found.warnings, *current.held):
+    # The nodes know more about held files than their guards report.
+    warnings = [one for one in found.warnings if not (current.held and one.kind == Kind.UNDO_FILES)]
+    for warning in (*warnings, *current.held):
         output.say(str(warning))
     if current.chains is not None:
         output.say(history.reach(current.chains))
@@ -220,7 +222,7 @@ def watch_status(environment: Environment, *, json: bool) -> None:
     output.note("every second; Ctrl-C ends this")
     with suppress(KeyboardInterrupt):
         if json:
-            for at, current in _statuses(environment):
+            for at, current in _statuses(environment, has_history=True):
                 time = at.isoformat(timespec="milliseconds")
                 output.print_line({"at": time, **current.as_json(environment)})
         elif output.OUT.is_terminal:
@@ -229,11 +231,14 @@ def watch_status(environment: Environment, *, json: bool) -> None:
             _print_changes(environment)
 
 
-def _statuses(environment: Environment) -> Iterator[tuple[datetime, EnvironmentStatus]]:
-    from redis_ha.operations.status import read_status
+def _statuses(
+    environment: Environment, *, has_history: bool = False
+) -> Iterator[tuple[datetime, EnvironmentStatus]]:
+    from redis_ha.operations.status import watched
 
+    statuses = watched(environment, has_history=has_history)
     for _ in ticks(INTERVAL_S):
-        yield datetime.now(UTC), read_status(environment)
+        yield datetime.now(UTC), next(statuses)
 
 
 def _print_changes(environment: Environment) -> None:

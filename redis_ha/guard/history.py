@@ -84,6 +84,10 @@ class History:
             return last.samefile(files[last.name])
         return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
 
+    def holds_undo_files(self, settings: disk.Settings) -> bool:
+        """Say whether the folder of an undo exists."""
+        return Path(settings["dir"], HELD).exists()
+
     def prune(self, settings: disk.Settings) -> bool:
         """Remove old files; say whether the disk was too full for those of an undo."""
         self._remove_oldest(settings)

@@ -81,6 +81,7 @@ class Reporter:
         self.memory = Memory(self._saved_note)
         self._file = AppendOnlyFile(own, system)
         self._kept_copies, self._alarms, self._free = 0, 0, -1
+        self._holds_undo_files = False
         self._final_tail = UNKNOWN
         """What the file had when the last process that took part in the set ended."""
 
@@ -100,6 +101,7 @@ class Reporter:
         """Measure the disk, count the replaced data, and write the note if it is new."""
         self._free = self._disk.free_percent(self._own.settings)
         self._kept_copies, self._alarms = self._system.replaced.counts()
+        self._holds_undo_files = self._system.history.holds_undo_files(self._own.settings)
         if (note := self.memory.note) != self._saved_note:
             self._disk.write(disk.NOTE, f"{note}\n")
             self._saved_note = note
@@ -127,6 +129,7 @@ class Reporter:
             min_tail=max(0, self._file.tail.size),
             free=self._free,
             is_complete=self._is_complete,
+            holds_undo_files=self._holds_undo_files,
         )
         return report._replace(lost_mark=self.memory.lost_mark(server._replace(report=report)))
 

@@ -52,6 +52,7 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
     "free": int,
     "maintenance": str,
     "is_complete": FLAG,
+    "undo": FLAG,
 }
 """The word and the parser for each field of `Report`. Guards of all releases read these words."""
 REQUIRED_WORDS = 11
@@ -76,6 +77,7 @@ class Report(NamedTuple):
         free: the free space of the disk with the data in whole percent, -1 if unknown.
         maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
         is_complete: no power cut can have taken its writes. Older guards do not tell: None.
+        holds_undo_files: the node keeps append-only files for an unfinished undo.
     """
 
     state: str = "waiting"
@@ -92,6 +94,7 @@ class Report(NamedTuple):
     free: int = -1
     maintenance: str = ""
     is_complete: bool | None = None
+    holds_undo_files: bool = False
 
     @property
     def in_maintenance(self) -> set[str]:

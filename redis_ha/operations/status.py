@@ -1,8 +1,8 @@
 """The status of an environment: its verdict and its history, in words and as a record."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from redis_ha import recover
@@ -16,6 +16,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import EXISTING, Log
 from redis_ha.verdict.model import Verdict
 from redis_ha.verdict.read import read_verdict
+from redis_ha.wait import now_s
 
 REDIS_FIELDS = (
     *("name", "address", "role", "port", "priority", "link", "offset", "lag_bytes"),
@@ -23,6 +24,8 @@ REDIS_FIELDS = (
 )
 SENTINEL_FIELDS = ("node", "port", "master", "quorum_ok")
 """The fields of servers in the record, beside their refusal. Others contain passwords."""
+HISTORY_INTERVAL_S = 60
+"""How often a watch reads the history. That uploads and runs a program on each node."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +58,7 @@ class EnvironmentStatus:
     def as_json(self, environment: Environment) -> dict[str, Any]:
         """Return the record."""
         found, snapshot, warnings = self.found, self.snapshot, self.found.warnings
-        listed_apart = {Kind.LEFT, Kind.CHANGED, *DIFFERENCES}
+        listed_apart = {Kind.LEFT, Kind.CHANGED, Kind.UNDO_FILES, *DIFFERENCES}
         return {
             "provider": environment.choice.name,
             "inventory": environment.topology.name,
@@ -86,7 +89,20 @@ def _server_json(state: RedisState | SentinelState, fields: Sequence[str]) -> di
 
 def read_status(environment: Environment, snapshot: Snapshot | None = None) -> EnvironmentStatus:
     """Return the status; arguments and errors as for `read_verdict`."""
-    found = read_verdict(environment, snapshot)
+    return _with_history(environment, read_verdict(environment, snapshot))
+
+
+def watched(environment: Environment, *, has_history: bool) -> Iterator[EnvironmentStatus]:
+    """Yield a new status each time. Its history, if it needs one, is read less often."""
+    status, due_s = EnvironmentStatus(read_verdict(environment)), 0.0
+    while True:
+        if has_history and now_s() >= due_s:
+            status, due_s = _with_history(environment, status.found), now_s() + HISTORY_INTERVAL_S
+        yield status
+        status = replace(status, found=read_verdict(environment))
+
+
+def _with_history(environment: Environment, found: Verdict) -> EnvironmentStatus:
     living = environment.without(found.snapshot.stopped)
     if not living.nodes or environment.choice.name == EXISTING:
         return EnvironmentStatus(found)

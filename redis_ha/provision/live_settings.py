@@ -22,7 +22,7 @@ from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import runtime_drift, unmanaged
+from redis_ha.provision import rollout, runtime_drift, unmanaged
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.runtime_drift import QUORUM
 from redis_ha.provision.scripts import ScriptRun
@@ -157,6 +157,7 @@ def _switch_persistence(
     """
     wanted = "yes" if run.environment.topology.redis.is_append_only else "no"
     names = sorted(_new_persistence(settings, files), key=lambda name: name == master)
+    rollout.announce_history_gap(names)
     for node in map(run.environment.node, names):
         run.log(f"{node.name}: Redis writes all data to its disk for `{APPEND_ONLY} {wanted}`")
         run.step(node, APPEND_ONLY, partial(_write_data, run, node))

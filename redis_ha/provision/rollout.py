@@ -4,7 +4,9 @@ Nodes change in parallel on the first run, and as long as no file differs. A run
 changes node by node. Each node has to be in sync again before the next one changes.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import replace
 from itertools import groupby
 
@@ -26,6 +28,24 @@ RESTART_ALL = (
     f"the set of processes has changed, which only `{CMD} up` applies: it restarts all servers at "
     "once, and writes pause for some seconds"
 )
+Announce = Callable[[Collection[str]], None]
+_ANNOUNCE: ContextVar[Announce | None] = ContextVar("announce", default=None)
+
+
+@contextmanager
+def announcing_history_gaps(announce: Announce) -> Iterator[None]:
+    """Let `announce_history_gap` call a function during a block. An error there ends the run."""
+    token = _ANNOUNCE.set(announce)
+    try:
+        yield
+    finally:
+        _ANNOUNCE.reset(token)
+
+
+def announce_history_gap(names: Collection[str]) -> None:
+    """Say that the history of some nodes is about to get a gap, as by a full copy."""
+    if names and (announce := _ANNOUNCE.get()):
+        announce(names)
 
 
 def install(
@@ -46,6 +66,7 @@ def install(
         silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
     )
     _announce_restart(run)
+    announce_history_gap(_restarted_as_replicas(stages, master if in_place else ""))
     if run.is_check:
         number = 0
         for stage in stages:
@@ -63,6 +84,12 @@ def install(
             run.configure(stage)
             if stage.waits:
                 _wait_ready(run.environment, stage.nodes)
+
+
+def _restarted_as_replicas(stages: Sequence[Stage], staying_master: str) -> set[str]:
+    """Return the nodes whose Redis restarts while the set runs, and so gets a full copy."""
+    tasks = (task for stage in stages if stage.waits for task in stage.tasks)
+    return {task.node for task in tasks if task.restarts_redis} - {staying_master}
 
 
 def _announce_restart(run: ScriptRun) -> None:

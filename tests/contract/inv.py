@@ -75,13 +75,13 @@ class Inv:
         task, *rest = words
         return run(task, *self.options, *rest, **{**self.variables, **variables})
 
-    def start(self, *words: str) -> subprocess.Popen[str]:
+    def start(self, *words: str, stdin: int = subprocess.DEVNULL) -> subprocess.Popen[str]:
         """Start a command without waiting for its end."""
         return subprocess.Popen(
             # A shell starts background jobs with SIGINT ignored, and child processes inherit that.
             ["env", "--default-signal=INT", *COMMAND, *words, *self.options],
             env=environment(**self.variables),
-            stdin=subprocess.DEVNULL,
+            stdin=stdin,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,

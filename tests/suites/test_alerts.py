@@ -40,6 +40,7 @@ CASES = {
     conditions.certificate_for_a_week: {"CertificateEnds"},
     conditions.data_replaced: {"DataReplaced"},
     conditions.disk_nearly_full: {"DiskLow"},
+    conditions.undo_unfinished: {"UndoUnfinished"},
     conditions.priorities_of_zero: {"NoFailover", "Problem"},
     conditions.sentinel_without_slaveof: {"NoFailover", "Problem"},
     conditions.guards_stopped: {"GuardDown"},
@@ -55,7 +56,13 @@ CASES = {
     conditions.monitor_stopped: {"MonitorBlind"},
 }
 """The alerts of each condition, in the order of the tests."""
-AT_NIGHT = {"crashes", "user_only_on_the_master", "snapshot_failed", "another_ca"}
+AT_NIGHT = {
+    "undo_unfinished",
+    "crashes",
+    "user_only_on_the_master",
+    "snapshot_failed",
+    "another_ca",
+}
 
 
 @contextmanager

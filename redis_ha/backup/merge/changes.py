@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable
 
-from .protocol import Words
+from redis_ha.backup.aof import Words
 
 REPLACED, UNKNOWN = b"replaced", b"unknown"
 """The kinds of changes besides the names of types."""

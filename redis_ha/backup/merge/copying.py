@@ -6,14 +6,16 @@ a client writes one of the keys after the decision, and the batch decides again.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from secrets import token_hex
 from typing import NamedTuple
 
+from redis_ha.backup.history_files import RECORD
+
 from . import later_writes, rules
 from .changes import Change, Changes
-from .later_writes import BARRIER, FINISHED, RECORD, LaterWrites
+from .later_writes import BARRIER, FINISHED, LaterWrites
 from .master import Master
 from .old_data import OldData, OldKey
 from .protocol import Command, Refused
@@ -44,7 +46,11 @@ class KeyChange(NamedTuple):
 
 
 class Undo:
-    """The undo of one deletion."""
+    """The undo of one deletion.
+
+    Args:
+        announce: is called before each transaction that may change the data.
+    """
 
     def __init__(
         self,
@@ -55,9 +61,10 @@ class Undo:
         *,
         master: Master,
         saved: SavedValues,
+        announce: Callable[[], None],
     ) -> None:
         self._deletion, self._old, self._master, self._saved = deletion, old, master, saved
-        self._writes, self._changes = writes, changes
+        self._writes, self._changes, self._announce = writes, changes, announce
         self._database = 0
         self._draft = DRAFT + token_hex(4).encode()
 
@@ -185,6 +192,7 @@ class Undo:
         }
         commands = [command for step in steps for command in step.commands]
         record = later_writes.record(self._deletion, positions)
+        self._announce()
         replies = self._master.commit([*record, *commands, ("UNLINK", self._draft, *drafts)])
         if replies is None:
             return None

@@ -12,14 +12,13 @@ from contextlib import ExitStack
 from typing import IO
 
 from redis_ha.backup import history_files
-from redis_ha.backup.history_files import Files, Gaps
-from redis_ha.backup.transactions import MULTI
+from redis_ha.backup.aof import MULTI, Words, read_commands
+from redis_ha.backup.history_files import RECORD, Files, Gaps
 
 from .changes import Changes
-from .portions import Portion
-from .protocol import Command, Words, read_commands
+from .portions import Portion, places
+from .protocol import Command
 
-RECORD = b"redis-ha:undo"
 BARRIER = b"redis-ha:undo:barrier"
 """A write to this key shows when the history has all writes before it."""
 FINISHED = b""
@@ -32,20 +31,6 @@ def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
     """Return the commands that note how far a transaction brings some keys."""
     pairs = (word for pair in positions.items() for word in pair)
     return [("RPUSH", RECORD, deletion, *pairs), ("DEL", RECORD)]
-
-
-def begun(files: Files) -> set[str]:
-    """Return the names of the portions whose undo has written something."""
-    pattern = rf"\d+\r\n\$5\r\nRPUSH\r\n\${len(RECORD)}\r\n{RECORD.decode()}"
-    ids = set()
-    for name in history_files.commands_from(files, min(files)):
-        with files[name].open("rb") as file:
-            for command in history_files.scan(files, name, pattern):
-                file.seek(command.start)
-                words = next(read_commands(file))
-                if words[1:2] == [RECORD]:
-                    ids.add(words[2].decode(errors="replace"))
-    return ids
 
 
 class LaterWrites:
@@ -72,10 +57,7 @@ class LaterWrites:
         self._list_files, self._gaps, self._stack = list_files, gaps, stack
         self._own_names = {*map(str.encode, portion.names)}
         self._undone_names = {name.encode() for piece in (portion, *undone) for name in piece.names}
-        self._own = {(command.file, command.end) for command in portion.commands}
-        self._skipped = {
-            (command.file, command.end) for portion in undone for command in portion.commands
-        }
+        self._own, self._skipped = places([portion]), places(undone)
         self._files: dict[str, IO[bytes]] = {}
         start = portion.commands[0]
         self._name, self._database = start.file, start.database

@@ -7,21 +7,21 @@ import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from redis_ha.backup import history_files, temporary_server
-from redis_ha.backup.deletions import Command
+from redis_ha.backup import deletions, history_files, temporary_server
+from redis_ha.backup.deletions import Command, Deletion
 from redis_ha.backup.held_files import Source
 from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST, Files, Gaps
 
-from . import later_writes
 from .changes import Changes
 from .copying import WRITES, Undo
 from .later_writes import LaterWrites
 from .master import Access, Full, Master
 from .old_data import OldData, OldKey
-from .portions import Portion, portions
+from .portions import Portion, places, portions
 from .protocol import encode
 from .rules import Outcome
 from .saved_values import SavedValues
@@ -69,6 +69,7 @@ class Run:
         self._counts: Counter[str] = Counter()
         self._examples: dict[str, list[tuple[int, str]]] = {}
         self._created: Counter[int] = Counter()
+        self._left: Counter[str] = Counter()
         self._needed_bytes = 0
         self._saved = SavedValues(Path(request.conflicts))
         self._copies = master.info("stats")["sync_full"]
@@ -81,25 +82,31 @@ class Run:
             "counts": self._counts,
             "examples": self._examples,
             "created": self._created,
+            "left": self._left,
             "needed_bytes": self._needed_bytes,
         }
 
     def undo_all(self) -> None:
-        """Undo the latest deletion first: the data before it have the writes since the others.
-
-        The `INDEXES` wait for the other keys of all deletions, which may take a second load.
-        """
+        """Preview or undo the deletions of the request."""
         if not (files := self._source.files()):
             raise FileNotFoundError(RELEASED)
-        content = history_files.read_chain(files)
+        content, ids = history_files.Content(files), {*self._request.ids}
         self._gaps = content.gaps
-        found = portions(files, content.deletions, self._request.ids, later_writes.begun(files))
+        if len(wanted := deletions.selected(content.parts, ids, content.records)) < len(ids):
+            raise FileNotFoundError("the history no longer has these commands")
+        found = portions(files, content, wanted)
+        self._undo_portions(found)
+        self._count_left(wanted, [portion for portion in found if portion.is_wanted])
+
+    def _undo_portions(self, found: Sequence[Portion]) -> None:
+        """Undo the latest portion first: the data before it have the writes since the others.
+
+        The `INDEXES` wait for the other keys of all portions, which may take a second load.
+        """
         wanted = [
-            (deletion, found[:number])
-            for number, deletion in enumerate(found)
-            if deletion.is_wanted
+            (portion, found[:number]) for number, portion in enumerate(found) if portion.is_wanted
         ]
-        waiting: list[tuple[Portion, list[Portion], Names]] = []
+        waiting: list[tuple[Portion, Sequence[Portion], Names]] = []
         for portion, later in wanted:
             with ExitStack() as stack:
                 undo, old, removed = self._prepare(portion, later, stack)
@@ -112,6 +119,21 @@ class Run:
             with ExitStack() as stack:
                 undo, old, _ = self._prepare(portion, later, stack)
                 self._handle_all(undo, old, indexes)
+
+    def _count_left(self, wanted: Sequence[Deletion], undone: Sequence[Portion]) -> None:
+        """Count the keys with the same prefix that other commands have deleted meanwhile."""
+        files, own = self._source.files(), places(undone)
+        keys: dict[tuple[int, bytes], set[bytes]] = {}
+        for deletion in (deletion for deletion in wanted if deletion.prefix):
+            place = deletion.parts[0].command.database, deletion.prefix
+            keys.setdefault(place, set()).update(
+                history_files.deleted_meanwhile(files, deletion, own)
+            )
+        for (database, prefix), names in keys.items():
+            self._master.call("SELECT", database)
+            present = sum(self._master.call("EXISTS", *batch) for batch in _batches([*names]))
+            if present < len(names):
+                self._left[prefix.decode(errors="backslashreplace")] += len(names) - present
 
     def _is_unbroken(self) -> bool:
         """Say that this node has had no full copy. That leaves a gap which only a guard notices."""
@@ -131,7 +153,15 @@ class Run:
         removed = old.names(databases if first.name == "FLUSHALL" else [first.database])
         changes = Changes(removed)
         writes.read(changes)
-        undo = Undo(portion.name, old, writes, changes, master=self._master, saved=self._saved)
+        undo = Undo(
+            portion.name,
+            old,
+            writes,
+            changes,
+            master=self._master,
+            saved=self._saved,
+            announce=partial(_print, "writing"),
+        )
         return undo, old, removed
 
     def _load(
@@ -148,8 +178,8 @@ class Run:
         options = temporary_server.parse_options(words)
         spare = temporary_server.count_databases(options)
         moves = {
-            command: encode(("MOVE", key, spare) for key in history_files.keys_of(files, command))
-            for command in commands
+            command: encode(("MOVE", key, spare) for key in keys)
+            for command, keys in history_files.with_keys(files, commands)
             if not command.is_flush
         }
         end = last._replace(start=last.end) if moves else last
@@ -181,9 +211,7 @@ class Run:
         for key, outcome in undo.copy(keys):
             self._count(database, key, outcome)
             key.release()
-        # This line also ends a run whose command is gone.
-        sys.stdout.write(f"done {sum(self._counts.values())}\n")
-        sys.stdout.flush()
+        _print(f"done {sum(self._counts.values())}")
 
     def _predict(self, database: int, key: OldKey, outcome: Outcome) -> None:
         self._count(database, key, outcome)
@@ -197,6 +225,12 @@ class Run:
         examples = self._examples.setdefault(outcome.value, [])
         if len(examples) < (LISTED_CONFLICTS if outcome is Outcome.CONFLICT else EXAMPLES):
             examples.append((database, key.name.decode(errors="backslashreplace")))
+
+
+def _print(line: str) -> None:
+    """Report the progress to `undo.Progress`. This also ends a run whose command is gone."""
+    sys.stdout.write(f"{line}\n")
+    sys.stdout.flush()
 
 
 def _batches(names: list[bytes]) -> Iterator[list[bytes]]:

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from redis_ha.backup import history_files
-from redis_ha.backup.deletions import Command, Deletion, Part
-from redis_ha.backup.history_files import Files
+from redis_ha.backup import deletions, history_files
+from redis_ha.backup.deletions import LEGACY_RECORD, Command, Deletion, Part
+from redis_ha.backup.history_files import Content, Files
 
-RUN = "run-"
-"""Precedes the id of the last command in the name of a run's portion."""
+TO = ".."
+"""Stands between the ids of the first and the last command in the name of a portion."""
 
 
 class Portion(NamedTuple):
-    """Commands of a deletion that name no key twice.
+    """Commands of a deletion that name no key twice, except within one batch.
 
     Args:
         name: stands in the records of its undo.
-        names: all that such records may have. A large command of a run has an id of its own.
+        names: those of all portions that share commands with it, such as a run and a part of it.
         is_wanted: otherwise it only counts as undone, because an earlier undo has begun it.
     """
 
@@ -28,51 +28,79 @@ class Portion(NamedTuple):
     is_wanted: bool
 
 
-def portions(
-    files: Files, deletions: Sequence[Deletion], wanted: Collection[str], begun: Collection[str]
-) -> list[Portion]:
-    """Return the portions that are wanted or begun, the latest first.
+def places(portions: Iterable[Portion]) -> set[tuple[str, int]]:
+    """Return the file and the end of each command."""
+    return {(command.file, command.end) for portion in portions for command in portion.commands}
 
-    Raises:
-        FileNotFoundError: a wanted id is unknown.
-    """
-    known = {
-        name
-        for deletion in deletions
-        for name in (deletion.id, *(part.id for part in deletion.parts))
+
+def portions(files: Files, content: Content, wanted: Sequence[Deletion]) -> list[Portion]:
+    """Return the portions that are wanted or begun, the latest first."""
+    new = {
+        _name(deletion, parts): parts
+        for deletion in _without_overlaps(wanted)
+        for parts in _without_repeats(files, deletion)
     }
-    if not known.issuperset(wanted):
-        raise FileNotFoundError("the history no longer has these commands")
-    undone = {*wanted, *(name.removeprefix(RUN) for name in begun)}
-    found = [
-        portion
-        for deletion in deletions
-        if deletion.id in undone or any(part.id in undone for part in deletion.parts)
-        for portion in _portions_of(files, deletion, wanted, begun)
-    ]
-    return sorted(found, key=lambda portion: portion.commands[0], reverse=True)
-
-
-def _portions_of(
-    files: Files, deletion: Deletion, wanted: Collection[str], begun: Collection[str]
-) -> Iterator[Portion]:
-    for parts in _without_repeats(files, deletion.parts):
-        names = frozenset(prefix + part.id for part in parts for prefix in ("", RUN))
-        if deletion.id in wanted and deletion.parts[1:]:
-            yield Portion(RUN + parts[-1].id, [part.command for part in parts], names, True)
-            continue
-        is_begun = any(RUN + part.id in begun for part in parts)
+    named = {**dict(_begun(files, content)), **new}
+    names: dict[str, set[str]] = {}
+    for name, parts in named.items():
         for part in parts:
-            if is_begun or part.id in wanted or part.id in begun:
-                yield Portion(part.id, [part.command], names, part.id in wanted)
+            names.setdefault(part.id, set()).add(name)
+    found = []
+    for name, parts in named.items():
+        commands = history_files.with_keys(files, (part.command for part in parts))
+        sharing = frozenset(other for part in parts for other in names[part.id])
+        found.append(Portion(name, sorted(one for one, _ in commands), sharing, name in new))
+    # A portion that only counts as undone matters to all that begin before its end.
+    return sorted(found, key=lambda one: one.commands[0 if one.is_wanted else -1], reverse=True)
 
 
-def _without_repeats(files: Files, parts: Sequence[Part]) -> Iterator[Sequence[Part]]:
+def _name(deletion: Deletion, parts: Sequence[Part]) -> str:
+    if deletion.is_legacy:
+        return LEGACY_RECORD + parts[-1].id
+    return parts[0].id + TO + parts[-1].id if parts[1:] else parts[0].id
+
+
+def _begun(files: Files, content: Content) -> Iterator[tuple[str, Sequence[Part]]]:
+    """Yield the names in the records of earlier undos, each with its commands."""
+    positions = {
+        part.id: (run, number)
+        for run in (deletions.runs(content.parts) if content.records else ())
+        for number, part in enumerate(run)
+    }
+    for name in content.records:
+        ids = name.split(TO)
+        if ids[-1] in positions:
+            run, last = positions[ids[-1]]
+            _, first = positions.get(ids[0], (run, 0))  # the history may have lost the beginning
+            yield name, run[first : last + 1]
+    if any(name.startswith(LEGACY_RECORD) for name in content.records):
+        yield from _begun_by_legacy(files, content)
+
+
+def _begun_by_legacy(files: Files, content: Content) -> Iterator[tuple[str, Sequence[Part]]]:
+    for run in deletions.legacy_runs(content.parts):
+        if any(LEGACY_RECORD + part.id in content.records for part in run.parts):
+            for parts in _without_repeats(files, run):
+                for end, part in enumerate(parts, 1):
+                    if LEGACY_RECORD + part.id in content.records:
+                        yield LEGACY_RECORD + part.id, parts[:end]
+
+
+def _without_overlaps(wanted: Sequence[Deletion]) -> Iterator[Deletion]:
+    """Leave out each deletion whose commands are all in a larger one."""
+    covered: set[str] = set()
+    for deletion in sorted(wanted, key=lambda deletion: len(deletion.parts), reverse=True):
+        if not covered.issuperset(ids := [part.id for part in deletion.parts]):
+            covered.update(ids)
+            yield deletion
+
+
+def _without_repeats(files: Files, deletion: Deletion) -> Iterator[Sequence[Part]]:
     """A key that a run deletes twice may have had two values."""
-    first = 0
+    parts, first = deletion.parts, 0
     named: set[bytes] = set()
     for number, part in enumerate(parts if parts[1:] else ()):
-        keys = history_files.keys_of(files, part.command)
+        keys = [key for _, keys in history_files.with_keys(files, [part.command]) for key in keys]
         if not named.isdisjoint(keys):
             yield parts[first:number]
             first, named = number, set()

@@ -1,14 +1,12 @@
-"""The Redis protocol with bytes: a client, and a reader of append-only files."""
+"""The Redis protocol with bytes: a client. `aof` reads the commands of files."""
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Iterable, Iterator, Sequence
-from typing import IO, Any
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 Command = Sequence[object]
-Words = list[bytes]
-"""A command of an append-only file."""
 
 
 class Refused(OSError):
@@ -67,22 +65,3 @@ def encode(commands: Iterable[Command]) -> bytes:
             text = word if isinstance(word, bytes) else str(word).encode()
             parts.append(b"$%d\r\n%s\r\n" % (len(text), text))
     return b"".join(parts)
-
-
-def read_commands(file: IO[bytes]) -> Iterator[Words]:
-    """Yield the complete commands of a file that grows, and stop before an incomplete one."""
-    while (header := file.readline()).endswith(b"\n"):
-        if header.startswith(b"#"):  # an annotation
-            continue
-        words, consumed = [], len(header)
-        for _ in range(int(header[1:])):
-            line = file.readline()
-            size = int(line[1:]) + 2 if line.endswith(b"\n") else 0
-            word = file.read(size)
-            consumed += len(line) + len(word)
-            if not size or len(word) < size:
-                file.seek(-consumed, 1)
-                return
-            words.append(word[:-2])
-        yield words
-    file.seek(-len(header), 1)

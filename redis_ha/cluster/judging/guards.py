@@ -199,19 +199,27 @@ def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
     yield from (Diagnosis(reason, kind=Kind.WAITING) for reason in wait_reasons(guarded))
     yield from maintenance.warnings(guarded.snapshot, guarded.reports)
     for name, report in guarded.reports.items():
-        if report.alarms:
-            problem = "a copy of the master has replaced data: confirmed writes may be among them"
-            yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
-        if 0 <= report.free <= LOW_DISK:
-            problem = f"the disk with its data is {100 - report.free} % full"
-            fix = "make room, for Redis refuses writes on a full disk"
-            yield Diagnosis(problem, node=name, fix=fix, kind=Kind.LOW_DISK)
+        yield from _diagnose_files(name, report)
     excluded = {name for name, report in guarded.reports.items() if not report.is_eligible}
     for replica in guarded.snapshot.replicas:
         if replica.priority and replica.name in excluded and not replica.is_in_maintenance:
             problem = "runs with `replica-priority` 0, and is never promoted"
             fix = "`CONFIG SET replica-priority 100` there ends that"
             yield Diagnosis(problem, replica.name, replica.name, fix, Kind.EXCLUDED)
+
+
+def _diagnose_files(name: str, report: Report) -> Iterator[Diagnosis]:
+    if report.alarms:
+        problem = "a copy of the master has replaced data: confirmed writes may be among them"
+        yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
+    if 0 <= report.free <= LOW_DISK:
+        problem = f"the disk with its data is {100 - report.free} % full"
+        fix = "make room, for Redis refuses writes on a full disk"
+        yield Diagnosis(problem, node=name, fix=fix, kind=Kind.LOW_DISK)
+    if report.holds_undo_files:
+        problem = "an unfinished undo holds append-only files, which take disk space"
+        fix = f"`{CMD} status` says how to finish it, or to release them"
+        yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNDO_FILES)
 
 
 def wait_reasons(guarded: GuardedSet) -> Iterator[str]:

@@ -14,8 +14,10 @@ from redis_ha.backup import result
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.guard.disk import ALARM
+from redis_ha.guard.history import HELD
 from redis_ha.nodes import Node, certificates
 from redis_ha.nodes.certificates import join_authorities
+from redis_ha.provision.files import DATA
 from redis_ha.roles.guard import REPLACED
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
@@ -195,6 +197,15 @@ def data_replaced(watched: Watched) -> Iterator[None]:
     record.touch()
     yield
     alarm.unlink()
+
+
+@contextmanager
+def undo_unfinished(watched: Watched) -> Iterator[None]:
+    """Leave the folder in which an undo holds its files."""
+    folder = Path(watched.replicas[0].path(DATA), HELD)
+    folder.mkdir()
+    yield
+    folder.rmdir()
 
 
 @contextmanager

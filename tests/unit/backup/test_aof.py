@@ -1,6 +1,8 @@
 """The parser of append-only files takes no value for a command, wherever a file ends."""
 
 import io
+import random
+from collections import Counter
 
 import pytest
 
@@ -55,7 +57,7 @@ def test_scan_knows_the_database_and_the_transaction(tmp_path, more):
     entries = scan(tmp_path, content, DELETION + more)
     assert all(content[entry.start : entry.end] == encode([entry.words]) for entry in entries)
     assert [
-        (entry.words[1], entry.database, entry.is_in_transaction)
+        (entry.words[1], entry.database, entry.transaction is not None)
         for entry in entries
         if entry.words[0].upper() == b"DEL"
     ] == [(b"a", 3, False), (b"", 12, True), (b"d", 12, False)]
@@ -67,6 +69,22 @@ def test_scan_finds_the_same_commands_as_the_reader_wherever_a_file_ends(tmp_pat
         commands = aof.read_commands(io.BytesIO(content[:size]))
         expected = [words for words in commands if words[0].upper() == b"DEL" and len(words) == 2]
         assert [entry.words for entry in scan(tmp_path, content[:size], DELETION)] == expected
+
+
+def test_scan_finds_the_commands_that_a_transaction_has_several_of(tmp_path):
+    chance, content, expected = random.Random(1), b"", {}
+    choices = [("DEL", "a"), ("DEL", TRAFFIC), *COMMANDS[:2], COMMANDS[4], COMMANDS[8]]
+    for _ in range(500):
+        commands = chance.choices(choices, k=chance.randrange(5))
+        if chance.random() < 0.5:
+            expected[len(content)] = sum(words[0] == "DEL" for words in commands)
+            commands = [("MULTI",), *commands, ("EXEC",)]
+        content += encode(commands)
+    (path := tmp_path / "a.aof").write_bytes(content)
+    entries = aof.scan(path, r"3\r\n\$3\r\nDEL", in_transactions=DELETION)
+    found = Counter(entry.transaction for entry in entries if len(entry.words) == 2)
+    assert found.items() <= expected.items()
+    assert found.items() >= {pair for pair in expected.items() if pair[1] > 1} != set()
 
 
 def test_scan_ends_at_damage(tmp_path):

@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import shutil
 import time
 from datetime import datetime
@@ -11,6 +12,7 @@ import pytest
 from pydantic import TypeAdapter
 
 from redis_ha.backup import held_files, history, history_files, rewind
+from redis_ha.cli import backup
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
 from redis_ha.guard.history import FOLDER, HELD, History
@@ -168,7 +170,12 @@ def pages(prefix, count, size=50):
     ]
 
 
+def transaction(*commands):
+    return [command("MULTI"), *commands, command("EXEC")]
+
+
 FIRST, SECOND = pages("cart:", 2)
+SINGLES = pages("cart:", 100, 1)
 
 
 @pytest.mark.parametrize(
@@ -184,10 +191,23 @@ FIRST, SECOND = pages("cart:", 2)
         ([FIRST, mark(100), SECOND], []),
         ([FIRST, command("SELECT", 1), SECOND], []),
         ([FIRST, command("FLUSHDB"), SECOND], [(None, "")]),
+        ([*pages("shop:cart:", 2), command("DEL", "shop:a", "shop:b")], [(100, "shop:cart:")]),
+        ([FIRST, command("DEL", "cart:1:a", "cart:1:b"), SECOND], [(100, "cart:")]),
+        ([*pages("cart", 1), *pages("cache", 1)], []),
+        ([*pages("größe:", 1), *pages("grün:", 1)], []),
+        ([SINGLES[0], *transaction(*SINGLES), SINGLES[1]], [(100, "cart:")]),
+        (transaction(*SINGLES, command("DEL", "lock")), [(101, "")]),
+        ([*transaction(*SINGLES[:50]), SECOND], [(100, "cart:")]),
+        ([part for single in SINGLES for part in transaction(single)], []),
+        ([*transaction(command("SET", "a", 1)), *SINGLES], []),
+        (transaction(*pages("redis-ha:drill:", 100, 1)), []),
     ],
     ids=[
         *("pages", "no separator", "few", "expiry", "no prefix", "other prefix"),
         *("others between", "pause", "other database", "flush between"),
+        *("shorter prefix", "longer prefix", "other word", "other word with umlauts"),
+        *("transaction", "transaction without a prefix", "transaction and page"),
+        *("one key in each transaction", "expiry after a transaction", "transaction of a drill"),
     ],
 )
 def test_deletion_by_a_pattern_is_one_deletion(data, commands, listed):
@@ -200,6 +220,26 @@ def test_large_commands_have_the_ids_of_release_0_4(data):
     (chain,) = TypeAdapter(list[history.Chain]).validate_python(data.chains)
     run, flush = chain.deletions
     assert [one.id for one in (*run.parts, flush)] == ["d4075f590d", "25cbc85d2b", "ef8737ad80"]
+
+
+def test_large_command_is_listed_below_the_run_of_an_application(data, capsys):
+    data.write(command("DEL", "cart:a", "cart:b"), *pages("cart:", 1, 2000), mark(110))
+    chains = TypeAdapter(list[history.Chain]).validate_python(data.chains)
+    (run,) = history.as_json(chains)["deletions"]
+    (part,) = run["parts"]
+    backup._show_history(chains)
+    text = capsys.readouterr().out
+    assert re.search(
+        rf"^{run['id']} .* 2,?002 cart: .*\n  {part['id']} .* 2,?000 cart: ", text, re.M
+    )
+
+
+def test_run_that_goes_on_while_the_nodes_are_read_is_listed_once(data):
+    data.write(FIRST, SECOND, mark(110))
+    earlier = data.chains
+    data.write(*pages("cart:", 1), mark(111))
+    chains = TypeAdapter(list[history.Chain]).validate_python([*earlier, *data.chains])
+    assert [deletion.keys for deletion in history.deletions(chains)] == [150]
 
 
 def test_node_with_only_the_end_of_a_run_lists_no_second_deletion(data):
@@ -236,7 +276,7 @@ def can_undo(data):
 
 
 def test_held_files_stay_until_the_last_undo_is_finished(held):
-    assert held_files.main(*held.paths, begins=["def"]) == ["abc"]
+    assert held_files.main(*held.paths, begins=["def"])
     held_files.main(*held.paths, ends=["def"])
     assert can_undo(held)
     held_files.main(*held.paths, ends=["abc"])
@@ -261,6 +301,7 @@ def test_full_copy_ends_a_held_chain_for_good(held):
     for _ in range(3):
         held.look()
     assert not can_undo(held)
+    assert not held_files.main(*held.paths, begins=["abc"])
 
 
 def test_present_files_serve_without_a_history(data):

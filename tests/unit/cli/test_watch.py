@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
+from redis_ha.backup import history
 from redis_ha.cli import status
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.state import Snapshot
@@ -45,8 +46,9 @@ def watch(
     snapshots: list[Snapshot],
     *,
     as_json: bool = False,
-) -> None:
-    """Show these snapshots, then end as with Ctrl-C."""
+) -> list[object]:
+    """Show these snapshots, then end as with Ctrl-C. Return the calls that read the history."""
+    reads: list[object] = []
 
     def ticks(_: float) -> Iterator[float]:
         yield from map(float, range(len(snapshots)))
@@ -55,9 +57,23 @@ def watch(
     remaining = iter(snapshots)
     monkeypatch.setattr(status, "ticks", ticks)
     monkeypatch.setattr(
-        "redis_ha.operations.status.read_status", lambda _: status_of(next(remaining))
+        "redis_ha.operations.status.read_verdict", lambda _: status_of(next(remaining)).found
     )
+    monkeypatch.setattr(history, "read_available", lambda nodes: reads.append(nodes) or [])
     status.watch_status(environment, json=as_json)
+    return reads
+
+
+@pytest.mark.parametrize(("as_json", "reads"), [(False, 0), (True, 1)])
+def test_history_is_read_only_for_records_and_not_each_time(
+    environment: Environment,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    as_json: bool,
+    reads: int,
+) -> None:
+    assert len(watch(environment, monkeypatch, [snapshot()] * 3, as_json=as_json)) == reads
+    assert capsys.readouterr().out.count('"history": []') == 3 * reads
 
 
 def test_json_is_one_line_for_each_status(

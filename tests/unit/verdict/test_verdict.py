@@ -61,7 +61,11 @@ def test_replica_that_its_guard_has_released_can_follow() -> None:
 
 @pytest.mark.parametrize(
     ("report", "kind", "text"),
-    [({"free": 4}, "low_disk", "96 % full"), ({"is_eligible": False}, "excluded", "never")],
+    [
+        ({"free": 4}, "low_disk", "96 % full"),
+        ({"holds_undo_files": True}, "undo_files", "unfinished undo"),
+        ({"is_eligible": False}, "excluded", "never"),
+    ],
 )
 def test_warning_leaves_the_set_healthy(report, kind: str, text: str) -> None:
     found = judged(**report)

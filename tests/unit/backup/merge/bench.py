@@ -11,8 +11,8 @@ import redis
 
 from redis_ha import proc
 from redis_ha.backup import held_files, history_files
+from redis_ha.backup.aof import read_commands
 from redis_ha.backup.merge import main
-from redis_ha.backup.merge.protocol import read_commands
 from redis_ha.guard.history import HELD
 from redis_ha.guard.mark import Mark
 from redis_ha.providers import local
@@ -97,8 +97,8 @@ class Bench:
         """Write a mark as a guard does, a second after the last one."""
         self(*Mark("abc", 1, 1, next(MARKS) * 1000, "def").command)
 
-    def chain(self) -> dict:
-        chains = history_files.main(**self.paths, now_s=time.time())
+    def chain(self, ids=()) -> dict:
+        chains = history_files.main(**self.paths, now_s=time.time(), ids=ids)
         return max(chains, key=lambda chain: chain["is_current"])
 
     def deletions(self) -> list[str]:
@@ -108,18 +108,25 @@ class Bench:
 
     def undo(self, ids=None, *, is_preview=False) -> dict:
         """Return the report of an undo, by default of the first deletion."""
-        (work := self.folder / "work").mkdir(exist_ok=True)
         ids = ids or self.deletions()[:1]
         held_files.main(**self.paths, begins=ids)
-        return main.main(
+        return main.main(**self.request(ids, self.chain(), is_preview=is_preview))
+
+    def request(self, ids, chain, *, is_preview=False) -> dict:
+        (work := self.folder / "work").mkdir(exist_ok=True)
+        return {
             **self.paths,
-            chain=self.chain()["name"],
-            ids=ids,
-            folder=str(work),
-            server=[f"--server={local.locate_server()}", "--databases=16"],
-            master={"address": "127.0.0.1", "port": self.port, "logins": [["wrong"], [PASSWORD]]},
-            conflicts="" if is_preview else str(self.saved_file),
-        )
+            "chain": chain["name"],
+            "ids": ids,
+            "folder": str(work),
+            "server": [f"--server={local.locate_server()}", "--databases=16"],
+            "master": {
+                "address": "127.0.0.1",
+                "port": self.port,
+                "logins": [["wrong"], [PASSWORD]],
+            },
+            "conflicts": "" if is_preview else str(self.saved_file),
+        }
 
     @property
     def saved_file(self) -> Path:

@@ -288,6 +288,122 @@ def test_large_command_of_a_run_keeps_its_id_and_nothing_returns_twice(bench, is
     assert bench.value("cart:0").content == bench.value("cart:289").content == ["old", "new"]
 
 
+CARTS = [f"shop:cart:{number}" for number in range(2000)]
+
+
+def fill(bench, keys):
+    bench("MSET", *(word for key in keys for word in (key, "old")))
+
+
+def test_ended_sessions_do_not_come_back_with_a_large_deletion(bench):
+    sessions = [(f"shop:session:{number}", f"shop:login:{number}") for number in range(40)]
+    fill(bench, [*CARTS, *(key for keys in sessions for key in keys)])
+    for number, keys in enumerate(sessions):
+        bench("DEL", *keys)
+        if number == 20:
+            bench("DEL", *CARTS)
+        bench.mark()
+    (deletion,) = bench.chain()["deletions"]
+    assert (deletion["prefix"], deletion["keys"]) == ("shop:cart:", 2000)
+    assert bench.undo()["left"] == {}
+    assert {*bench("KEYS", "*")} == {*CARTS}
+
+
+def test_pages_with_one_key_are_counted_as_left(bench):
+    fill(bench, [*CARTS, *(f"page:{number}" for number in range(10_000)), "shop:cart:x"])
+    bench.run("DEL shop:cart:x", "SELECT 1", "SET shop:cart:y 1")
+    for _ in range(5):
+        bench.mark()
+    bench.run("DEL shop:cart:y", "SELECT 0", "DEL page:0", "DEL shop:cart:0")
+    bench.mark()
+    cursor, singles = None, 1
+    while cursor != "0":
+        cursor, keys = bench("SCAN", cursor or 0, "MATCH", "shop:cart:*")
+        singles += len(keys) == 1
+        if keys:
+            bench("UNLINK", *keys)
+    ids = bench.deletions()
+    for _ in range(5):
+        bench.mark()
+    bench.run("SET shop:cart:z 1", "DEL shop:cart:z")
+    for report in (bench.undo(ids, is_preview=True), bench.undo(ids)):
+        assert (report["counts"], report["left"]) == (
+            {"back": 2000 - singles},
+            {"shop:cart:": singles},
+        )
+    assert bench("EXISTS", *CARTS) == 2000 - singles < 1900
+
+
+def in_transaction(bench):
+    """This is what `delete_pattern` of django-redis sends."""
+    bench.run("MULTI", *(f"DEL {key}" for key in CARTS), "EXEC")
+
+
+def in_script(bench):
+    loop = "for _, key in ipairs(KEYS) do redis.call('DEL', key) redis.call('INCR', 'count') end"
+    bench("EVAL", loop, len(CARTS), *CARTS)
+
+
+def in_many_scripts(bench):
+    for start in range(0, len(CARTS), 20):
+        loop = "for n = 1, 9 do redis.call('DEL', KEYS[n]) end redis.call('DEL', unpack(KEYS, 10))"
+        bench("EVAL", loop, 20, *CARTS[start : start + 20])
+
+
+@pytest.mark.parametrize("delete", [in_transaction, in_script, in_many_scripts])
+def test_single_deletions_of_a_transaction_come_back_together(bench, delete):
+    fill(bench, [*CARTS, "session:before", "session:after"])
+    bench("DEL", "session:before")
+    delete(bench)
+    bench.run("DEL session:after", "SET shop:cart:7 new")
+    (name,) = bench.deletions()
+    assert bench.undo([name])["counts"] == {"back": 1999, "replaced": 1}
+    assert (bench("EXISTS", *CARTS), bench("KEYS", "session:*")) == (2000, [])
+    assert (bench.undo([name])["counts"]["earlier"], bench.deletions()) == (1999, [name])
+
+
+def test_transaction_gives_a_key_its_value_from_before_and_keeps_databases_apart(bench):
+    fill(bench, CARTS[:100])
+    bench.run("SELECT 1", "SET shop:cart:0 other", "SELECT 0", "MULTI", "DEL shop:cart:0")
+    bench.run("SELECT 1", "DEL shop:cart:0", "SELECT 0", "SET shop:cart:0 passing")
+    bench.run(*(f"DEL {key}" for key in CARTS[:100]), "EXEC")
+    bench.undo()
+    assert {*bench("MGET", *CARTS[:100])} == {"old"}
+    bench("SELECT", 1)
+    assert bench("DBSIZE") == 0
+
+
+def test_id_of_a_run_selects_no_command_that_has_continued_it(bench):
+    fill(bench, CARTS[:120])
+    bench("DEL", *CARTS[:50])
+    bench("DEL", *CARTS[50:100])
+    ids = bench.deletions()
+    bench("DEL", *CARTS[100:120])
+    assert bench.deletions() != ids
+    assert bench.undo(ids)["left"] == {"shop:cart:": 20}
+    assert {*bench("KEYS", "*")} == {*CARTS[:100]}
+    assert bench.undo()["counts"] == {"earlier": 100, "back": 20}
+
+
+def test_run_and_its_large_command_in_one_undo_count_once(bench):
+    run = delete_pages(bench, 100, 50)
+    assert bench.undo([run["id"], run["parts"][0]["id"]], is_preview=True)["counts"] == {
+        "back": 150
+    }
+
+
+def test_only_a_run_that_may_write_says_so(bench, capsys):
+    bench.run("SET a 1", "FLUSHDB")
+    ids = bench.deletions()
+    bench.undo(ids, is_preview=True)
+    bench.run("CONFIG SET maxmemory 1")
+    assert bench.undo(ids)["is_full"]
+    assert "writing" not in capsys.readouterr().out
+    bench.run("CONFIG SET maxmemory 0")
+    bench.undo(ids)
+    assert "writing" in capsys.readouterr().out
+
+
 def test_failure_reports_the_keys_that_are_done(bench, meanwhile):
     delete_pages(bench, 600)
     meanwhile("NO SUCH COMMAND", skip=1)

@@ -16,7 +16,9 @@ from tests.unit.guard.simulation.network import Stream
 from tests.unit.guard.simulation.redis_server import Redis
 from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, Saved, Sentinel
 
-NO_HISTORY = SimpleNamespace(**dict.fromkeys(("follow", "prune", "interrupt"), lambda *_: None))
+NO_HISTORY = SimpleNamespace(
+    **dict.fromkeys(("follow", "prune", "interrupt", "holds_undo_files"), lambda *_: False)
+)
 
 
 class Node:

@@ -132,6 +132,9 @@ class System:
 
     beat = follow = interrupt = prune = _nothing
 
+    def holds_undo_files(self, _):
+        return False
+
     # The disk
 
     def read(self, name):

@@ -1,0 +1,42 @@
+"""Warn before a command makes an unfinished undo impossible. A terminal also gets a question.
+
+An undo needs a node that has had no full copy since the deletion. Each Redis that restarts gets
+one, unless it stays master.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import TYPE_CHECKING
+
+from redis_ha.cli import output
+from redis_ha.errors import ConfirmationNeeded
+
+if TYPE_CHECKING:
+    from redis_ha.nodes.environment import Environment
+
+
+def confirm(
+    environment: Environment, losing: Collection[str] | None = None, *, yes: bool = False
+) -> None:
+    """Warn and ask before some nodes get a full copy; by default all.
+
+    Raises:
+        ConfirmationNeeded: the answer is no.
+    """
+    from redis_ha.backup import hold
+
+    for warning in hold.warnings(environment, environment.nodes if losing is None else losing):
+        output.note(f"warning: {warning}")
+        if not output.confirm(yes=yes or not sys.stdin.isatty())("this endangers the undo"):
+            raise ConfirmationNeeded("stopped for the undo; repeat the command when it is finished")
+
+
+def confirming(environment: Environment, *, yes: bool) -> AbstractContextManager[None]:
+    """Return a block in which applying the inventory does the same, where that is needed."""
+    from redis_ha.provision import rollout
+
+    return rollout.announcing_history_gaps(partial(confirm, environment, yes=yes))

@@ -1,0 +1,157 @@
+"""The ids and the unfinished undos of earlier releases. Their own code runs on the real server."""
+
+import json
+import subprocess
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from redis_ha.templates import PROJECT
+from tests.unit.backup.merge.bench import Bench, running
+
+pytestmark = pytest.mark.slow
+COMMITS = {
+    "0.4.0": "07adac83dc35677bea621be77a232dfe5e86efcc",
+    "0.5.0": "15990acd8154ff9450a7a7d58b92844265c097c8",
+}
+PROGRAM = Path(__file__).with_name("run_release.py")
+UNKNOWN = "the history no longer has these commands"
+CARTS = [f"shop:cart:{number}" for number in range(1200)]
+SESSIONS = [(f"shop:session:{number}", f"shop:login:{number}") for number in range(4)]
+
+
+@dataclass(frozen=True)
+class Release:
+    root: Path
+    bench: Bench
+
+    def _run(self, module, request, transactions=-1):
+        command = (sys.executable, "-I", PROGRAM, self.root, module, str(transactions))
+        output = subprocess.check_output(command, input=json.dumps(request), text=True)
+        return json.loads(output.splitlines()[-1])
+
+    def chain(self):
+        self.bench.mark()
+        chains = self._run("history_files", {**self.bench.paths, "now_s": time.time()})
+        return max(chains, key=lambda chain: chain["is_current"])
+
+    def ids(self):
+        return [deletion["id"] for deletion in self.chain()["deletions"]]
+
+    def undo(self, ids, transactions=-1):
+        """Lose the master after some transactions."""
+        if (self.root / "redis_ha/backup/held_files.py").exists():
+            self._run("held_files", {**self.bench.paths, "begins": ids})
+        report = self._run("merge.main", self.bench.request(ids, self.chain()), transactions)
+        assert report.get("error") == (None if transactions < 0 else "interrupted")
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    with running(tmp_path_factory.mktemp("releases")) as bench:
+        yield bench
+
+
+@pytest.fixture
+def bench(server):
+    server.reset()
+    return server
+
+
+@pytest.fixture(scope="module")
+def releases(server, tmp_path_factory):
+    def extract(commit):
+        root = tmp_path_factory.mktemp("release")
+        command = ("git", "-C", PROJECT, "archive", commit, "redis_ha/backup", "redis_ha/guard")
+        subprocess.run(
+            ("tar", "-x", "-C", root), input=subprocess.check_output(command), check=True
+        )
+        (root / "redis_ha/__init__.py").touch()
+        return Release(root, server)
+
+    return {version: extract(commit) for version, commit in COMMITS.items()}
+
+
+def delete_counters(bench, keys, page=None):
+    """Delete counters of 100, and raise each by 1. They are 101 after one undo, 201 after two."""
+    bench("MSET", *(word for key in keys for word in (key, 100)))
+    for start in range(0, len(keys), page or len(keys)):
+        bench("DEL", *keys[start:][:page])
+    bench("EVAL", "for _, key in ipairs(KEYS) do redis.call('INCR', key) end", len(keys), *keys)
+
+
+def end_session(bench, keys):
+    bench("MSET", *(word for key in keys for word in (key, "ended")))
+    bench("DEL", *keys)
+
+
+def values(bench, keys):
+    return {*bench("MGET", *keys)}
+
+
+@pytest.mark.parametrize("version", COMMITS)
+def test_ids_of_large_commands_and_flushes_select_the_same_commands(bench, releases, version):
+    script = "for n = 1, 150 do redis.call('SET', 'd:' .. n, 1) redis.call('DEL', 'd:' .. n) end"
+    delete_counters(bench, [f"a:{number}" for number in range(100)])
+    bench("EVAL", script, 0)
+    end_session(bench, SESSIONS[0])
+    delete_counters(bench, [f"b:{number}" for number in range(120)])
+    bench("EVAL", script, 0)
+    bench("FLUSHDB")
+    old = releases[version].chain()["deletions"]
+    selected = bench.chain([deletion["id"] for deletion in old])["selected"]
+    assert [deletion["keys"] for deletion in old] == [100, 120, None]
+    assert [(one["id"], one["keys"]) for one in selected] == [
+        (one["id"], one["keys"]) for one in old
+    ]
+
+
+def test_id_of_a_run_of_0_5_0_is_refused_before_its_undo_has_begun(bench, releases):
+    end_session(bench, SESSIONS[0])
+    delete_counters(bench, CARTS)
+    ids = releases["0.5.0"].ids()
+    assert (len(ids), bench.undo(ids)["error"]) == (1, UNKNOWN)
+    assert (values(bench, CARTS), values(bench, SESSIONS[0])) == ({"1"}, {None})
+
+
+@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("page", [None, 600], ids=["one command", "two commands"])
+@pytest.mark.parametrize("has_new_ids", [False, True], ids=["old ids", "new ids"])
+def test_unfinished_undo_is_finished(bench, releases, version, page, has_new_ids):
+    delete_counters(bench, CARTS, page)
+    ids = releases[version].ids()
+    releases[version].undo(ids, transactions=1)
+    assert values(bench, CARTS) == {"1", "101"}
+    report = bench.undo(bench.deletions() if has_new_ids else ids)
+    assert (report["counts"], values(bench, CARTS)) == ({"earlier": 500, "merged": 700}, {"101"})
+    for other in (ids, bench.deletions()):
+        assert bench.undo(other)["counts"] == {"earlier": len(CARTS)}
+
+
+def test_unfinished_undo_of_0_5_0_takes_no_command_that_has_continued_its_run(bench, releases):
+    end_session(bench, SESSIONS[0])
+    delete_counters(bench, CARTS, 50)
+    end_session(bench, SESSIONS[1])
+    ids = releases["0.5.0"].ids()
+    releases["0.5.0"].undo(ids, transactions=1)
+    end_session(bench, SESSIONS[2])
+    assert releases["0.5.0"].ids() == ids
+    bench.undo(ids)
+    assert values(bench, CARTS) == {"101"}
+    assert [values(bench, keys) for keys in SESSIONS[:3]] == [{"ended"}, {"ended"}, {None}]
+    assert bench.undo(bench.deletions())["counts"] == {"earlier": len(CARTS)}
+
+
+def test_unfinished_undo_of_0_5_0_keeps_the_runs_that_it_has_not_reached(bench, releases):
+    orders = [f"order:{number}" for number in range(200)]
+    delete_counters(bench, orders, 50)
+    delete_counters(bench, CARTS, 50)
+    ids = releases["0.5.0"].ids()
+    releases["0.5.0"].undo(ids, transactions=1)
+    assert values(bench, orders) == {"1"}
+    assert bench.undo(ids[:1])["error"] == UNKNOWN
+    bench.undo(ids)
+    assert values(bench, [*orders, *CARTS]) == {"101"}
