@@ -46,8 +46,8 @@ from redis_ha.templates import render
 from redis_ha.version import Version
 from redis_ha.wait import poll, wait_until
 
-MINOR_LINE = re.compile(r"^(;|exitcodes ).*\n", re.MULTILINE)
-"""A line of supervisord.conf whose change is not worth a restart of all processes."""
+MINOR = re.compile(r"^(;|exitcodes ).*\n|(?<=^command = ).*/redis-repair'? start ", re.MULTILINE)
+"""A part of supervisord.conf whose change is not worth a restart of all processes."""
 SERVER_RECORD = "server.json"
 """The file in the folder of an environment with the version of the server that its nodes start."""
 SERVER_NAMES = ("redis-server", "valkey-server")
@@ -375,7 +375,7 @@ class LocalProvider:
 
 def _sections(config: str) -> set[str]:
     """Return the sections of supervisord.conf, without the lists of the programs of each node."""
-    sections = MINOR_LINE.sub("", config).split("\n[")
+    sections = MINOR.sub("", config).split("\n[")
     return {section.strip() for section in sections if not section.startswith("group:")}
 
 

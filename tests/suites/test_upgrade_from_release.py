@@ -1,8 +1,9 @@
 """An environment of an earlier release is upgraded by `up` without losing a write or a key."""
 
 import shutil
+import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -19,12 +20,12 @@ from redis_ha.drill.run import run_drill
 from redis_ha.guard.heir import YOUNG_S
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import Restarting
-from redis_ha.provision import apply, plan, rollout
+from redis_ha.provision import apply, plan, records, rollout
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import OLD_NOTE
 from redis_ha.templates import PROJECT
-from redis_ha.wait import now_s, pause_until
-from tests.contract import places
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests.contract import inv, places
 from tests.contract.places import Checkout
 from tests.suites.support import undo
 from tests.suites.support.output import print_round
@@ -37,8 +38,15 @@ RELEASES = (
     "558b76efaccde0407f10118a68cacd7dd48554ee",
     "98fba64d77f1fa2a52f95d57a325de53500e6b25",
     "07adac83dc35677bea621be77a232dfe5e86efcc",
+    "15990acd8154ff9450a7a7d58b92844265c097c8",
 )
-OLD_FILES = (OLD_NOTE, "/usr/local/lib/redis-ha/guard.sh", "/usr/local/lib/redis-ha/check-data.sh")
+OLD_FILES = (
+    OLD_NOTE,
+    *(
+        f"/usr/local/lib/redis-ha/{name}"
+        for name in ("guard.sh", "check-data.sh", "transactions.py")
+    ),
+)
 INVENTORY = """\
 extends = "default"
 without = ["web1"]
@@ -50,7 +58,7 @@ network = "127.0.81.192/26"
 name = "redis1"
 roles = ["redis"]
 """
-KEYS = 20_000
+KEYS, COUNTERS = 20_000, 100_000
 TIMEOUT_S = 1200
 """The first `up` builds an image."""
 
@@ -141,14 +149,18 @@ def test_up_upgrades_an_environment_of_a_release(
         assert set(node.read(*map(node.path, OLD_FILES)).values()) == {None}
 
 
-@pytest.mark.parametrize("checkout", RELEASES[-1:], ids=lambda commit: commit[:7], indirect=True)
-def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
-    environment: Environment, checkout: Checkout, options: tuple[str, ...]
-) -> None:
+def keep_history(environment: Environment, checkout: Checkout, options: tuple[str, ...]) -> None:
     with_history = f"{INVENTORY}\n[backup]\nhistory_hours = 1\n"
     (checkout.root / "inventories" / "release.toml").write_text(with_history)
     succeed(checkout, "up", *options)
     undo.wait_for_history(environment)
+
+
+@pytest.mark.parametrize("checkout", RELEASES[3:], ids=lambda commit: commit[:7], indirect=True)
+def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
+    environment: Environment, checkout: Checkout, options: tuple[str, ...]
+) -> None:
+    keep_history(environment, checkout, options)
     master = environment.node(str(query.read_snapshot(environment).master))
     with redis_client(environment, master) as client:
         client.mset({f"release:{number}": number for number in range(KEYS)})
@@ -168,6 +180,56 @@ def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
     assert key_counts(environment) == [KEYS + 1] * 3
     succeed(checkout, "restore", backup["path"], "--yes", *options)
     assert key_counts(environment) == [KEYS] * 3
+
+
+def interrupt(checkout: Checkout, words: Sequence[str], has_begun: Callable[[], object]) -> None:
+    """Run a command, and press Ctrl-C as soon as its work shows."""
+    with subprocess.Popen(
+        [checkout.root / "inv", *words], env=inv.environment(), stdin=subprocess.DEVNULL
+    ) as process:
+        wait_until(
+            lambda: has_begun() or process.poll() is not None,
+            what="the work of the command",
+            timeout_s=TIMEOUT_S,
+            interval_s=0.01,
+        )
+        process.send_signal(signal.SIGINT)
+    assert process.returncode == 2
+
+
+@pytest.mark.parametrize("checkout", RELEASES[4:], ids=lambda commit: commit[:7], indirect=True)
+def test_unfinished_undo_of_a_release_is_finished_after_the_upgrade(
+    environment: Environment, checkout: Checkout, options: tuple[str, ...]
+) -> None:
+    """Counters show a key that is added twice. The records of the nodes must ask nothing."""
+    keep_history(environment, checkout, options)
+    counters = [f"counter:{number}" for number in range(COUNTERS)]
+    with undo.master(environment) as client:
+        client.mset(dict.fromkeys(counters, 5))
+        for start in range(0, COUNTERS, 1000):
+            client.unlink(*counters[start : start + 1000])
+        for counter in counters[::100]:
+            client.incr(counter)
+        undo.rewrite(environment)  # now only the history has the keys
+        (run,) = checkout("history", "--json", *options).record["deletions"]
+        restore, count = ("restore", "--without", run["id"], "--yes", *options), client.dbsize()
+        interrupt(checkout, restore, lambda: client.dbsize() > count + 1000)
+        assert count < client.dbsize() < COUNTERS
+    replace_code(checkout.root)
+
+    def upgrade_and_finish() -> None:
+        succeed(checkout, "up", *options)
+        assert f"restore --without {run['id']}" in checkout("status", "--json", *options).out
+        succeed(checkout, *restore)
+
+    writes = under_load(environment, upgrade_and_finish, "release-undo")
+    assert (writes.lost, writes.verdict) == (0, "valid")
+    with undo.master(environment) as client:
+        assert client.mget(counters) == ["5" if number % 100 else "6" for number in range(COUNTERS)]
+    assert checkout("status", "--json", *options).record["held"] == []
+    succeed(checkout, "diff", *options)
+    recorded = records.read(environment)
+    assert (recorded.applied.inventory["backup"]["history_hours"], recorded.pending) == (1, [])
 
 
 def upgrade_only(environment: Environment, names: frozenset[str]) -> None:

@@ -148,6 +148,15 @@ def test_exit_statuses_of_an_earlier_release_restart_nothing(
     assert not provider.needs_restart()
 
 
+def test_repair_before_the_start_is_no_reason_to_restart(
+    started: tuple[LocalProvider, list[str]],
+) -> None:
+    provider, _ = started
+    earlier, count = re.subn(r"= .*/redis-repair start ", "= ", provider._config.read_text())
+    provider._config.write_text(earlier)
+    assert (count, provider.needs_restart()) == (3, False)
+
+
 def test_changed_processes_restart_supervisord(
     started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
