@@ -16,6 +16,7 @@ source "$here/mirror.sh"
 PATH=$PATH:/usr/sbin:/sbin
 
 RUN_DIR=/run
+CGROUPS=${CGROUPS:-/sys/fs/cgroup}
 LOG=/var/log/dockerd.log
 COMPOSE_PLUGIN=/usr/libexec/docker/cli-plugins/docker-compose
 # The oldest Debian release with Compose v2; its binary runs on libc 2.34 and later
@@ -24,6 +25,8 @@ START_TIMEOUT_S=90
 STOP_TIMEOUT_S=60
 
 # --- checks
+
+is_podman() { [[ $(timeout 5 docker --version 2>/dev/null) == *[Pp]odman* ]]; }
 
 engine_answers() {
 	timeout 5 docker version --format '{{.Server.Version}}' >/dev/null 2>&1
@@ -133,9 +136,26 @@ start_engine() {
 		systemctl reset-failed docker.service docker.socket 2>/dev/null || true
 		quietly systemctl enable --now docker.service
 	elif ! runs "$RUN_DIR/docker.pid" dockerd; then
+		delegate_cgroups
 		start_detached
 	fi
 	await_engine
+}
+
+# delegate_cgroups - with cgroup v2, only a group without processes passes controllers on. The root group of a machine
+# is exempt, and has no type. That of a container is not.
+delegate_cgroups() {
+	[ -e "$CGROUPS/cgroup.type" ] && [ -z "$(cat "$CGROUPS/cgroup.subtree_control")" ] || return 0
+	writing "$CGROUPS" mkdir -p "$CGROUPS/init"
+	# A process may start in the meantime
+	within 5 move_processes 2>/dev/null || die "cannot pass the controllers of $CGROUPS on to containers"
+}
+
+move_processes() {
+	local pid pids
+	mapfile -t pids <"$CGROUPS/cgroup.procs"
+	for pid in "${pids[@]}"; do echo "$pid" >>"$CGROUPS/init/cgroup.procs" || true; done
+	sed -E 's/[^ ]+/+&/g' "$CGROUPS/cgroup.controllers" >"$CGROUPS/cgroup.subtree_control"
 }
 
 # start_detached - start dockerd in a new session without the file descriptors of this script: it survives the
@@ -226,6 +246,7 @@ main() {
 		;;
 	*) die "unknown arguments: $* (usage: install.sh [--stop])" ;;
 	esac
+	! is_podman || die "the command docker runs Podman, which is no Docker engine: remove the package podman-docker, then repeat this"
 	ensure engine engine_answers provide_engine
 	ensure compose compose_works install_compose
 }

@@ -54,7 +54,8 @@ def _parse_object(text: bytes) -> dict[str, Any]:
 INSTALL = f"{ROOT_CMD} engine.install"
 UNIX = "unix://"
 DESKTOP = "Docker Desktop"
-INSTALL_LOCAL = f"{INSTALL} installs a local one, `docker context use default` selects it"
+SELECTING_VARIABLES = ("DOCKER_HOST", "DOCKER_CONTEXT")
+"""They take precedence over the current context."""
 OLDEST_COMPOSE = (2, 15)
 """The first version with the option `cgroup`, which nodes need."""
 TIMEOUT_S = 5
@@ -93,7 +94,7 @@ def find_engine() -> Engine:
     path = Path(address.removeprefix(UNIX))
     if not address.startswith(UNIX):
         problem = f"the Docker engine of this user is not on this machine ({address})"
-        return Engine(path, problem, INSTALL_LOCAL)
+        return Engine(path, problem, _local_engine_fix())
     try:
         if b"200 OK" in _get(path, "/_ping"):
             return Engine(path, *_network_problem(path))
@@ -104,6 +105,13 @@ def find_engine() -> Engine:
     return Engine(path, "no Docker engine answers", INSTALL)
 
 
+def _local_engine_fix() -> str:
+    """Return how to get an engine on this machine, and how to select it."""
+    names = " ".join(name for name in SELECTING_VARIABLES if os.environ.get(name))
+    select = f"unset {names}" if names else "docker context use default"
+    return f"{INSTALL} installs a local one, `{select}` selects it"
+
+
 def _network_problem(path: Path) -> tuple[str, str] | tuple[()]:
     """Return why this machine cannot reach the addresses of containers, with the fix."""
     try:
@@ -112,10 +120,10 @@ def _network_problem(path: Path) -> tuple[str, str] | tuple[()]:
         return ()
     if DESKTOP in str(info.get("OperatingSystem", "")):
         problem = f"{DESKTOP} runs containers in a virtual machine, their addresses are unreachable"
-        return problem, INSTALL_LOCAL
+        return problem, _local_engine_fix()
     if any("rootless" in str(option) for option in info.get("SecurityOptions") or ()):
         problem = "the Docker engine is rootless: the addresses of its containers are unreachable"
-        return problem, INSTALL_LOCAL
+        return problem, _local_engine_fix()
     return ()
 
 

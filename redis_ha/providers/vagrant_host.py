@@ -116,6 +116,7 @@ def choose_hypervisor(existing: Collection[str], setting: str) -> str:
 
 
 DEVICE = Path("/dev/kvm")
+CPU_INFO = Path("/proc/cpuinfo")
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 BOOTED = "Kernel panic - not syncing: VFS"
 """The message of a kernel that has booted and finds no root file system."""
@@ -151,6 +152,8 @@ def find_kvm(kernels: Sequence[Path]) -> Kvm:
         return Kvm(False, f"{DEVICE} {problem}")
     kernel = next((path for path in kernels if os.access(path, os.R_OK)), None)
     if kernel is None:
+        if not {"vmx", "svm"} & {*CPU_INFO.read_text(encoding="utf-8").split()}:
+            return Kvm(False, "the processor has neither vmx nor svm")
         return Kvm(True, f"{DEVICE} exists; no readable kernel for a test")
     file = state.STATE / "kvm.json"
     boot = BOOT_ID.read_text(encoding="utf-8").strip()

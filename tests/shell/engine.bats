@@ -9,6 +9,7 @@ setup() {
 	run_dir=$BATS_TEST_TMPDIR/run
 	mkdir -p "$run_dir/docker/containerd" "$run_dir/containerd"
 	unset DOCKER_HOST
+	export CGROUPS=$BATS_TEST_TMPDIR/cgroups
 	use_stubs
 	# Tests must not change the packages and the daemon of this machine
 	for name in apt-get systemctl dockerd setsid; do stub "$name" 'exit 1'; done
@@ -213,4 +214,26 @@ s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); time.sleep(6
 	refute apt_offers docker-compose
 	stub apt-cache 'true'
 	refute apt_offers docker-compose
+}
+
+@test "Podman's command docker is refused, and nothing is installed" {
+	stub docker 'echo "podman version 5.4.2"'
+	run "$install"
+	[ "$status" -eq 2 ]
+	[[ $output == *'remove the package podman-docker'* ]]
+	refute grep -v '^docker ' "$calls"
+}
+
+@test "with cgroup v2, the controllers are passed on in a container, and not on a machine" {
+	source "$install"
+	mkdir "$CGROUPS"
+	echo 'cpu memory' >"$CGROUPS/cgroup.controllers"
+	printf '1\n20\n' >"$CGROUPS/cgroup.procs"
+	touch "$CGROUPS/cgroup.subtree_control"
+	delegate_cgroups
+	[ ! -e "$CGROUPS/init" ]
+	echo domain >"$CGROUPS/cgroup.type"
+	delegate_cgroups
+	[ "$(cat "$CGROUPS/init/cgroup.procs")" = $'1\n20' ]
+	[ "$(cat "$CGROUPS/cgroup.subtree_control")" = '+cpu +memory' ]
 }

@@ -93,6 +93,8 @@ def without_network(node: Node) -> Iterator[None]:
     chain = "add chain inet cut out { type filter hook output priority 0; policy accept; }"
     rules = (
         "add rule inet cut out ct state established accept",
+        # Docker's resolver asks a host's systemd-resolved from outside the container.
+        "add rule inet cut out ip daddr 127.0.0.11 drop",
         "add rule inet cut out oif lo accept",
     )
     for rule in ("add table inet cut", chain, *rules, "add rule inet cut out ct state new drop"):

@@ -98,6 +98,15 @@ def test_other_program_on_the_socket_is_no_engine(socket_path: Path) -> None:
         assert docker_engine.find_engine().problem == "no Docker engine answers"
 
 
+def test_fix_undoes_what_has_selected_the_engine(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    choose(folder, "gone")
+    assert "`docker context use default` selects it" in docker_engine.find_engine().fix
+    monkeypatch.setenv("DOCKER_HOST", "tcp://192.0.2.1:2375")
+    assert "`unset DOCKER_HOST` selects it" in docker_engine.find_engine().fix
+
+
 def test_remote_engine_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", "tcp://192.0.2.1:2375")
     assert docker_engine.find_engine().problem == (

@@ -197,8 +197,13 @@ def test_kvm_is_not_tested_without_the_device(
     assert not (kernel.parent / "calls").exists()
 
 
-def test_kvm_is_assumed_without_a_kernel(kernel: Path) -> None:
-    assert vagrant_host.find_kvm([kernel.parent / "none"]).works
+@pytest.mark.parametrize(("flag", "works"), [("vmx", True), ("svm", True), ("hypervisor", False)])
+def test_processor_decides_without_a_kernel(
+    flag: str, works: bool, kernel: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(vagrant_host, "CPU_INFO", kernel.with_name("cpuinfo"))
+    vagrant_host.CPU_INFO.write_text(f"flags\t\t: fpu {flag} sse2\n")
+    assert vagrant_host.find_kvm([kernel.parent / "none"]).works is works
 
 
 @pytest.mark.parametrize(("works", "driver"), [(True, "kvm"), (False, "qemu")])
