@@ -33,6 +33,8 @@ open() {
 
 main() {
 	CONFIG=${1:?usage: info-period.sh FOLDER [PORT]}/sentinel${2:+-$2}.conf
+	# The drop-in of the template also applies to other Sentinels of the machine, such as redis-sentinel@shop
+	[[ ${2-} != *[!0-9]* ]] || return 0
 	# The periods hold for all masters of a Sentinel
 	[ "$(grep -c '^sentinel monitor ' "$CONFIG")" -le 1 ] || return 0
 	local user login reply

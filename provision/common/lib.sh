@@ -92,3 +92,18 @@ server_program() {
 		die "no redis-server on PATH"
 	fi
 }
+
+# entries_named FOLDER NAME... - print the entries of a folder that match a name or a pattern, and those that symbolic
+# links connect with a name
+entries_named() {
+	local path name
+	for path in "$1"/*; do
+		for name in "${@:2}"; do
+			# shellcheck disable=SC2053  # a pattern
+			if [[ (-e $path || -L $path) && (${path##*/} == $name || $(realpath -m "$path") == "$(realpath -m "$1/$name")") ]]; then
+				echo "${path##*/}"
+				break
+			fi
+		done
+	done
+}

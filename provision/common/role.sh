@@ -73,6 +73,14 @@ add_signal() {
 	SIGNALS[${1%%=*}]=${1#*=}
 }
 
+# server_configs [TEST of find]... - print the existing files with the names that our Redis and Sentinels use. Other instances may have
+# theirs in the same folder.
+# shellcheck disable=SC2120  # the tests are optional
+server_configs() {
+	[ ! -d "$ROOT/etc/redis" ] ||
+		find "$ROOT/etc/redis/" -maxdepth 1 -type f -regextype egrep -regex '.*/(redis|sentinel(-[0-9]+)?)\.conf' "$@"
+}
+
 require_processes() { [ ${#PROCESSES[@]} -gt 0 ] || die "--process is needed"; }
 require_files() { [ -n "$FILES" ] || die "--files is needed"; }
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Stop the processes of an existing machine; they stay down when it boots.
-# usage: take-down.sh stop|purge|purge-data --process NAME=UNIT,...; see role.sh for --process
-#   purge       also move the data aside, and bring back the configuration of the distribution
-#   purge-data  the same, but delete the data, also those that were moved aside before
+# usage: take-down.sh stop|purge|purge-data [--name NAME]... --process NAME=UNIT,...; see role.sh for --process
+#   purge        also move the data aside, and bring back the configuration of the distribution
+#   purge-data   the same, but delete the data, also those that were moved aside before
+#   --name NAME  a name or a pattern for our entries of the data folder; others may belong to another instance
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -10,65 +11,93 @@ set -euo pipefail
 
 DATA=/var/lib/redis
 NOTES=/var/lib/redis-ha
+PROGRAMS=/usr/local/lib/redis-ha
+NAMES=()
 
 stop_all() {
 	local process
 	for process in "${PROCESSES[@]}"; do
 		# A service that was never installed has no unit
 		if service_active "$process" || service_enabled "$process" 2>/dev/null; then
+			due "$process" || continue
 			service_disable "$process"
 			report "$process" changed
 		fi
 	done
 }
 
-# move_data - add the date to the names of all data, and print a note for each
+# own_data - print the entries of our Redis. Without that process, files with its names are those of another one.
+own_data() { [[ " ${PROCESSES[*]} " != *' redis '* ]] || entries_named "$ROOT$DATA" "${NAMES[@]}"; }
+
+# move_data - add the date to the names of our data, and print a note for each
 move_data() {
-	local date path
-	[ -d "$ROOT$DATA" ] || return 0
+	local date names name path
 	date=$(date +%F-%H%M%S)
-	find "$ROOT$DATA" -mindepth 1 -maxdepth 1 ! -name '*.replaced-*' | while read -r path; do
+	mapfile -t names < <(own_data)
+	for name in "${names[@]}"; do
+		[[ $name != *.replaced-* ]] || continue
+		path=$ROOT$DATA/$name
 		writing "$path" mv -T "$path" "$path.replaced-$date"
 		echo "note its data are in $path.replaced-$date"
 	done
 }
 
-delete_data() { [ ! -d "$ROOT$DATA" ] || find "$ROOT$DATA" -mindepth 1 -delete; }
+delete_data() {
+	local names name others
+	[ -d "$ROOT$DATA" ] || return 0
+	mapfile -t names < <(own_data)
+	names+=("${NAMES[@]}")
+	mapfile -t names < <(own_data && entries_named "$ROOT$DATA" "${names[@]/%/.replaced-*}")
+	for name in "${names[@]}"; do writing "$ROOT$DATA/$name" rm -rf "${ROOT}${DATA:?}/$name"; done
+	others=$(find "$ROOT$DATA/" -mindepth 1 -maxdepth 1 ! -name lost+found -printf '%f\n' | sort | paste -sd ' ')
+	[ -z "$others" ] || echo "note $DATA keeps what may belong to another Redis: $others"
+}
+
+# own_configs - print the files that we have installed in /etc/redis
+own_configs() {
+	local file
+	[ ! -e "$ROOT/etc/redis/guard.conf" ] || echo /etc/redis/guard.conf
+	while read -r file; do
+		# Ours have stopped, so this is another Sentinel with a copy of our file
+		if [[ $file =~ -([0-9]+)\.conf$ ]] && systemd_active "redis-sentinel@${BASH_REMATCH[1]}.service"; then continue; fi
+		if [ -e "$file.vendor" ] || grep -q '^# Managed by redis-ha' "$file"; then echo "${file#"$ROOT"}"; fi
+	done < <(server_configs)
+}
 
 # remove_files - remove the configuration with its passwords, after a copy, and what refers to it
 remove_files() {
 	local files file
-	mapfile -t files < <(cd "$ROOT/" && find etc/redis -maxdepth 1 -name '*.conf' -printf '/%p\n' 2>/dev/null)
+	mapfile -t files < <(own_configs)
 	[ ${#files[@]} -eq 0 ] || bash "${BASH_SOURCE[0]%/*}/replaced.sh" --root "$ROOT/" "${files[@]}" >/dev/null
 	for file in "${files[@]}"; do
 		rm -f "$ROOT$file"
 		[ ! -e "$ROOT$file.vendor" ] || mv "$ROOT$file.vendor" "$ROOT$file"
 	done
-	rm -rf "$ROOT/etc/redis-proxy" "$ROOT/etc/redis-commander"
+	rm -rf "$ROOT/etc/redis-proxy" "$ROOT/etc/redis-commander" "$ROOT$UNIT_FOLDER/redis-guard.service"
 	find "$ROOT$UNIT_FOLDER" -path '*redis*.service.d/*-redis-ha*.conf' -delete
-	[ ! -d "$ROOT$NOTES" ] || find "$ROOT$NOTES" -mindepth 1 -maxdepth 1 ! -name replaced -exec rm -rf {} +
+	empty_folder "$NOTES" replaced
+	# An administrator may have made the link to Python in bin
+	empty_folder "$PROGRAMS" bin
 	quietly systemctl daemon-reload
 }
+
+# empty_folder FOLDER NAME - remove all its entries but one
+empty_folder() { [ ! -d "$ROOT$1" ] || find "$ROOT$1" -mindepth 1 -maxdepth 1 ! -name "$2" -exec rm -rf {} +; }
 
 main() {
 	local word=${1-}
 	[ $# -eq 0 ] || shift
+	while [ "${1-}" = --name ]; do
+		NAMES+=("${2:?}")
+		shift 2
+	done
 	parse_role "$@"
 	require_processes
-	case $word in
-	stop) stop_all ;;
-	purge)
-		stop_all
-		move_data
-		remove_files
-		;;
-	purge-data)
-		stop_all
-		delete_data
-		remove_files
-		;;
-	*) die "the first argument must be stop, purge or purge-data" ;;
-	esac
+	[[ $word =~ ^(stop|purge|purge-data)$ ]] || die "the first argument must be stop, purge or purge-data"
+	stop_all
+	[ "$word" != stop ] && due "$word" || return 0
+	if [ "$word" = purge ]; then move_data; else delete_data; fi
+	remove_files
 }
 
 main "$@"

@@ -60,8 +60,7 @@ folders() {
 unwritable_files() {
 	local user=redis
 	[ -z "$ROOT" ] || user=$(id -un)
-	[ ! -d "$ROOT/etc/redis" ] || find "$ROOT/etc/redis" -maxdepth 1 -type f \
-		\( -name redis.conf -o -name 'sentinel*.conf' \) \( ! -user "$user" -o ! -perm -600 \)
+	server_configs \( ! -user "$user" -o ! -perm -600 \)
 }
 
 # wrong_folders "PATH MODE"... - print the folders that are missing, or have another owner or mode

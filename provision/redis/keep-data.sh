@@ -1,28 +1,30 @@
 #!/usr/bin/env bash
 # Save the data of a stopped Redis that will become a replica and replace them. The date is added to their names.
-# usage: keep-data.sh [--without-room fail] [OPTION of place.sh]...; prints where the data are, or why they are not saved
+# usage: keep-data.sh --name NAME... [--without-room fail] [OPTION of place.sh]...
+#   --name NAME  a file or a folder of this Redis in the data folder; others may belong to another instance
+# Prints where the data are, or why they are not saved.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
 WITHOUT_ROOM=
+NAMES=()
 
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
+		--name) NAMES+=("${2:?}") ;;
 		--without-room) WITHOUT_ROOM=${2:?} ;;
 		*) parse_place "$@" ;;
 		esac
 		shift 2
 	done
+	[ ${#NAMES[@]} -gt 0 ] || die "--name is needed"
 }
 
-# data_files - print append-only folders and snapshots, without data that were saved before
-data_files() {
-	find . -mindepth 1 -maxdepth 1 ! -name '*.replaced-*' ! -name 'vendor-*' \
-		\( -name '*.rdb' -o -name '*.aof' -o -type d -exec sh -c 'ls "$1"/*.manifest >/dev/null 2>&1' - {} \; \) -print0
-}
+# is_alias NAME - whether it links to another entry of the folder, as after a change of `appenddirname`
+is_alias() { [[ -L $1 && $(readlink "$1") != */* ]]; }
 
 # has_room KIB - whether the old data and a new copy of the same size fit on the disk
 has_room() { [ "$(df --output=avail -k . | tail -n 1)" -gt "$1" ]; }
@@ -36,10 +38,12 @@ unused_name() {
 }
 
 main() {
-	local files file size name saved=()
+	local file size name files=() aliases=() saved=()
 	parse "$@"
 	cd "$ROOT$DATA"
-	mapfile -d '' files < <(data_files)
+	while read -r file; do
+		if is_alias "$file"; then aliases+=("./$file"); else files+=("./$file"); fi
+	done < <(entries_named . "${NAMES[@]}")
 	[ ${#files[@]} -gt 0 ] || return 0
 	size=$(du -ck "${files[@]}" | tail -n 1 | cut -f 1)
 	if ! has_room "$size"; then
@@ -52,8 +56,7 @@ main() {
 		writing "$ROOT$DATA/$name" mv -T "$file" "$name"
 		saved+=("$ROOT$DATA/$name")
 	done
-	# Remove links to the renamed folder
-	find . -maxdepth 1 -xtype l -delete
+	rm -f "${aliases[@]}"
 	printf 'its old data are saved: %s\n' "${saved[*]}"
 }
 

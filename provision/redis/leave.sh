@@ -37,11 +37,11 @@ remove_files() {
 # remove_headers - make ordinary files of the configuration that redis-ha has rendered
 remove_headers() {
 	local file
-	for file in "$ROOT"/etc/redis/{redis,sentinel*}.conf; do
+	while read -r file; do
 		grep -qsE "$HEADER" "$file" || continue
 		echo "note removes the header of ${file#"$ROOT"}"
 		[ -n "$CHECK" ] || writing "$file" sed -E -i "/$HEADER/d" "$file"
-	done
+	done < <(server_configs)
 }
 
 main() {

@@ -11,7 +11,7 @@ main() {
 	parse_role "$@"
 	require_processes
 	for process in "${PROCESSES[@]}"; do
-		service_stop "$process"
+		if due "$process"; then service_stop "$process"; fi
 	done
 }
 

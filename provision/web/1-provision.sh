@@ -52,7 +52,7 @@ programs() {
 }
 
 newest_php() {
-	compgen -G '/usr/sbin/php-fpm[0-9]*' | sed 's/.*php-fpm//' | sort -V | tail -n 1
+	{ compgen -G '/usr/sbin/php-fpm[0-9]*' || true; } | sed 's/.*php-fpm//' | sort -V | tail -n 1
 }
 
 # The site's folders belong to its account. Existing folders are not changed.
@@ -66,7 +66,7 @@ folders() {
 		result=changed
 	done
 	for path in ${ROOT:+/run/redis-web /run/redis-web-php}; do
-		writing "$ROOT$path" mkdir -p "$ROOT$path"
+		[ -n "$CHECK" ] || writing "$ROOT$path" mkdir -p "$ROOT$path"
 	done
 	report folders "$result"
 }

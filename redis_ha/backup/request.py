@@ -14,6 +14,7 @@ from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
+from redis_ha.provision import other_instances
 
 
 @dataclass(frozen=True)
@@ -47,6 +48,7 @@ class Request:
         with ExitStack() as stack:
             if not (self.file and is_check):
                 stack.enter_context(environment.changing())
+            other_instances.require_separate(environment)
             if self.file:
                 file = stack.enter_context(source.opened(Path(self.file).expanduser(), self.key))
                 planning = restore.planned(environment, file, log, is_check=is_check)

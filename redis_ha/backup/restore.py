@@ -26,8 +26,7 @@ from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.guard import CHOSEN
 from redis_ha.roles.redis import NAME as REDIS
 
-FOLDER = "restore"
-"""The uploaded backup in the data folder. Redis does not load it, and `save_data` leaves it."""
+FOLDER = stored_data.UPLOAD_FOLDER
 PUT_BACK_SCRIPT = "provision/redis/put-data-back.sh"
 COMES_UP_S = 10.0
 """After a failed step, the time in which servers that have started may still find each other."""

@@ -18,7 +18,14 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
-from redis_ha.provision import application_servers, apply, inventory_changes, machines, replacement
+from redis_ha.provision import (
+    application_servers,
+    apply,
+    inventory_changes,
+    machines,
+    other_instances,
+    replacement,
+)
 from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team
 from redis_ha.provision.plan import Confirm, never_confirm, required_roles
@@ -195,6 +202,7 @@ def down(
     if not purge:  # a purge forgets the machines, so it must not skip one
         environment = living.without_application_servers(environment, log)
     with environment.changing(), display:
+        other_instances.require_separate(environment, touches_data=purge)
         if purge:
             hosts_file.forget(environment)
         elif environment.is_up():

@@ -16,7 +16,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import current_master, stored_data
+from redis_ha.provision import current_master, other_instances, stored_data
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
@@ -61,6 +61,8 @@ def read_stored(environment: Environment, node: Node) -> StoredData:
     files = _changed_s(node, folder, *notes)
     noted_s = {note: files.pop(note) for note in notes if note in files}
     names = {path.removeprefix(f"{folder}/"): at_s for path, at_s in files.items()}
+    if names and (others := other_instances.used_names(environment, node)):
+        names = {name: at_s for name, at_s in names.items() if name.split("/")[0] not in others}
     dump = environment.topology.redis.dump
     loaded = [at_s for name, at_s in names.items() if _is_loaded(name, dump)]
     # A replica keeps the snapshot of its last copy, which is older than its note.
@@ -79,7 +81,7 @@ def _is_loaded(name: str, dump: str | None) -> bool:
 def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
     """Return when data files and notes that are not empty were last changed or moved."""
     names = ("-name", "vendor-*", "-o", "-name", "*.replaced-*", "-o", "-name", "temp-*")
-    excluded = (*names, "-o", "-path", f"{folder}/restore")
+    excluded = (*names, "-o", "-path", f"{folder}/{stored_data.UPLOAD_FOLDER}")
     paths = (word for note in notes for word in ("-o", "-path", note))
     wanted = ("(", "-name", "*.rdb", "-o", "-name", "*.aof", *paths, ")", "-size", "+0")
     find = ("find", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")

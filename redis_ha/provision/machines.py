@@ -17,12 +17,15 @@ from redis_ha.errors import (
     RedisHaError,
     Unwritable,
 )
+from redis_ha.guard import history
 from redis_ha.nodes import Node, identity, read_from_all, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
-from redis_ha.provision import plan
+from redis_ha.provision import other_instances, plan, stored_data
+from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import timeout_drop_in
 from redis_ha.text import last_line, printable
@@ -131,7 +134,10 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
         text = f"SELinux would stop its servers: run `{' && '.join(dict.fromkeys(commands))}`"
         return CheckFailed(text, node=node.name)
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
-    return WrongMachine(_other_redis_text(node, found)) if found and not servers.adopted else None
+    if found and not servers.adopted:
+        return WrongMachine(_other_redis_text(node, found))
+    conflicts = [*other_instances.conflicts(environment, node)]
+    return WrongMachine(*conflicts) if conflicts else None
 
 
 def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
@@ -231,19 +237,38 @@ def take_down(environment: Environment, how: Down, log: Log) -> None:
     Raises:
         RedisHaError: it failed on a machine; the others are done.
     """
-    stop_services(list(environment.nodes.values()), how, log)
+    nodes = list(environment.nodes.values())
+    stop_services(nodes, log)
+    if how != "stop":
+        for_each(nodes, lambda node: _purge(environment, node, how, log))
 
 
-def stop_services(nodes: Sequence[Node], how: Down, log: Log) -> None:
+def stop_services(nodes: Sequence[Node], log: Log) -> None:
     """Stop the services of this tool on these machines."""
-
-    def run(node: Node, word: str, names: tuple[str, ...]) -> None:
-        if not names:
-            return
-        with uploaded(node, TAKE_DOWN) as script:
-            flags = (word, *process_flags(node, names))
-            run_script(node, script, flags, lambda _: None, log)
-
     # Sentinels first: they would promote another master.
-    for_each(nodes, lambda node: run(node, "stop", node.processes.of(SENTINEL).names))
-    for_each(nodes, lambda node: run(node, how, tuple(reversed(node.processes.names))))
+    for_each(nodes, lambda node: _run(node, ("stop",), node.processes.of(SENTINEL).names, log))
+    for_each(nodes, lambda node: _run(node, ("stop",), node.processes.names[::-1], log))
+
+
+def _purge(environment: Environment, node: Node, how: Down, log: Log) -> None:
+    if any(node.read(*firewall.RULES).values()):
+        with uploaded(node, firewall.SCRIPT) as script:
+            script.run("remove")
+    names = _data_names(environment, node) if node.processes.of(REDIS) else []
+    _run(node, (how, *stored_data.name_flags(names)), node.processes.names, log)
+
+
+def _data_names(environment: Environment, node: Node) -> list[str]:
+    """Return names and patterns for all that this set has written to the data folder."""
+    names = stored_data.own_names(environment, node)
+    names += [stored_data.UPLOAD_FOLDER, history.FOLDER, history.HELD]
+    # The name of a temporary file does not tell which Redis has written it.
+    return names if other_instances.used_names(environment, node) else [*names, "temp-*"]
+
+
+def _run(node: Node, arguments: tuple[str, ...], processes: Sequence[str], log: Log) -> None:
+    """Run `TAKE_DOWN` for those of the processes that we have installed."""
+    others = other_instances.not_installed(node)
+    if own := tuple(name for name in processes if name not in others):
+        with uploaded(node, TAKE_DOWN) as script:
+            run_script(node, script, (*arguments, *process_flags(node, own)), lambda _: None, log)

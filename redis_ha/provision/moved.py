@@ -41,7 +41,7 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
             f"{node.address}"
         )
     if moved and not run.is_check:
-        machines.stop_services(moved, "stop", run.log)
+        machines.stop_services(moved, run.log)
         master = current_master.find_master(environment, snapshot)
         for_each(moved, lambda node: _renew_sentinels(run, node, master))
         run.has_changed = True

@@ -271,7 +271,7 @@ def _fence(environment: Environment, node: Node) -> str:
 def _stop(nodes: Sequence[Node], log: Log) -> None:
     for node in nodes:
         log(f"{_label(node)}: its services stop and stay down; its data remain")
-    machines.stop_services(nodes, "stop", log)
+    machines.stop_services(nodes, log)
     for node in nodes:
         node.close()
 

@@ -1,6 +1,6 @@
 """Change the data files of nodes: follow a new name, save them, load a backup."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import PurePosixPath
 
@@ -10,6 +10,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes.environment import Environment
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.files import DATA, NodeFile
 from redis_ha.provision.scripts import ScriptRun
@@ -18,6 +19,10 @@ from redis_ha.roles import redis
 FOLDER, FILE = "appenddirname", "appendfilename"
 FILE_SETTINGS = {FOLDER: "appendonlydir", FILE: "appendonly.aof"}
 """The directives that name the append-only file, with their defaults."""
+DUMP = "dbfilename"
+DEFAULT_NAMES = {**FILE_SETTINGS, DUMP: "dump.rdb"}
+UPLOAD_FOLDER = "restore"
+"""The uploaded backup in the data folder. Redis does not load it, and `save_data` leaves it."""
 STOP_SCRIPT = "provision/redis/stop.sh"
 KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
@@ -99,7 +104,7 @@ def _is_append_only(text: str) -> bool:
 
 def _file_name(text: str, directive: str) -> str:
     values = config_file.parse_config(text).get((directive,))
-    return values[0][0] if values else FILE_SETTINGS[directive]
+    return values[0][0] if values else DEFAULT_NAMES[directive]
 
 
 def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
@@ -131,13 +136,29 @@ def place_flags(node: Node) -> tuple[str, ...]:
     return adopted.flags if adopted else node.provision_flags()
 
 
+def own_names(environment: Environment, node: Node) -> list[str]:
+    """Return the names of our Redis in the data folder, by the inventory and by the node's file."""
+    settings, path = environment.topology.redis, node.path(node.processes.named(redis.NAME).config)
+    texts, current = ["\n".join(settings.lines)], node.read(path)[path] or ""
+    if config_file.MANAGED in current:
+        texts.append(current)
+    directives = DEFAULT_NAMES if settings.is_append_only or _is_append_only(current) else [DUMP]
+    return sorted({_file_name(text, directive) for text in texts for directive in directives})
+
+
+def name_flags(names: Iterable[str]) -> tuple[str, ...]:
+    """Return the flags that tell a script which entries of the data folder are ours."""
+    return tuple(word for name in names for word in ("--name", name))
+
+
 def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
     """Add the date to the names of a stopped Redis's data files.
 
     Args:
         is_required: fail if the disk has no room for them and a copy. Otherwise they stay in place.
     """
-    flags = (*(("--without-room", "fail") if is_required else ()), *place_flags(node))
+    names = name_flags(own_names(run.environment, node))
+    flags = (*names, *(("--without-room", "fail") if is_required else ()), *place_flags(node))
     with uploaded(node, KEEP_SCRIPT) as script:
         result = script.run(*flags)
     run.log(f"{node.name}: {result.stdout.strip()}")

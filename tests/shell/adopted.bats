@@ -50,3 +50,9 @@ HELD=$'replica-priority 0\nreplicaof 127.0.0.1 0\nmasteruser held:'
 	hold
 	[ "$(cat "$config")" = $'masterauth "secret"\n'"${HELD}copier" ]
 }
+
+@test "leave does not edit the file of another Sentinel" {
+	cp "$config" "$root/etc/redis/sentinel-shop.conf"
+	bash "$PROJECT/provision/redis/leave.sh" --root "$root"
+	grep -q 'Managed by' "$root/etc/redis/sentinel-shop.conf"
+}

@@ -2,6 +2,7 @@
 # provision/redis/keep-data.sh, load-snapshot.sh and load-aof.sh in a test folder.
 
 setup() {
+	LC_ALL=C
 	root="$BATS_TEST_TMPDIR/a node"
 	data=$root/var/lib/redis
 	mkdir -p "$data/appendonlydir" "$data/vendor-1"
@@ -18,8 +19,10 @@ script() {
 	run bash "$BATS_TEST_DIRNAME/../../provision/redis/$1.sh" --root "$root" "${@:2}"
 }
 
+keep_data() { script keep-data --name "${FOLDER:-appendonlydir}" --name dump.rdb "$@"; }
+
 @test "old data are renamed, with the date in their names" {
-	script keep-data
+	keep_data
 	[ "$status" -eq 0 ]
 	[ -e "$data/appendonlydir.replaced-$today/appendonly.aof.manifest" ]
 	[ "$(cat "$data/dump.rdb.replaced-$today")" = keys ]
@@ -30,7 +33,7 @@ script() {
 
 @test "data that were saved on the same day are not overwritten" {
 	mkdir "$data/appendonlydir.replaced-$today"
-	script keep-data
+	keep_data
 	[ "$status" -eq 0 ]
 	[ -z "$(ls "$data/appendonlydir.replaced-$today")" ]
 	[ "$(find "$data" -name 'appendonlydir.replaced-*' | wc -l)" -eq 2 ]
@@ -38,19 +41,29 @@ script() {
 
 @test "a symbolic link to the renamed folder is removed" {
 	ln -s appendonlydir "$data/append"
-	script keep-data
+	FOLDER=append keep_data
 	[ "$status" -eq 0 ]
 	[ ! -L "$data/append" ]
+	[ -e "$data/appendonlydir.replaced-$today/appendonly.aof.manifest" ]
+}
+
+@test "the data of another instance keep their names" {
+	mkdir "$data/shop-aof"
+	touch "$data"/{dump-shop.rdb,shop.aof,shop-aof/appendonly.aof.manifest}
+	ln -s /missing "$data/shop-link"
+	keep_data
+	[ "$status" -eq 0 ]
+	[ "$(cd "$data" && echo *shop*)" = 'dump-shop.rdb shop-aof shop-link shop.aof' ]
 }
 
 @test "without enough disk space, old data are not saved, and a message says so" {
 	mkdir "$BATS_TEST_TMPDIR/stubs"
 	printf '#!/bin/sh\necho Avail\necho 0\n' >"$BATS_TEST_TMPDIR/stubs/df"
 	chmod +x "$BATS_TEST_TMPDIR/stubs/df"
-	script keep-data
+	keep_data
 	[ "$status" -eq 0 ]
 	[[ $output == "its old data are not saved: $data has no room"* ]]
-	script keep-data --without-room fail
+	keep_data --without-room fail
 	[ "$status" -ne 0 ]
 	[ -e "$data/dump.rdb" ]
 }

@@ -86,3 +86,10 @@ pair() {
 	[ "$status" -ne 0 ]
 	[ ! -e "$folder/asked" ]
 }
+
+@test "another Sentinel of the template gets no command" {
+	printf 'port 1\n' >"$folder/sentinel-shop.conf"
+	run bash "$BATS_TEST_DIRNAME/../../files/sentinel/info-period.sh" "$folder" shop
+	[ "$status" -eq 0 ]
+	[ -z "$output" ]
+}

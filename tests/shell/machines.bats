@@ -167,6 +167,8 @@ kernel() { run bash "$COMMON/kernel.sh" --root "$root" "$@"; }
 	[ ! -e "$root/etc" ]
 }
 
+NAMES=(--name appendonlydir --name dump.rdb)
+
 @test "take-down.sh needs a word and processes" {
 	run bash "$COMMON/take-down.sh" --process redis=redis.service
 	[ "$status" -eq 2 ]
@@ -181,7 +183,7 @@ kernel() { run bash "$COMMON/kernel.sh" --root "$root" "$@"; }
 	echo distribution >"$root/etc/redis/redis.conf.vendor"
 	touch "$root/etc/systemd/system/redis.service.d/10-redis-ha.conf" "$root/var/lib/redis-ha/replication"
 	stub systemctl ''
-	run bash "$COMMON/take-down.sh" purge --root "$root" --process redis=redis.service
+	run bash "$COMMON/take-down.sh" purge "${NAMES[@]}" --root "$root" --process redis=redis.service
 	[ "$status" -eq 0 ]
 	[[ $output == *"note its data are in $root/var/lib/redis/appendonlydir.replaced-"* ]]
 	grep -q 'systemctl disable --now redis.service' "$calls"
@@ -190,7 +192,7 @@ kernel() { run bash "$COMMON/kernel.sh" --root "$root" "$@"; }
 	[ -z "$(find "$root/etc" -name '10-redis-ha.conf')" ]
 	[ "$(ls "$root/var/lib/redis-ha")" = replaced ]
 	grep -rqx secret "$root/var/lib/redis-ha/replaced"
-	run bash "$COMMON/take-down.sh" purge-data --root "$root" --process redis=redis.service
+	run bash "$COMMON/take-down.sh" purge-data "${NAMES[@]}" --root "$root" --process redis=redis.service
 	[ "$status" -eq 0 ]
 	[ -z "$(ls "$root/var/lib/redis")" ]
 }
@@ -200,4 +202,37 @@ kernel() { run bash "$COMMON/kernel.sh" --root "$root" "$@"; }
 	stub systemctl 'exit 0'
 	run bash "$COMMON/take-down.sh" purge --root "$root" --process web=redis-web.service
 	[ "$status" -eq 0 ]
+}
+
+# touch_files PATH... - create files with our header, as in a copy of one of ours
+touch_files() {
+	local path
+	for path; do install -D <(echo '# Managed by redis-ha') "$root/$path"; done
+}
+
+all_files() { find "$root" -type f ! -path '*/replaced/*' -printf '%P\n' | sort; }
+
+@test "a purge removes our programs too, and nothing of other instances" {
+	stub systemctl '[[ $* != *@26380* ]]'
+	touch_files etc/redis/{redis-shop,sentinel-shop,sentinel-26400}.conf usr/local/lib/redis-ha/bin/python3 \
+		var/lib/redis/{dump-shop.rdb,shop/dump.rdb,dump-shop.rdb.replaced-2020-01-01}
+	others=$(all_files)
+	touch_files etc/redis/{redis,guard,sentinel,sentinel-26380}.conf usr/local/lib/redis-ha/release \
+		etc/systemd/system/redis-guard.service var/lib/redis/{dump.rdb,appendonlydir/manifest}
+	for word in purge purge-data; do
+		run bash "$COMMON/take-down.sh" "$word" "${NAMES[@]}" --root "$root" --process redis=redis.service
+		[ "$status" -eq 0 ]
+	done
+	[ "$(all_files)" = "$others" ]
+	[[ $output == *'keeps what may belong to another Redis: '*dump-shop.rdb* ]]
+}
+
+@test "a purge without our Redis leaves the default instance of the machine" {
+	stub systemctl ''
+	mkdir -p "$root"/etc/{redis,systemd/system}
+	echo 'port 6379' >"$root/etc/redis/redis.conf"
+	touch_files var/lib/redis/dump.rdb
+	run bash "$COMMON/take-down.sh" purge-data "${NAMES[@]}" --root "$root" --process guard=redis-guard.service
+	[ "$status" -eq 0 ]
+	[ "$(all_files)" = $'etc/redis/redis.conf\nvar/lib/redis/dump.rdb' ]
 }

@@ -13,7 +13,7 @@ from redis_ha import inventory, state
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.proc import Result
 from redis_ha.providers import HOSTS
-from redis_ha.provision import machines
+from redis_ha.provision import machines, other_instances
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit import builders
 
@@ -21,11 +21,12 @@ TOPOLOGY = inventory.load("default")
 
 
 class Machine:
-    """A machine on which `examine.sh` prints a text."""
+    """A machine on which `examine.sh` and `other-instances.sh` print these texts."""
 
     is_machine = True
 
-    def __init__(self, name: str, output: str) -> None:
+    def __init__(self, name: str, output: str, instances: str = "") -> None:
+        self._instances = instances
         self.spec, self.name, self._output = TOPOLOGY.node(name), name, output
         self.address = f"192.0.2.{self.spec.host}"
         self.processes = TOPOLOGY.processes(self.spec)
@@ -40,7 +41,15 @@ class Machine:
         """Its files have the lines of its output."""
         return dict.fromkeys(paths, self._output)
 
+    def path(self, absolute: str) -> str:
+        return absolute
+
+    def provision_flags(self) -> tuple[str, ...]:
+        return ()
+
     def run(self, *argv: str, **_: Any) -> Result:
+        if argv[1].endswith(other_instances.SCRIPT):
+            return Result(argv, 0, self._instances)
         return Result(argv, 0, f"clock {time.time():.0f}\n{self._output}")
 
 
@@ -52,8 +61,13 @@ def prepared(monkeypatch: pytest.MonkeyPatch) -> list[frozenset[str] | None]:
     return runs
 
 
-def check(problems: dict[str, str], folder: Path, **outputs: str) -> dict[str, str]:
-    nodes = {spec.name: Machine(spec.name, outputs.get(spec.name, "")) for spec in TOPOLOGY.nodes}
+def check(
+    problems: dict[str, str], folder: Path, instances: str = "", **outputs: str
+) -> dict[str, str]:
+    nodes = {
+        spec.name: Machine(spec.name, outputs.get(spec.name, ""), instances)
+        for spec in TOPOLOGY.nodes
+    }
     built = replace(
         builders.on_machines(builders.environment((), TOPOLOGY, folder)), given_nodes=nodes
     )
@@ -122,3 +136,26 @@ def test_redis_with_tls_gets_no_advice_to_adopt_it(tmp_path: Path, prepared: lis
     with pytest.raises(RedisHaError, match="a set with TLS cannot be adopted") as caught:
         check({}, tmp_path, redis1=output)
     assert "adopt --sentinels" not in str(caught.value)
+
+
+SHARED = {
+    "dump.rdb": "also uses /var/lib/redis/dump.rdb",
+    "appendonlydir": "also uses /var/lib/redis/appendonlydir",
+    "restore": "also uses /var/lib/redis/restore",
+    ".": "has unknown files in /var/lib/redis",
+    "/etc/redis/redis.conf": "includes /etc/redis/redis.conf",
+}
+
+
+@pytest.mark.parametrize(("name", "message"), SHARED.items())
+def test_instance_that_may_share_a_file_stops_up(
+    name: str, message: str, tmp_path: Path, prepared: list[Any]
+) -> None:
+    with pytest.raises(RedisHaError) as caught:
+        check({}, tmp_path, f"{name}\tshop.service\n")
+    assert f"redis1: another Redis (shop.service) {message}; nothing was" in str(caught.value)
+    assert (caught.value.exit_status, prepared) == (2, [])
+
+
+def test_instance_with_its_own_files_is_no_obstacle(tmp_path: Path) -> None:
+    assert check({}, tmp_path, "dump-shop.rdb\tshop.service\nblog\tblog.service\n") == {}

@@ -156,6 +156,8 @@ class FakeNode(Node):
                 return [
                     f"redis redis {UNITS[one.process]}" for one in servers if one.pid == int(pid)
                 ]
+            case ["systemctl", "is-active", "--quiet", *units]:
+                return _succeeds_if(any(UNITS.get(name) in units for name in machine.running))
             case ["systemctl", "cat", _]:
                 return []  # its units have no `ExecStop`
             case ["systemctl", "show", "--property=MainPID", *_, unit]:

@@ -108,12 +108,18 @@ def examine(machine, call):
     return ()
 
 
+def other_instances(machine, call):
+    """A file with `shop` in its name belongs to another Redis."""
+    names = {path.removeprefix(f"{DATA}/").partition("/")[0] for path in machine.below(DATA)}
+    return [f"{name}\tredis-server@shop.service" for name in names if "shop" in name]
+
+
 def keep_data(machine, call):
     assert "redis" not in machine.running, "the data of a running Redis are moved"
     names = {path.removeprefix(f"{DATA}/").partition("/")[0] for path in machine.below(DATA)}
     saved = []
     for name in sorted(names):
-        if name != "restore" and ".replaced-" not in name:
+        if name in call.all("--name"):
             saved.append(f"{DATA}/{name}.replaced-{machine.world.next_id()}")
             machine.move(f"{DATA}/{name}", saved[-1])
     if saved:
@@ -215,6 +221,7 @@ SCRIPTS = {
     "redis/stop.sh": stop,
     "common/take-down.sh": stop,
     "common/examine.sh": examine,
+    "redis/other-instances.sh": other_instances,
     "redis/upgrade.sh": upgrade,
     "redis/keep-data.sh": keep_data,
     "redis/put-data-back.sh": put_data_back,

@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# Find what other Redis instances use of the data folder, and of our configuration. It changes nothing.
+# usage: other-instances.sh --config FILE --units UNIT,... [OPTION of place.sh]...
+#   --config FILE, --units UNIT,...  those of our Redis
+# Prints lines of the form NAME, tab, INSTANCE. NAME is an entry of the data folder, `.` if the instance works
+# there with unknown names, or FILE if the instance includes it.
+set -euo pipefail
+
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/place.sh"
+
+CONFIG=
+UNITS=
+PROC=${PROC:-/proc}
+# The files of Debian's units redis-server@NAME. A stopped instance has data too.
+INSTANCE_CONFIGS='/etc/redis/redis-*.conf'
+# The settings of the instance that was read last, and all its files
+declare -A SETTINGS=() FILES=()
+
+parse() {
+	while [ $# -gt 0 ]; do
+		case $1 in
+		--config) CONFIG=${2:?} ;;
+		--units) UNITS=${2:?} ;;
+		*) parse_place "$@" ;;
+		esac
+		shift 2
+	done
+	[ -n "$CONFIG" ] && [ -n "$UNITS" ] || die "--config and --units are needed"
+}
+
+# read_instance - read the settings of an instance from the directives on stdin
+read_instance() {
+	SETTINGS=([dir]=/ [dbfilename]=dump.rdb [appendonly]=no [appenddirname]=appendonlydir [appendfilename]=appendonly.aof)
+	FILES=()
+	read_directives
+}
+
+read_directives() {
+	local name value file
+	while IFS=$' \t\r' read -r name value || [ -n "$name" ]; do
+		value=${value#[\"\']} value=${value%[\"\']}
+		case ${name,,} in
+		dir | dbfilename | append* | sentinel) SETTINGS[${name,,}]=$value ;;
+		include)
+			while read -r file; do
+				file=$(realpath "$file")
+				[ -z "${FILES[$file]-}" ] || continue
+				FILES[$file]=yes
+				read_directives <"$file"
+			done < <(compgen -G "$ROOT$value")
+			;;
+		esac
+	done
+}
+
+# print_usage INSTANCE FOLDER NAME... - print what an instance with these files in this folder uses
+print_usage() {
+	local name below
+	below=$(realpath -m --relative-base="$ROOT$DATA" "$2")
+	case $below in
+	/*) ;;
+	.) for name in "${@:3}"; do printf '%s\t%s\n' "$name" "$1"; done ;;
+	*) printf '%s\t%s\n' "${below%%/*}" "$1" ;;
+	esac
+}
+
+# print_instance INSTANCE FOLDER - the same for the instance that was read last
+print_instance() {
+	local names=("${SETTINGS[dbfilename]}")
+	[ -z "${SETTINGS[sentinel]-}" ] || return 0
+	if [ "${SETTINGS[appendonly],,}" = yes ]; then
+		names+=("${SETTINGS[appenddirname]}")
+		# Redis 6 has no folder for it
+		[ ! -e "$2/${SETTINGS[appendfilename]}" ] || names+=("${SETTINGS[appendfilename]}")
+	fi
+	print_usage "$1" "$2" "${names[@]}"
+	[ -z "${FILES[$(realpath -m "$ROOT$CONFIG")]-}" ] || printf '%s\t%s\n' "$CONFIG" "$1"
+}
+
+configured_instances() {
+	local file own
+	read_instance <<<"include $CONFIG"
+	own=$(printf '%s\n' "${!FILES[@]}")
+	while read -r file; do
+		! grep -qxF "$(realpath "$file")" <<<"$own" || continue
+		read_instance <<<"include ${file#"$ROOT"}"
+		print_instance "${file#"$ROOT"}" "$ROOT${SETTINGS[dir]}"
+	done < <(compgen -G "$ROOT$INSTANCE_CONFIGS")
+}
+
+running_instances() {
+	local process name
+	for process in "$PROC"/[0-9]*; do
+		read -r name 2>/dev/null <"$process/comm" || continue
+		[[ $name =~ ^(redis|valkey)-server$ ]] || continue
+		grep -qsE "/(${UNITS//,/|})\$" "$process/cgroup" || grep -qsF '[sentinel]' "$process/cmdline" ||
+			running_instance "$process"
+	done
+}
+
+# running_instance PROCESS - a server overwrites its command line, so only its unit knows its arguments
+running_instance() {
+	local unit folder start='argv\[\]=[^ ]*(redis|valkey)-server ([^;]*) ;' arguments
+	unit=$(sed -n '$s|.*/||p' "$1/cgroup" 2>/dev/null) || return 0
+	# In a container, root may not read this link
+	folder=$(readlink "$1/cwd") || true
+	if [[ $unit == *.service && $(systemctl show --property=ExecStart --value "$unit") =~ $start ]]; then
+		arguments=" ${BASH_REMATCH[2]}"
+		read_instance <<<"include${arguments// --/$'\n'}"
+		print_instance "$unit" "${folder:-$ROOT${SETTINGS[dir]}}"
+	# The link of a process in a container names a path of that container
+	elif [ "$1/cwd" -ef "$ROOT$DATA" ]; then
+		print_usage "process ${1##*/}" "$ROOT$DATA" .
+	elif [ "$1/cwd" -ef "$folder" ]; then
+		print_usage "process ${1##*/}" "$folder"
+	fi
+}
+
+main() {
+	parse "$@"
+	running_instances
+	configured_instances
+}
+
+main "$@"

@@ -1,0 +1,96 @@
+"""Other Redis instances on existing machines. Commands leave their processes and files alone.
+
+Debian's `redis-server@NAME` shares /var/lib/redis and /etc/redis with our Redis. So scripts get the
+names of our data, and a command refuses if another instance may use one of them.
+"""
+
+import re
+from collections.abc import Iterator
+from functools import partial
+
+from redis_ha.cluster.reading.config_file import MANAGED
+from redis_ha.concurrency import for_each
+from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import ExistingMachines
+from redis_ha.provision import stored_data
+from redis_ha.provision.files import DATA
+from redis_ha.roles.process import Process
+from redis_ha.roles.redis import DROP_IN, UNITS
+from redis_ha.roles.redis import NAME as REDIS
+
+SCRIPT = "provision/redis/other-instances.sh"
+UNKNOWN_NAMES = "."
+"""In the output of that script: an instance with unknown settings works in the data folder."""
+
+
+def require_separate(environment: Environment, *, touches_data: bool = True) -> None:
+    """Check that a command can tell our servers and their data from those of other instances.
+
+    Raises:
+        RedisHaError: it cannot.
+    """
+    if not isinstance(environment.provider, ExistingMachines):
+        return
+    find = partial(conflicts, environment, touches_data=touches_data)
+    results = for_each(environment.server_nodes, lambda node: [*find(node)])
+    if found := [conflict for result in results.values() for conflict in result]:
+        raise RedisHaError(*found)
+
+
+def conflicts(
+    environment: Environment, node: Node, *, touches_data: bool = True
+) -> Iterator[Diagnosis]:
+    """Yield the units and the files of a node that another instance uses too."""
+    for process in map(node.processes.named, not_installed(node)):
+        # All names of the unit: an alias exists only while it is enabled.
+        if node.run("systemctl", "is-active", "--quiet", *process.units, check=False).ok:
+            problem = f"redis-ha did not install the Redis that runs there: {process.units[-1]}"
+            yield Diagnosis(problem, node=node.name, fix="nothing was changed")
+    if not touches_data or not (used := used_names(environment, node)):
+        return
+    own = {*stored_data.own_names(environment, node), stored_data.UPLOAD_FOLDER}
+    for name, instance in used.items():
+        if name == UNKNOWN_NAMES:
+            usage, fix = f"has unknown files in {node.path(DATA)}", "another `dir`"
+        elif name in own:
+            usage = f"also uses {node.path(DATA)}/{name}"
+            fix = "a `dir` of its own, or its own `dbfilename` and `appenddirname`"
+        elif name == node.processes.named(REDIS).config:
+            usage, fix = f"includes {name}", "a copy of that file"
+        else:
+            continue
+        yield Diagnosis(
+            f"another Redis ({instance}) {usage}",
+            node=node.name,
+            fix=f"nothing was changed: give that instance {fix}, or remove it",
+        )
+
+
+def not_installed(node: Node) -> tuple[str, ...]:
+    """Return the servers of a node that have neither our configuration nor our drop-in."""
+    servers = [process for process in node.servers if not process.adopted]
+    paths = [path for process in servers for path in (process.config, _drop_in(process))]
+    texts = node.read(*paths) if paths else {}
+    return tuple(
+        process.name
+        for process in servers
+        if MANAGED not in (texts[process.config] or "") and texts[_drop_in(process)] is None
+    )
+
+
+def _drop_in(process: Process) -> str:
+    """Return our drop-in for the unit of a server, or for its template."""
+    return DROP_IN.replace(UNITS[0], re.sub(r"@\d+", "@", process.unit))
+
+
+def used_names(environment: Environment, node: Node) -> dict[str, str]:
+    """Return what other instances use in the data folder of a node, each with one of its users."""
+    if not (isinstance(environment.provider, ExistingMachines) and node.processes.of(REDIS)):
+        return {}
+    redis = node.processes.named(REDIS)
+    flags = ("--config", redis.config, "--units", ",".join(redis.units))
+    with uploaded(node, SCRIPT) as script:
+        lines = script.run(*flags, *stored_data.place_flags(node)).stdout.splitlines()
+    return dict(line.split("\t", 1) for line in lines)

@@ -1,0 +1,49 @@
+"""Existing machines on which another Redis runs. tests/suites has the same on real ones."""
+
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes import audit
+from redis_ha.operations import lifecycle
+from redis_ha.provision import first_master
+from tests.unit.procedures.fake.machine import DATA
+from tests.unit.procedures.steps import Machines
+
+
+@pytest.fixture(autouse=True)
+def no_locks(monkeypatch):
+    """The lock of an existing machine is a process behind SSH."""
+    monkeypatch.setattr(audit, "locked", nullcontext)
+
+
+def opened(fake):
+    environment = fake.environment  # this creates the machines
+    return replace(environment, provider=Machines(fake))
+
+
+@pytest.mark.parametrize("name", ["dump-shop.rdb", "shop/dump.rdb"])
+def test_files_of_another_instance_are_no_data_of_the_node(empty, name):
+    environment = opened(empty)
+    node = environment.node("redis1")
+    node.machine.files[f"{DATA}/{name}"] = b"REDIS"
+    assert not first_master.read_stored(environment, node).exists
+    node.machine.files[f"{DATA}/backup.rdb"] = b"REDIS"
+    assert first_master.read_stored(environment, node).snapshot == "backup.rdb"
+
+
+@pytest.mark.parametrize("how", ["stop", "purge", "purge-data"])
+def test_down_refuses_a_redis_of_another_tool_in_our_unit(empty, how):
+    environment, machine = opened(empty), empty.machine("redis2")
+    machine.files["/etc/redis/redis.conf"], machine.running["redis"] = b"port 6379\n", None
+    with pytest.raises(RedisHaError, match=r"^redis2: redis-ha did not install the Redis"):
+        lifecycle.down(environment, how)
+    assert "redis" in machine.running
+
+
+def test_down_stops_our_redis_although_its_file_is_empty(fake):
+    fake.machine("redis2").files["/etc/redis/redis.conf"] = b""
+    lifecycle.down(opened(fake))
+    assert "redis2 stop redis" in fake.events
