@@ -39,7 +39,7 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
         "mode": Option("how the site connects to Redis", options.MODES),
         "caches": Option("caches to move to Redis", CACHES, "those worth it in that version"),
         "with_": Option("installed extensions", EXTENSIONS, "none"),
-        "user": Option("the Redis user", None, "default"),
+        "user": Option("the Redis user", None, "app, if the environment has ACL users"),
         "tls": "use TLS for the connection",
         "host": Option("the address of another Redis", None, "the environment's"),
         "port": Option("the port of that Redis", number=whole(1, 65535)),
@@ -112,7 +112,7 @@ def settings(
         files=typo3_settings.SiteFiles.inside(folder) if folder else typo3_settings.SiteFiles(),
     )
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
-    sys.stdout.write(create(environment, request))
+    sys.stdout.write(create(typo3_settings.as_after_up(environment), request))
     if warning := typo3_settings.database_warning(environment, request):
         note(warning)
 
@@ -259,6 +259,7 @@ def _read_folder(folder: Path, php: Php) -> Site:
         local_php,
         php_in_container,
     )
+    from redis_ha.optional.typo3.check.variable_formats import DDEV_FILES
 
     container = environment.ddev_container(folder)
     if not container:
@@ -267,7 +268,7 @@ def _read_folder(folder: Path, php: Php) -> Site:
         note(f"a DDEV project: reading it in its container {container.name}")
         return php_in_container(container, php)
     note("a DDEV project that does not run: reading it with this machine's PHP and its variables")
-    variables = environment.DDEV_FILES | environment.read_variables(folder / environment.DDEV)
+    variables = DDEV_FILES | environment.read_variables(folder / environment.DDEV)
     return local_php(folder, Php(php.command, variables | dict(php.variables)))
 
 

@@ -11,12 +11,15 @@ from math import ceil
 from textwrap import wrap
 from typing import Self
 
+from redis_ha import secrets
 from redis_ha.archive import Entry, tar
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory
+from redis_ha.inventory.access import Access, starts_with_users
 from redis_ha.nodes import Node
+from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.tls import NODE_CA
+from redis_ha.nodes.tls import NODE_CA, TlsPhase
 from redis_ha.operations.connect import SITE_SETTINGS, ApplicationAccess
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME, Proxy
@@ -164,7 +167,10 @@ def find_version(name: str) -> Typo3Version:
 def _through_proxy(environment: Environment, node: Node | None) -> Address:
     proxy_node = node or next(iter(environment.nodes_with(NAME)), None)
     if not proxy_node:
-        raise NotApplicable(f"no node has the role {NAME}; `--mode direct` names a server")
+        raise NotApplicable(
+            f"no node has the role {NAME}",
+            fix=f"`--mode {SENTINEL}` prints settings for the extension, which needs no proxy",
+        )
     topology = environment.topology
     timeout = ceil(proxy_service.grace_s(topology)) + MARGIN_S
     why = "longer than the proxy lets a connection wait for a master"
@@ -270,6 +276,16 @@ def database_warning(environment: Environment, request: SettingsRequest) -> str 
         f"{DEFAULT_DATABASES - 1}: set `databases {highest + 1}` in its redis.conf, or lower "
         "--first-database"
     )
+
+
+def as_after_up(environment: Environment) -> Environment:
+    """Return an environment with the users and the TLS that its first `up` will give it."""
+    if (environment.folder / secrets.FILE).exists():
+        return environment
+    access = environment.topology.table(Access)
+    has_users = access.wants_users or starts_with_users(environment.topology)
+    planned = environment.planned(Phase.USERS if has_users else Phase.ONE_PASSWORD)
+    return planned.with_tls(TlsPhase.TLS if access.tls else TlsPhase.PLAIN)
 
 
 def with_user(environment: Environment, request: SettingsRequest) -> SettingsRequest:

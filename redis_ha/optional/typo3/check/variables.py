@@ -1,174 +1,122 @@
 """The environment variables of a TYPO3 site, from configuration files of containers and servers."""
 
-import base64
+import os
 import re
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 import yaml
 
 from redis_ha import input_files
 from redis_ha.errors import RedisHaError
+from redis_ha.optional.typo3.check import variable_formats as formats
 from redis_ha.optional.typo3.check.site import RedisUse, Site
+from redis_ha.optional.typo3.check.variable_formats import NAME, Assignment, Verbatim
 from redis_ha.text import shorten
 
-NAME = r"[A-Za-z_]\w*"
-LINE_FORMS = tuple(
-    re.compile(form.replace("NAME", f"(?P<name>{NAME})"))
-    for form in (
-        r"env\[NAME\]\s*=\s*(?P<value>.*)",  # PHP-FPM
-        r"SetEnv\s+NAME\s+(?P<value>.*)",  # Apache
-        r"fastcgi_param\s+NAME\s+(?P<value>.*?);?",  # nginx
-        r"ENV\s+NAME\s+(?P<value>.*)",  # Dockerfile
-        r"(?:export\s+)?NAME\s*=\s*(?P<value>.*)",  # .env and shell scripts
-    )
+REFERENCE = re.compile(
+    rf"\$\$|\$\{{(?P<name>{NAME})(?::?-(?P<default>[^}}]*)|:?\?[^}}]*)?\}}|\$(?P<bare>{NAME})"
 )
-PAIRS = re.compile(r"(?:Environment=|ENV\s+)(.*=.*)")
-"""A line of systemd or of a Dockerfile with several variables."""
-VALUE = re.compile(r"\"((?:\\.|[^\"\\])*)\"|'([^']*)'|((?:(?!\s#).)*)")
-"""A quoted value, or the text up to a comment."""
-REFERENCE = re.compile(rf"\$\{{({NAME})(?::?-([^}}]*))?\}}|\$({NAME})")
+COMPOSE = re.compile(r"^services:", re.MULTILINE)
 DATA_FILES = {".yaml", ".yml", ".json"}
-VARIABLE_KEYS = re.compile(
-    r"web_environment|(extra)?env(ironment)?(var(iable)?s)?|(string)?data", re.IGNORECASE
-)
-"""Keys with variables in files of Compose, Kubernetes, Helm, Platform.sh and DDEV."""
-CONSTANT = re.compile(r"[A-Z][A-Z0-9]*(_[A-Z0-9]+)+")
-"""A name that can only be that of a variable."""
 Variables = dict[str, str | None]
 """Values by name; None if the file only says where a value comes from, such as a secret."""
-DDEV_FILES = {"IS_DDEV_PROJECT": "true"}
 ENCODINGS = {b"\xff\xfe": "utf-16", b"\xfe\xff": "utf-16", b"\xef\xbb\xbf": "utf-8-sig"}
 
 
 def read_variables(path: Path) -> Variables:
-    """Return the variables in a file.
+    """Return the variables in a file, and in the files of variables that it names.
 
     Raises:
         RedisHaError: the file is not readable, or contains no variables.
     """
-    try:
-        text = _read_text(path)
-    except input_files.Unreadable as error:
-        raise RedisHaError(f"--env {error}") from error
-    reader = _read_data if path.suffix.lower() in DATA_FILES else _read_lines
     variables: Variables = {}
     try:
-        for name, value in reader(text):
+        text = _read_text(path)
+        for name, value in _with_included(_assignments(text, path), path.parent):
             variables[name] = variables.get(name) if value is None else value
-    except yaml.YAMLError as error:
-        raise RedisHaError(f"--env {path}: not valid YAML: {shorten(str(error))}") from error
+        beside = dict(_read_optional(path.parent / ".env")) if path.name != ".env" else {}
+    except input_files.Unreadable as error:
+        raise RedisHaError(f"--env {error}") from error
     if not variables:
         raise RedisHaError(f"--env {path}: contains no variables such as NAME=VALUE")
-    return _resolve(variables, path)
+    return _resolve(variables, beside, is_compose=bool(COMPOSE.search(text)))
 
 
 def _read_text(path: Path) -> str:
     content = input_files.read_bytes(path, input_files.SETTINGS)
     encoding = next((ENCODINGS[mark] for mark in ENCODINGS if content.startswith(mark)), "utf-8")
     try:
-        return content.decode(encoding)
+        text = content.decode(encoding)
     except UnicodeDecodeError:
-        return content.decode("cp1252", errors="replace")
+        text = content.decode("cp1252", errors="replace")
+    return re.sub(r"\r\n?", "\n", text)
 
 
-def _read_lines(text: str) -> Iterator[tuple[str, str]]:
-    for line in map(str.strip, text.splitlines()):
-        if pairs := PAIRS.fullmatch(line):
-            words = (word.partition("=") for word in shlex.split(pairs[1]))
-            yield from ((name, value) for name, sign, value in words if sign)
-        elif match := next(filter(None, (form.fullmatch(line) for form in LINE_FORMS)), None):
-            yield match["name"], _unquote(match["value"])
+def _assignments(text: str, path: Path) -> list[Assignment]:
+    if DATA_FILES & {suffix.lower() for suffix in path.suffixes}:
+        with _parsing(path, text):
+            return list(formats.in_documents(text))
+    if assignments := list(formats.in_statements(text)):
+        return assignments
+    with suppress(input_files.Unreadable), _parsing(path, text):  # a pipe has no suffix
+        return list(formats.in_documents(text))
+    return []
 
 
-def _unquote(text: str) -> str:
-    match = VALUE.match(text.strip())
-    if not match:
-        return text
-    double, single, bare = match.groups()
-    if double is not None:
-        return re.sub(r"\\(.)", r"\1", double)
-    return single if single is not None else (bare or "").strip()
-
-
-def _read_data(text: str) -> Iterator[tuple[str, str | None]]:
-    """Yield the variables, those of the first container last, because the last value counts."""
-    documents = list(yaml.safe_load_all(text))
-    if any(isinstance(part, Mapping) and "web_environment" in part for part in documents):
-        yield from DDEV_FILES.items()
-    yield from reversed(list(_nested_variables(documents)))
-
-
-def _nested_variables(node: Any) -> Iterator[tuple[str, str | None]]:
-    """Yield the variables at any depth of a document."""
-    if isinstance(node, list):
-        for item in node:
-            yield from _nested_variables(item)
-    elif isinstance(node, Mapping):
-        is_secret = node.get("kind") == "Secret"
-        for key, value in node.items():
-            if VARIABLE_KEYS.fullmatch(str(key)):
-                found = _listed_variables(value)
-                is_encoded = is_secret and key == "data"
-                yield from ((name, _decode(text)) for name, text in found) if is_encoded else found
-            elif CONSTANT.fullmatch(str(key)) and not isinstance(value, (Mapping, list)):
-                yield str(key), _plain_value(value)
-            else:
-                yield from _nested_variables(value)
-
-
-def _listed_variables(node: Any) -> Iterator[tuple[str, str | None]]:
-    if isinstance(node, Mapping):
-        for name, value in node.items():
-            if isinstance(value, Mapping):
-                yield from _nested_variables({name: value})
-            else:
-                yield str(name), _plain_value(value)
-    if not isinstance(node, list):
-        return
-    for item in node:
-        if isinstance(item, Mapping) and "name" in item:
-            yield str(item["name"]), _plain_value(item.get("value"))
-        elif isinstance(item, str):
-            name, sign, value = item.partition("=")
-            yield name, value if sign else None
-
-
-def _plain_value(value: object) -> str | None:
-    return str(value).lower() if isinstance(value, bool) else None if value is None else str(value)
-
-
-def _decode(text: str | None) -> str | None:
-    """Return the text of a value in a Kubernetes secret."""
+@contextmanager
+def _parsing(path: Path, text: str) -> Iterator[None]:
+    """Turn the errors of a YAML or JSON file into one line, which quotes no password."""
     try:
-        return base64.b64decode(text or "", validate=True).decode()
-    except ValueError:
-        return None
+        yield
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        mark = getattr(error, "problem_mark", None)
+        reason = "not valid YAML" + (f" in line {mark.line + 1}" if mark else "")
+        if "{{" in text:
+            reason += "; for a template of Helm, name the output of `helm template`"
+        raise input_files.Unreadable(path, reason) from None
 
 
-def _resolve(variables: Variables, path: Path) -> Variables:
-    """Replace references to variables of the same file, and of `.env` in its folder."""
-    env_file = path.with_name(".env")
-    others = dict(_read_lines(_read_text(env_file))) if env_file.is_file() else {}
-    known = {**variables, **others}
+def _with_included(assignments: Iterable[Assignment], folder: Path) -> Iterator[Assignment]:
+    for name, value in assignments:
+        if name != formats.INCLUDE:
+            yield name, value
+        elif value:
+            yield from _read_optional(folder / value)
+
+
+def _read_optional(path: Path) -> list[Assignment]:
+    """Return the variables of a file such as `.env`, which may exist only on the server."""
+    if not os.path.isfile(path):  # noqa: PTH113 - pathlib fails on a folder that it may not enter
+        return []
+    return [pair for pair in formats.in_statements(_read_text(path)) if pair[0] != formats.INCLUDE]
+
+
+def _resolve(variables: Variables, beside: Variables, *, is_compose: bool) -> Variables:
+    """Replace references to earlier variables of the file, and to those of `.env` beside it."""
+    resolved: Variables = {}
 
     def value(reference: re.Match[str]) -> str:
-        name, default, bare = reference.groups()
-        return known.get(name or bare) or default or reference[0]  # `$` may be part of a password
+        name = reference["name"] or reference["bare"]
+        if not name:
+            return "$" if is_compose else reference[0]
+        known = beside.get(name) or resolved.get(name) or reference["default"]
+        if known is None and reference["name"]:
+            raise KeyError(name)
+        return reference[0] if known is None else known  # `$` may be part of a password
 
-    def is_unknown(reference: re.Match[str]) -> bool:
-        name, default, _ = reference.groups()
-        return bool(name) and default is None and not known.get(name)
-
-    return {
-        name: others.get(name)
-        if text is None or any(map(is_unknown, REFERENCE.finditer(text)))
-        else REFERENCE.sub(value, text)
-        for name, text in variables.items()
-    }
+    # Values without references come first, so that the order in the file does not matter for them.
+    for name, text in sorted(variables.items(), key=lambda item: "$" in (item[1] or "")):
+        if text is None or isinstance(text, Verbatim):
+            resolved[name] = beside.get(name) if text is None else text
+            continue
+        try:
+            resolved[name] = REFERENCE.sub(value, text)
+        except KeyError:
+            resolved[name] = beside.get(name)
+    return resolved
 
 
 CONTAINER_SCHEME = "docker://"
@@ -203,11 +151,17 @@ def read_container(address: str) -> Container:
 
 
 def ddev_container(folder: Path) -> Container | None:
-    """Return the web container of a DDEV project, None if the folder is no such project."""
+    """Return the web container of a DDEV project, None if the folder is no such project.
+
+    Raises:
+        RedisHaError: its configuration cannot be read.
+    """
     if not (path := folder / DDEV).is_file():
         return None
-    settings = yaml.safe_load(_read_text(path)) or {}
-    name = settings.get("name") or folder.resolve().name
+    with _parsing(path, text := _read_text(path)):
+        documents = formats.load_documents(text)
+    names = (part.get("name") for part in documents if isinstance(part, Mapping))
+    name = next(names, None) or folder.resolve().name
     return Container(f"ddev-{name}-web", DDEV_ROOT)
 
 

@@ -1,8 +1,11 @@
 """Environment variables in configuration files."""
 
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
 
 from redis_ha.errors import RedisHaError
 from redis_ha.optional.typo3.check import variables as site_variables
@@ -55,6 +58,99 @@ def test_variables_are_read(name: str, encoding: str, tmp_path: Path) -> None:
     path = tmp_path / name
     path.write_text(FILES[name].replace("\n", "\r\n"), encoding=encoding, newline="")
     assert site_variables.read_variables(path) == EXPECTED
+
+
+AS_WRITTEN = {
+    "Dockerfile": (
+        "FROM php\nENV A=1 \\\n    # the password\n    B='x y' \\\n\tC=3\n"
+        "env D it's a=b\nENV E=it's",
+        {"A": "1", "B": "x y", "C": "3", "D": "it's a=b", "E": "it's"},
+    ),
+    "site.service": (
+        '; Environment=Z=0\nEnvironment = "A=x y" \\\n  B=2\nEnvironmentFile=-more.env\n',
+        {"A": "x y", "B": "2", "MORE": "included"},
+    ),
+    "www.conf": (
+        ";env[Z] = 0\nenv[A] = x ; the host\nenv['B']=\"y;z\"\nenv[C] = $C\nenv[D] =\n",
+        {"A": "x", "B": "y;z", "C": None, "D": ""},
+    ),
+    "nginx.conf": (
+        'location / { fastcgi_param A x; fastcgi_param "B" "y;z"; } # fastcgi\n'
+        "fastcgi_param\tC  6379; # the port\nfastcgi_param D $secret if_not_empty;\n",
+        {"A": "x", "B": "y;z", "C": "6379", "D": None},
+    ),
+    ".htaccess": ('setenv A x\n\tSetEnv "B" \\\n "y z"\n', {"A": "x", "B": "y z"}),
+    ".env": (
+        'A= # none\nB=\'${A}$$\'\nKEY="one\nZ=two"\nC="a\\b\\""\nD=#x\nE=${D}/1\nF=${E}\nG=pa$$',
+        {"A": "", "B": "${A}$$", "KEY": "one\nZ=two", "C": 'a\\b"', "D": "#x"}
+        | {"E": "#x/1", "F": "#x/1", "G": "pa$$"},
+    ),
+    "env.sh": ("export A=1 B='x y'\ndeclare -x C=\"3\"\n", {"A": "1", "B": "x y", "C": "3"}),
+    "compose.yml.dist": (
+        "x-base: &base {A: 0123, B: 2024-13-45, C: no}\nservices:\n  web:\n    ports: !reset []\n"
+        "    env_file: [more.env, {path: missing.env}]\n    environment: !override\n"
+        "      {<<: *base, D: pa$$word, E: '${E:?set it}', F: '${F:-}', G: =}\n",
+        {"A": "0123", "B": "2024-13-45", "C": "no", "D": "pa$word", "E": None, "F": "", "G": "="}
+        | {"MORE": "included"},
+    ),
+    ".platform.app.yaml": (
+        "hooks: !include hooks.yaml\nvariables: {env: {A: x}}",
+        {"A": "x"},
+    ),
+    "values.yaml": (
+        "env: {A_A: {value: x}, B_B: '{{ .Values.b }}', C_C: {valueFrom: {}}}",
+        {"A_A": "x", "B_B": None, "C_C": None},
+    ),
+    "tabs.json": (
+        '{\n\t"env": {\n\t\t"A": 1.10,\n\t\t"B": true\n\t}\n}',
+        {"A": "1.10", "B": "true"},
+    ),
+    "pipe": ("env:\n  - {name: A, value: x}\n", {"A": "x"}),
+}
+
+
+@pytest.mark.parametrize("name", AS_WRITTEN)
+def test_files_are_read_as_people_write_them(name: str, tmp_path: Path) -> None:
+    text, expected = AS_WRITTEN[name]
+    (tmp_path / "more.env").write_text("MORE=included\n")
+    (tmp_path / name).write_text(text)
+    assert site_variables.read_variables(tmp_path / name) == expected
+
+
+PIECES = st.sampled_from(
+    [
+        *("ENV ", "Environment=", "EnvironmentFile=", "export ", "env[", "]", "fastcgi_param "),
+        *("env: ", "env_file: ", "data: ", "kind: Secret", "name: ", "- ", "&a ", "*a", "<<: "),
+        *("!x ", "!!binary ", "!!set ", "A_B", "${", "{{", *"=\"'\\\n\0\t #;:,[]{}$?"),
+    ]
+)
+
+
+@given(st.lists(PIECES, max_size=12).map("".join), st.sampled_from(["a.conf", "a.yaml"]))
+@example("env: &a {x: *a}", "a.yaml")
+@example("[" * 5000, "a.yaml")
+@settings(deadline=None, derandomize=True)
+def test_any_text_gives_variables_or_one_line(text: str, name: str) -> None:
+    with TemporaryDirectory() as folder:
+        (path := Path(folder, name)).write_text(text)
+        try:
+            result = bool(site_variables.read_variables(path))
+        except RedisHaError as error:
+            result = str(error).startswith(f"--env {path}: ") and "\n" not in str(error)
+    assert result
+
+
+def test_template_of_helm_gets_a_way_on(tmp_path: Path) -> None:
+    (path := tmp_path / "deployment.yaml").write_text("env:\n  {{- toYaml .Values.env }}\n")
+    with pytest.raises(RedisHaError, match=r"in line 2; .* `helm template`"):
+        site_variables.read_variables(path)
+
+
+def test_damaged_ddev_project_is_named(tmp_path: Path) -> None:
+    (path := tmp_path / site_variables.DDEV).parent.mkdir()
+    path.write_text("name: [")
+    with pytest.raises(RedisHaError, match=r"config\.yaml: not valid YAML"):
+        site_variables.ddev_container(tmp_path)
 
 
 def test_references_are_replaced_from_the_env_file(tmp_path: Path) -> None:

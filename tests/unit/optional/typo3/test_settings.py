@@ -3,12 +3,14 @@
 import os
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from redis_ha import inventory
+from redis_ha import inventory, secrets
 from redis_ha.errors import RedisHaError
+from redis_ha.inventory.access import Access
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, TlsPhase
@@ -180,8 +182,26 @@ def test_proxy_mode_requires_a_proxy() -> None:
     topology = inventory.load("default")
     bare = changed(topology, nodes=[spec for spec in topology.nodes if "redis" in spec.roles])
     without = builders.environment([builders.ssh_host(spec) for spec in bare.nodes], bare, Path())
-    with pytest.raises(RedisHaError, match="no node has the role proxy"):
+    with pytest.raises(RedisHaError, match=r"no node has the role proxy.*`--mode sentinel`"):
         typo3_settings.settings_file(without, SettingsRequest(V13, "proxy"))
+
+
+def test_settings_before_the_first_up_have_its_user_and_tls(tmp_path: Path) -> None:
+    topology = inventory.load("default")
+    new = builders.folders(tmp_path, topology).with_tables(
+        replace(topology.table(Access), tls=True)
+    )
+
+    def printed() -> str:
+        planned = typo3_settings.as_after_up(new)
+        return typo3_settings.settings_file(planned, SettingsRequest(V13, "sentinel"))
+
+    assert ("'user' => 'app'" in printed(), "'cafile'" in printed()) == (True, True)
+    new.folder.mkdir(parents=True, exist_ok=True)
+    (new.folder / secrets.FILE).write_text(
+        "{}"
+    )  # a set with one password, before its change to TLS
+    assert ("'user' => 'app'" in printed(), "'cafile'" in printed()) == (False, False)
 
 
 NOT_SEPARATED = {
