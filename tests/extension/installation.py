@@ -1,7 +1,9 @@
 """A real TYPO3 with the extension and SQLite, installed with Composer or in classic mode."""
 
+import html
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -15,7 +17,7 @@ from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.wait import wait_until
 from tests.php.servers import ADDRESS, free_port
-from tests.suites.support.typo3_user import Typo3User
+from tests.suites.support.typo3_user import ACTION, FORM, Typo3User
 
 HERE = Path(__file__).parent
 PASSWORD = "a-Passw0rd!"
@@ -52,14 +54,18 @@ class Site:
         assert done.returncode == status, done.stdout + done.stderr
         return done.stdout + done.stderr
 
-    @contextmanager
-    def served(self) -> Iterator[Typo3User]:
-        """Serve the site under any address, and return a browser."""
+    def accept_any_address(self) -> None:
         for path in self.folder.glob("*/sites/main/config.yaml"):
             path.write_text(path.read_text().replace("http://localhost/", "/"))
         self.run("cache:flush", "--group", "system")
+
+    @contextmanager
+    def served(self, *php_options: str) -> Iterator[Typo3User]:
+        """Serve the site under any address, and return a browser."""
+        self.accept_any_address()
         address = f"{ADDRESS}:{free_port()}"
-        words = ("php", "-S", address, "-t", str(self.folder / self.public), HERE / "router.php")
+        root = self.folder / self.public
+        words = ("php", *php_options, "-S", address, "-t", root, HERE / "router.php")
         with subprocess.Popen(words, stderr=subprocess.DEVNULL) as server:
             try:
                 user = Administrator(address)
@@ -75,6 +81,18 @@ class Administrator(Typo3User):
     def __init__(self, address: str) -> None:
         super().__init__(f"http://{address}/")
         self._opener.addheaders = [("Referer", f"{self.base}typo3/")]
+
+
+def log_in(user: Typo3User) -> str:
+    """Log in to the backend, and return its start page."""
+    form = next(text for text in FORM.findall(user.load("typo3/login")) if "userident" in text)
+    fields = {"username": "admin", "userident": PASSWORD}
+    for field in re.findall(r"<input[^>]*>", form):
+        words = dict(re.findall(r'(\w+)="([^"]*)"', field))
+        fields.setdefault(words.get("name", ""), html.unescape(words.get("value", "")))
+    action = ACTION.search(form)
+    assert action
+    return user.request(html.unescape(action[1]), fields)[1]
 
 
 def is_up(user: Typo3User) -> bool:

@@ -23,14 +23,16 @@ from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
 from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
+from tests.php.typo3 import printed_settings
 
 pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}
-RELEASES = {"558b76e": ("typo3", "sentinel/src"), "98fba64d": ("typo3",)}
+SESSIONS = "*typo3_ses_*"
+RELEASES = {"558b76e": ("typo3", "sentinel/src"), "98fba64d": ("typo3",), "15990acd": ("typo3",)}
 """Earlier releases, with the folders of their extension below `php`."""
-FIRST_RELEASE, LAST_RELEASE = RELEASES
+FIRST_RELEASE, SECOND_RELEASE, LAST_RELEASE = RELEASES
 FIRST_RIGHTS = "~* +@read +@write +@connection +eval +info +time +config|get"
 """The ACL rules in the manual of the first release."""
 Start = Callable[[], Server]
@@ -173,14 +175,14 @@ def test_many_old_sessions_are_removed_in_little_memory(site: Path, start: Start
     server = start()
     with pool(site, on(server)) as web, database(server, 2) as client:
         member = web.member()
-        (key,) = client.keys()
+        (key,) = client.keys(SESSIONS)
         old = json.dumps(json.loads(client.get(key)) | {"ses_tstamp": 1})
         for first in range(0, 150_000, 10_000):
             client.mset({f"{key}{number}": old for number in range(first, first + 10_000)})
 
         assert web.act("collectSessions", timeout_s=300) < 1_000_000
 
-        assert client.dbsize() == 1
+        assert len(client.keys(SESSIONS)) == 1
         assert member.session()[0] == "visitor"
 
 
@@ -188,7 +190,7 @@ def test_the_sessions_of_one_user_end_among_many(site: Path, start: Start) -> No
     server = start()
     with pool(site, on(server)) as web, database(server, 2) as client:
         member = web.member()
-        (key,) = client.keys()
+        (key,) = client.keys(SESSIONS)
         own = json.loads(client.get(key))
         other = own | {"ses_userid": own["ses_userid"] + 1, "ses_data": "x" * 1000}
         for first in range(0, 100_000, 10_000):
@@ -197,7 +199,7 @@ def test_the_sessions_of_one_user_end_among_many(site: Path, start: Start) -> No
 
         web.act("endSessions", own["ses_userid"], timeout_s=300)
 
-        assert client.dbsize() == 100_000
+        assert len(client.keys(SESSIONS)) == 100_000
         assert member.session()[0] != "visitor"
 
 
@@ -205,7 +207,7 @@ def test_a_command_frees_a_full_redis_of_sessions_that_have_ended(site: Path, st
     server = start()
     with pool(site, on(server)) as web, database(server, 2) as client:
         member = web.member()
-        (key,) = client.keys()
+        (key,) = client.keys(SESSIONS)
         ended = json.loads(client.get(key)) | {"ses_tstamp": int(time.time()) - 30 * DAY_S}
         client.mset({f"{key}{number}": json.dumps(ended) for number in range(50_000)})
         with server.configured(maxmemory="8mb", maxmemory_policy="volatile-ttl"):
@@ -356,13 +358,57 @@ def test_an_update_from_the_first_release_logs_no_user_out(
         assert "give the user +subscribe" in new.typo3("redis:status")
 
 
+def released_settings(server: Server, folder: Path) -> str:
+    """Return the `redis.php` that the last release has printed, for one server."""
+    golden = f"{LAST_RELEASE}:tests/golden/typo3/13.4-sentinel.php"
+    text = subprocess.check_output(("git", "-C", PROJECT, "show", golden), text=True)
+    for name in ("redis-password", "sentinel-password"):
+        (folder / name).write_text(server.password)
+    address = f"'server' => '{ADDRESS}:{server.port}', 'readTimeoutS' => 10.0,"
+    return re.sub(r"'sentinels' => .*", address, text).replace("/etc/redis-ha/typo3", str(folder))
+
+
+@pytest.mark.parametrize("is_printed_anew", [False, True], ids=["its settings", "new settings"])
+def test_an_update_from_the_last_release_keeps_sessions_and_pages(
+    site: Path, start: Start, tmp_path: Path, is_printed_anew: bool
+) -> None:
+    server = start()
+    settings = released_settings(server, tmp_path)
+    with pool(earlier_release(site, tmp_path, LAST_RELEASE), printed=settings) as old:
+        member = old.member()
+        old.edit(1)
+        page = made(old.story(1))
+
+    if is_printed_anew:
+        settings = printed_settings(server, "sentinel", tmp_path)
+    with pool(site, printed=settings) as new:
+        member.base = new.user().base
+        assert member.session() == ("visitor", 2)
+        assert made(new.story(1)) == page
+        assert new.edit(1) in new.story(1)
+        new.typo3("redis:status")
+
+
+def test_large_entries_are_read_back_and_the_master_stays(site: Path, redis_set: RedisSet) -> None:
+    with pool(site, {"servers": redis_set.settings}) as web:
+        member = web.member()
+        for number in range(5):
+            assert web.act("storeLarge", f"large{number}", 30) == web.act(
+                "digest", f"large{number}"
+            )
+            assert member.session()[0] == "visitor"
+    with redis_set.first.client as client:
+        assert client.role()[0] == b"master"
+        assert client.info("replication")["connected_slaves"] == 2
+
+
 def test_old_and_new_web_servers_share_sessions_pages_and_locks(
     site: Path, start: Start, tmp_path: Path
 ) -> None:
     server = start()
     settings = on(server, prefix="shop_")
     with (
-        pool(earlier_release(site, tmp_path, LAST_RELEASE), settings) as old,
+        pool(earlier_release(site, tmp_path, SECOND_RELEASE), settings) as old,
         pool(site, settings) as new,
         pool(site, on(server, prefix="staging_")) as staging,
     ):

@@ -1,15 +1,13 @@
 """The package in a real TYPO3: installed with Composer or in classic mode, then used by people."""
 
-import html
 import re
 from pathlib import Path
 
 import pytest
 
 from redis_ha.optional.typo3 import extension
-from tests.extension.installation import PASSWORD, install
+from tests.extension.installation import install, log_in
 from tests.php.servers import ADDRESS, Server
-from tests.suites.support.typo3_user import ACTION, FORM, Typo3User
 
 SETTINGS = """<?php
 $server = ['server' => '{address}:{port}', 'password' => '{password}'];
@@ -18,18 +16,6 @@ $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';
 $GLOBALS['TYPO3_CONF_VARS']['SYS']['locking']['redis'] = ['password' => 'shown-by-core'];
 """
 """The second password is one that TYPO3 would show."""
-
-
-def log_in(user: Typo3User) -> str:
-    """Log in to the backend, and return its start page."""
-    form = next(text for text in FORM.findall(user.load("typo3/login")) if "userident" in text)
-    fields = {"username": "admin", "userident": PASSWORD}
-    for field in re.findall(r"<input[^>]*>", form):
-        words = dict(re.findall(r'(\w+)="([^"]*)"', field))
-        fields.setdefault(words.get("name", ""), html.unescape(words.get("value", "")))
-    action = ACTION.search(form)
-    assert action
-    return user.request(html.unescape(action[1]), fields)[1]
 
 
 def links(page: str) -> dict[str, str]:

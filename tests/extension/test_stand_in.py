@@ -120,6 +120,59 @@ def test_a_flush_without_a_connection_is_repeated_once(site: Site, is_web: bool)
     assert site.request(READ) == "old"
 
 
+@EACH_MODE
+def test_a_fallback_leaves_a_note_until_the_same_web_server_has_redis(site: Site) -> None:
+    def notes() -> dict[str, str]:
+        paths = site.folder.glob("redis-fallback-*")
+        return {path.name.split("-")[2]: path.read_text() for path in paths}
+
+    with site.without_password():
+        site.request("")
+        site.command("")
+    cause = f"its password cannot be read in {site.folder}/redis-password\n"
+    site.command("")
+    assert notes() == {"web": cause, "command": cause}
+    site.request("")
+    assert notes() == {"command": cause}
+
+
+@pytest.mark.parametrize(
+    ("mode", "local"),
+    [
+        ("proxy", "['databases' => ['pages' => 9]]"),
+        ("sentinel", "['databases' => ['pages' => 9, 'sessions' => 10]]"),
+        ("sentinel", "['prefix' => 'staging_']"),
+    ],
+)
+def test_an_installation_can_have_keys_of_its_own(site: Site, mode: str, local: str) -> None:
+    site.command(STORE)
+    (path := site.folder / "redis.local.php").write_text(f"<?php return {local};")
+    printed = "echo json_encode($GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']);"
+    assert site.request(printed) == site.command(printed).stdout
+    options = json.loads(site.request(printed))["cacheConfigurations"]["pages"]["options"]
+    assert (options["database"], options.get("keyPrefix")) in {(9, None), (5, "staging_")}
+    if mode == "sentinel":  # the stand-in of TYPO3's own backend selects no database
+        assert site.command(READ + STORE.replace("old", "draft") + READ).stdout == "draft"
+        path.unlink()
+        assert site.command(READ).stdout == "old"
+
+
+@EACH_MODE
+@pytest.mark.parametrize(
+    "code",
+    [
+        "$prefix = 'staging_';",
+        "return ['prefx' => 'staging_'];",
+        "return ['databases' => ['page' => 9]];",
+        "return ['databases' => ['pages' => '9']];",
+    ],
+)
+def test_a_mistake_in_the_local_file_is_not_ignored(site: Site, code: str) -> None:
+    (site.folder / "redis.local.php").write_text(f"<?php {code}")
+    done = site.command("", status=255)
+    assert "redis.local.php must return" in done.stdout + done.stderr
+
+
 @pytest.mark.parametrize("mode", ["sentinel"])
 def test_a_lifetime_may_be_any_number(site: Site) -> None:
     for lifetime, seconds in {"'3600'": 3600, "599.5": 600, "'0'": 31_536_000}.items():

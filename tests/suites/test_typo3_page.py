@@ -4,17 +4,24 @@ A folder of this machine stands for the web server, so the test needs no sudo an
 """
 
 import ipaddress
+import json
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from pathlib import Path
+from threading import Event
 
 import pytest
 
 from redis_ha.templates import PROJECT
+from redis_ha.wait import wait_until
 from tests.contract.places import copy_checkout
-from tests.extension.installation import install
-from tests.manual.reader import INV, Step, reading, steps
+from tests.extension.installation import HERE, Administrator, Site, install, log_in
+from tests.extension.web_site import pool
+from tests.manual.reader import INV, Reader, Step, reading, steps
 from tests.suites.support.machines import JUMP, Machines, enter_servers, machines
 from tests.unit.docs.pages import Page, page
 
@@ -22,14 +29,131 @@ __all__ = ["machines"]
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.needs("TYPO3")]
 
 SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
+KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
+"""The one command of the page that ends with status 1."""
+VISITORS = 2
 
 
-def adapted_page(replacements: Mapping[str, str]) -> Page:
-    text = page("docs/typo3-production.md").text
-    for old, new in replacements.items():
-        assert old in text
-        text = text.replace(old, new)
-    return Page("adapted", text)
+@dataclass
+class Walk:
+    """An operator who follows the page, on their own machine and on the web server."""
+
+    machines: Machines
+    site: Site
+    operator: Reader
+    web_server: Reader
+    sections: dict[str, str] = field(default_factory=dict)
+
+    def read(self, replacements: Mapping[str, str]) -> None:
+        text = page("docs/typo3-production.md").text
+        for old, new in replacements.items():
+            assert old in text
+            text = text.replace(old, new)
+        self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
+
+    def follow(self, title: str) -> str:
+        """Follow one section, and return the output of its last command."""
+        output = ""
+        for block in Page(title, self.sections.pop(title)).tokens:
+            if block.info == "toml":
+                enter_servers(self.operator, self.machines, block.content)
+            elif block.info == "php":
+                additional = self.site.folder / self.site.settings / "additional.php"
+                additional.write_text(SETTINGS + block.content)
+            elif block.info == "console":
+                reader = self.web_server if block.content.startswith("$ cd ") else self.operator
+                for step in steps(Page("block", f"```console\n{block.content}```")):
+                    output = self._type(reader, step)
+        return output
+
+    def _type(self, reader: Reader, step: Step) -> str:
+        if step.command != KEEPS_OLD_PASSWORD:
+            return reader.follow(step)
+        status, output = reader.run(step.command)
+        assert status == 1, output
+        return output
+
+    def findings(self) -> set[str]:
+        output = self.operator.follow(Step(f"./inv typo3.check {self.site.folder} --json"))
+        return {finding["name"] for finding in json.loads(output)}
+
+
+def is_logged_in(user: Administrator) -> bool:
+    status, body = user.request("typo3/")
+    return status == 200 and "/typo3/logout" in body
+
+
+@contextmanager
+def visitors(address: str) -> Iterator[list[bool]]:
+    """Let logged-in users request pages all the time; yield whether each request succeeded."""
+    results: list[bool] = []
+    has_ended = Event()
+
+    def visit(user: Administrator) -> None:
+        while not has_ended.is_set():
+            results.append(is_logged_in(user))
+
+    def wait_for_requests() -> None:
+        count = len(results) + 5 * VISITORS
+        wait_until(lambda: len(results) >= count, what="requests of visitors", timeout_s=120)
+
+    users = [Administrator(address) for _ in range(VISITORS)]
+    for user in users:
+        log_in(user)
+    with ThreadPoolExecutor() as threads:
+        visits = [threads.submit(visit, user) for user in users]
+        try:
+            wait_for_requests()
+            yield results
+            wait_for_requests()
+        finally:
+            has_ended.set()
+    for finished in visits:
+        finished.result()
+
+
+def schedule_the_cleanup(walk: Walk, crontab: Path) -> None:
+    assert "scheduler: redis:sessions" in walk.follow("4. Schedule the cleanup")
+    shutil.copy(HERE / "schedule.php", walk.site.folder)
+    walk.web_server.follow(Step("php schedule.php"))
+    walk.web_server.follow(Step(crontab.read_text().partition(" www-data ")[2].strip()))
+    assert not [name for name in walk.findings() if name.startswith(("scheduler", "web servers"))]
+
+
+def copy_to_staging(site: Site, staging: Path) -> None:
+    shutil.copytree(site.folder, staging, symlinks=True, ignore=shutil.ignore_patterns("pool-*"))
+    shutil.rmtree(staging / "var/cache")
+    settings = staging / site.settings / "settings.php"
+    assert str(site.folder) in settings.read_text(), "the path of its database"
+    settings.write_text(settings.read_text().replace(str(site.folder), str(staging)))
+
+
+def follow_the_page(walk: Walk, address: str, folder: Path) -> None:
+    for title in ("1. Install Redis", "2. Collect the files for the site", "3. Connect the site"):
+        walk.follow(title)
+    user = Administrator(address)
+    log_in(user)
+    schedule_the_cleanup(walk, folder / "crontab")
+
+    drill = walk.follow("5. Test a failover")
+    assert "valid: 0 of " in drill
+    assert "site-page" in drill
+
+    copy_to_staging(walk.site, folder / "staging")
+    assert "Other sites none" in " ".join(walk.follow("A staging site").split())
+    assert "another site" not in walk.findings()
+
+    password = folder / "etc/typo3/redis-password"
+    old = password.read_text()
+    with visitors(address) as results:
+        walk.follow("A new password")
+    assert password.read_text() != old
+    assert all(results), f"{results.count(False)} of {len(results)} requests failed"
+
+    assert is_logged_in(user)
+    walk.follow("A restored database")
+    assert not is_logged_in(user)
+    assert not walk.sections
 
 
 def test_page_leads_to_a_site_that_survives_a_failover(machines: Machines, tmp_path: Path) -> None:
@@ -39,22 +163,24 @@ def test_page_leads_to_a_site_that_survives_a_failover(machines: Machines, tmp_p
     copy_checkout(checkout)
     shutil.copytree(PROJECT / "php", checkout / "php", symlinks=True)
     site = install(tmp_path / "site", "13.4", None, is_classic=False)
-    additional = site.folder / site.settings / "additional.php"
-    additional.write_text(SETTINGS)
+    (site.folder / site.settings / "additional.php").write_text(SETTINGS)
+    site.accept_any_address()
     network = ipaddress.ip_network(machines.addresses[JUMP]).supernet(prefixlen_diff=8)
     with (
-        site.served() as user,
+        pool(site.folder, php=("-d", "opcache.revalidate_freq=0")) as web,
         reading(checkout, INV, os.environ["PATH"]) as operator,
         reading(site.folder, INV, os.environ["PATH"]) as web_server,
     ):
-        document = adapted_page(
+        walk = Walk(machines, site, operator, web_server)
+        walk.read(
             {
                 "192.0.2.0/24": str(network),
                 "scp -r for-site ops@web.example:": f"cp -r for-site {home}",
                 "ssh://ops@web.example": "",
-                "https://web.example/": user.base,
-                "/srv/www/site": str(site.folder),
+                "https://web.example/": f"http://{web.address}/",
+                "/srv/www": str(tmp_path),
                 "/etc/redis-ha": str(tmp_path / "etc"),
+                "/etc/cron.d/typo3": str(tmp_path / "crontab"),
                 "~": str(home),
                 "sudo ": "",
                 " -g www-data": "",
@@ -62,16 +188,6 @@ def test_page_leads_to_a_site_that_survives_a_failover(machines: Machines, tmp_p
         )
         web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
         try:
-            for block in (token for token in document.tokens if token.type == "fence"):
-                if block.info == "toml":
-                    enter_servers(operator, machines, block.content)
-                elif block.info == "php":
-                    additional.write_text(SETTINGS + block.content)
-                else:
-                    reader = web_server if block.content.startswith("$ cd ") else operator
-                    commands = steps(Page("block", f"```console\n{block.content}```"))
-                    outputs = [reader.follow(step) for step in commands]
+            follow_the_page(walk, web.address, tmp_path)
         finally:
             operator.run("./inv down --purge-data --confirm production")
-    assert "valid: 0 of " in outputs[-1]
-    assert "site-page" in outputs[-1]

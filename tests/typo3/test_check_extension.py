@@ -22,7 +22,10 @@ APPLY = """
     'password' => '{server.password}', 'connectTimeoutS' => {timeout}, 'readTimeoutS' => {timeout},
     ], {arguments});
 """
-OF_THE_SETUP = {"scheduler: garbage of caches", "settings.php", "TYPO3"}
+OF_THE_SETUP = {
+    *("scheduler: garbage of caches", "scheduler: redis:sessions"),
+    *("settings.php", "TYPO3", "web servers"),
+}
 """Findings that do not depend on Redis."""
 Check = Callable[..., dict[str, Severity]]
 
@@ -59,7 +62,7 @@ def apply(server: Server, arguments: str = "") -> str:
 
 
 @pytest.fixture
-def check(typo3: Site) -> Check:
+def check(typo3: Site) -> Iterator[Check]:
     """Return a function that checks the site with some code in `additional.php`."""
 
     def severities(code: str, command: str = "php") -> dict[str, Severity]:
@@ -72,7 +75,9 @@ def check(typo3: Site) -> Check:
             each.setting: each.severity for each in findings if each.setting not in OF_THE_SETUP
         }
 
-    return severities
+    yield severities
+    for note in typo3.folder.glob("**/var/redis-fallback-*"):
+        note.unlink()
 
 
 def test_good_settings_have_no_finding_and_nothing_is_written(check: Check, caches: Server) -> None:
@@ -123,7 +128,8 @@ def test_an_import_without_the_password_leaves_no_stale_page(
     assert "works without Redis" in typo3.run("cache:flush", status=status)
 
     password.write_text(caches.password)
-    assert Severity.WRONG not in check(settings).values()
+    findings = check(settings)
+    assert (Severity.WRONG in findings.values(), findings["a command"]) == (False, Severity.RISKY)
     importer.run("First title")
     with typo3.served() as user:
         assert "First title" in user.load("")

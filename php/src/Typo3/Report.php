@@ -72,9 +72,11 @@ final class Report
             $report['caches'][$name]['lost_groups'] = $site->lostGroups((string)$name);
         }
         $classes = array_map(static fn(Part $part): string => $part->backend, $caches);
-        return $report + [
+        $jobs = [...array_values(array_unique($classes)), ...($report['sessions'] === [] ? [] : [GarbageCollection::SESSIONS])];
+        return $report + Traces::ofExtension($site) + [
             'servers' => $test->servers(),
-            'garbage' => GarbageCollection::report($site->database(), array_values(array_unique($classes))),
+            'garbage' => GarbageCollection::report($site->database(), $jobs),
+            'fallbacks' => Traces::fallbacks($site->folder),
             'variables' => $variables->missing($site->folder),
             'unread' => Variables::unreadFiles($site->folder),
             'modes' => $site->modes(),

@@ -74,6 +74,8 @@ final class Site
     private static function readFiles(Folder $folder, array $defaults): array
     {
         defined('TYPO3') || define('TYPO3', true);
+        // The printed settings then leave no note of a fallback.
+        defined('RedisHa\ONLY_READS_SETTINGS') || define('RedisHa\ONLY_READS_SETTINGS', true);
         $files = $folder->files();
         $settings = isset($files['settings.php']) ? require $files['settings.php'] : [];
         if (!is_array($settings)) {

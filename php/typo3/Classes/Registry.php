@@ -35,16 +35,12 @@ class Registry
      */
     public function read(): array
     {
-        $query = 'SELECT entry_key, entry_value FROM sys_registry WHERE entry_namespace = ?';
-        /** @var array<string, string|resource|null> $rows */
-        $rows = $this->run(fn (Connection $database): array => $database->fetchAllKeyValue($query, [$this->namespace]));
-
         return array_map(static function (mixed $text): string {
             $text = is_resource($text) ? stream_get_contents($text) : $text;
             $value = unserialize((string) $text, ['allowed_classes' => false]);
 
             return is_string($value) ? $value : '';
-        }, $rows);
+        }, $this->rows());
     }
 
     /**
@@ -74,6 +70,16 @@ class Registry
     {
         $change = 'DELETE FROM sys_registry WHERE entry_namespace = ? AND entry_key = ?';
         $this->run(fn (Connection $database) => $database->executeStatement($change, [$this->namespace, $key]), isChange: true);
+    }
+
+    /** @return array<string, string|resource|null> the serialised values */
+    protected function rows(): array
+    {
+        $query = 'SELECT entry_key, entry_value FROM sys_registry WHERE entry_namespace = ?';
+        /** @var array<string, string|resource|null> $rows */
+        $rows = $this->run(fn (Connection $database): array => $database->fetchAllKeyValue($query, [$this->namespace]));
+
+        return $rows;
     }
 
     /**

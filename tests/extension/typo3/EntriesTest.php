@@ -21,21 +21,7 @@ final class EntriesTest extends RedisTestCase
     protected function setUp(): void
     {
         parent::setUp();
-        $this->registry = new class () extends Registry {
-            public array $rows = [];
-
-            public function read(): array
-            {
-                return $this->rows;
-            }
-
-            public function replace(string $key, ?string $old, string $new): bool
-            {
-                $this->rows[$key] = $new;
-
-                return true;
-            }
-        };
+        $this->registry = new MemoryRegistry();
     }
 
     /** @return iterable<array{callable(Entries): void}> */

@@ -32,6 +32,20 @@ final class Actions
         self::caches()->flushCachesInGroup('pages');
     }
 
+    /** Store random bytes in a cache, and return their digest. */
+    public static function storeLarge(string $identifier, int $megabytes): string
+    {
+        $data = random_bytes($megabytes * 1_048_576);
+        self::caches()->getCache('hash')->set($identifier, $data, ['large']);
+
+        return md5($data);
+    }
+
+    public static function digest(string $identifier): string
+    {
+        return md5((string) self::caches()->getCache('hash')->get($identifier));
+    }
+
     /** Let a page exhaust `memory_limit`. */
     public static function spoil(int $page): void
     {

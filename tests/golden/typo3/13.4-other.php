@@ -9,6 +9,11 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
+ * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
+ * commit that one:
+ *
+ *     <?php return ['prefix' => 'staging_'];
+ *
  * /etc/redis-ha/typo3/redis-password contains only the password. Its mode is 0640, its group that of PHP.
  * Leave it empty if Redis has no password. If it is missing, the site works without Redis.
  * The environment variables REDIS_HOST, REDIS_PORT, REDIS_PASSWORD override the values below.
@@ -21,14 +26,13 @@ $cachesInRedis = (static function (): array {
         return []; // for the steps that remove Redis
     }
     $file = '/etc/redis-ha/typo3/redis-password';
-    $password = is_readable($file) ? trim((string)file_get_contents($file)) : false;
+    $password = @is_readable($file) ? trim((string)file_get_contents($file)) : false;
     if (getenv('REDIS_HOST')) {
         $password = (string)getenv('REDIS_PASSWORD');
     }
     $server = [
         'hostname' => getenv('REDIS_HOST') ?: '/run/redis/redis.sock',
         'port' => (int)(getenv('REDIS_PORT') ?: 0),
-        'keyPrefix' => 'shop_',
         'password' => $password,
     ];
     if ($password === '') {
@@ -42,16 +46,52 @@ $cachesInRedis = (static function (): array {
         'rootline' => ['database' => 8, 'defaultLifetime' => 2592000],
         'news' => ['database' => 14],
     ];
-    if ($password === false) {
-        error_log("TYPO3 works without Redis: its password cannot be read in $file");
-        foreach (array_keys($caches) as $name) {
+    $names = array_keys($caches);
+    $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
+    $local = is_array($local) ? $local + ['prefix' => 'shop_', 'databases' => []] : [];
+    $parts = ['sessions', 'locks', ...$names];
+    // A misspelled name would leave this installation with the keys of another one.
+    if (
+        count($local) !== 2
+        || !is_string($local['prefix'])
+        || !is_array($local['databases'])
+        || array_intersect_key(array_filter($local['databases'], 'is_int'), array_flip($parts)) !== $local['databases']
+    ) {
+        throw new \InvalidArgumentException(
+            __DIR__ . "/redis.local.php must return ['prefix' => TEXT, 'databases' => [NAME => NUMBER]] or one of the two."
+            . ' The names are ' . implode(', ', $parts),
+        );
+    }
+    $server += $local['prefix'] === '' ? [] : ['keyPrefix' => $local['prefix']];
+
+    $cause = $password === false ? "its password cannot be read in $file" : null;
+    // `redis:status` and `typo3.check` report this note. Programs that only read the settings leave it alone.
+    $note = null;
+    if (class_exists(\TYPO3\CMS\Core\Core\Environment::class, false) && !defined('RedisHa\ONLY_READS_SETTINGS')) {
+        $kind = PHP_SAPI === 'cli' ? 'command' : 'web';
+        $account = function_exists('posix_geteuid') ? '-' . posix_geteuid() : '';
+        $note = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-fallback-$kind$account";
+    }
+    if ($cause !== null) {
+        $cause .= ini_get('open_basedir') ? '; open_basedir is ' . ini_get('open_basedir') : '';
+        error_log("TYPO3 works without Redis: $cause");
+        if ($note !== null) {
+            @file_put_contents($note, "$cause\n");
+        }
+        foreach ($names as $name) {
             // Not the database: its cache tables are missing if the site was set up with Redis.
             $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
             $configurations[$name]['options'] = [];
         }
-        return array_keys($caches);
+        return $names;
     }
+    // A command proves nothing about the next one, which may have another php.ini or other groups.
+    if ($note !== null && PHP_SAPI !== 'cli' && is_file($note)) {
+        @unlink($note);
+    }
+
     foreach ($caches as $name => $own) {
+        $own['database'] = $local['databases'][$name] ?? $own['database'];
         $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\RedisBackend::class;
         $configurations[$name]['options'] = $own + ['connectionTimeout' => 1, 'persistentConnection' => true] + $server;
     }
@@ -59,11 +99,11 @@ $cachesInRedis = (static function (): array {
     foreach (['BE', 'FE'] as $kind) {
         $session = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['session'][$kind];
         $session['backend'] = \TYPO3\CMS\Core\Session\Backend\RedisSessionBackend::class;
-        $session['options'] = ['database' => 4] + $server;
+        $session['options'] = ['database' => $local['databases']['sessions'] ?? 4] + $server;
         unset($session);
     }
 
-    return array_keys($caches);
+    return $names;
 })();
 
 // TYPO3 reports success for a flush that has not reached Redis. This frontend notices such a flush.

@@ -10,6 +10,11 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
+ * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
+ * commit that one:
+ *
+ *     <?php return ['prefix' => 'staging_'];
+ *
  * These files contain only a password: mode 0640, group of the web server's PHP. Without one TYPO3 works without Redis.
  *
  *     /etc/redis-ha/typo3/redis-password     of Redis
@@ -27,27 +32,62 @@ $cachesInRedis = (static function (): array {
         'pages' => 5,
         'rootline' => 6,
     ];
-    $caches = array_diff(array_keys($databases), ['sessions', 'locks']);
+    $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
+    $local = is_array($local) ? $local + ['prefix' => '', 'databases' => []] : [];
+    $parts = array_keys($databases);
+    // A misspelled name would leave this installation with the keys of another one.
+    if (
+        count($local) !== 2
+        || !is_string($local['prefix'])
+        || !is_array($local['databases'])
+        || array_intersect_key(array_filter($local['databases'], 'is_int'), array_flip($parts)) !== $local['databases']
+    ) {
+        throw new \InvalidArgumentException(
+            __DIR__ . "/redis.local.php must return ['prefix' => TEXT, 'databases' => [NAME => NUMBER]] or one of the two."
+            . ' The names are ' . implode(', ', $parts),
+        );
+    }
+
     $autoloader = dirname(__DIR__) . '/ext/redis_sentinel/autoload.php'; // for classic mode
     if (!class_exists(\RedisHa\Typo3Sentinel\Setup::class) && is_file($autoloader)) {
         require $autoloader;
     }
+    $cause = class_exists(\RedisHa\Typo3Sentinel\Setup::class) ? null : 'the extension redis_sentinel is missing';
     $passwords = [];
     foreach (['/etc/redis-ha/typo3/redis-password', '/etc/redis-ha/typo3/sentinel-password'] as $file) {
-        $passwords[] = is_readable($file) ? rtrim((string)file_get_contents($file), "\r\n") : null;
-    }
-    if (in_array(null, $passwords, true) || !class_exists(\RedisHa\Typo3Sentinel\Setup::class)) {
-        $cause = 'the extension redis_sentinel is missing, or this account cannot read a password: see ' . __FILE__;
-        error_log("TYPO3 works without Redis: $cause");
-        foreach ($caches as $name) {
-            // The tables of these caches may be missing. Files need none.
-            $cache = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'][$name];
-            $cache['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
-            $cache['options'] = [];
-            unset($cache);
+        if (@is_readable($file)) {
+            $passwords[] = rtrim((string)file_get_contents($file), "\r\n");
+        } else {
+            $cause ??= "its password cannot be read in $file";
         }
-        return $caches;
     }
+    $configurations = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations'];
+    $names = array_diff(array_keys($databases), ['sessions', 'locks']);
+    // `redis:status` and `typo3.check` report this note. Programs that only read the settings leave it alone.
+    $note = null;
+    if (class_exists(\TYPO3\CMS\Core\Core\Environment::class, false) && !defined('RedisHa\ONLY_READS_SETTINGS')) {
+        $kind = PHP_SAPI === 'cli' ? 'command' : 'web';
+        $account = function_exists('posix_geteuid') ? '-' . posix_geteuid() : '';
+        $note = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-fallback-$kind$account";
+    }
+    if ($cause !== null) {
+        $cause .= ini_get('open_basedir') ? '; open_basedir is ' . ini_get('open_basedir') : '';
+        error_log("TYPO3 works without Redis: $cause");
+        if ($note !== null) {
+            @file_put_contents($note, "$cause\n");
+        }
+        foreach ($names as $name) {
+            // Not the database: its cache tables are missing if the site was set up with Redis.
+            $configurations[$name]['backend'] = \TYPO3\CMS\Core\Cache\Backend\FileBackend::class;
+            $configurations[$name]['options'] = [];
+        }
+        return $names;
+    }
+    // A command proves nothing about the next one, which may have another php.ini or other groups.
+    if ($note !== null && PHP_SAPI !== 'cli' && is_file($note)) {
+        @unlink($note);
+    }
+
     \RedisHa\Typo3Sentinel\Setup::apply(
         [
             'sentinels' => ['10.213.7.11:26379', '10.213.7.12:26379', '10.213.7.13:26379'],
@@ -55,11 +95,12 @@ $cachesInRedis = (static function (): array {
             'password' => $passwords[0],
             'sentinelPassword' => $passwords[1],
         ],
-        databases: $databases,
+        databases: array_replace($databases, $local['databases']),
         oneWebServer: true, // false if several web servers share the site
+        prefix: $local['prefix'],
     );
 
-    return $caches;
+    return $names;
 })();
 
 // TYPO3 reports success for a flush that has not reached Redis. This frontend notices such a flush.

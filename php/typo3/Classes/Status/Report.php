@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace RedisHa\Typo3Sentinel\Status;
 
 use RedisHa\Typo3Sentinel\Clients;
+use TYPO3\CMS\Core\Core\Environment;
 use TYPO3\CMS\Core\Type\ContextualFeedbackSeverity;
 use TYPO3\CMS\Reports\Status;
 use TYPO3\CMS\Reports\StatusProviderInterface;
@@ -20,7 +21,8 @@ final class Report implements StatusProviderInterface
     /** @return list<Status> */
     public function getStatus(): array
     {
-        if (!Clients::hasSite()) {
+        $lines = Clients::hasSite() ? Site::present()->lines() : Fallbacks::lines(Environment::getVarPath());
+        if ($lines === []) {
             $remark = 'Call RedisHa\Typo3Sentinel\Setup::apply() in config/system/additional.php.';
 
             return [new Status('Redis', 'not set', $remark, ContextualFeedbackSeverity::WARNING)];
@@ -31,6 +33,6 @@ final class Report implements StatusProviderInterface
             htmlspecialchars($line->value),
             htmlspecialchars($line->remark),
             $line->isGood ? ContextualFeedbackSeverity::OK : ContextualFeedbackSeverity::ERROR,
-        ), Site::present()->lines());
+        ), $lines);
     }
 }

@@ -6,51 +6,38 @@ namespace RedisHa\Typo3Sentinel\Status;
 
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Unavailable;
-use RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend;
 use RedisHa\Typo3Sentinel\Clients;
-use RedisHa\Typo3Sentinel\Session\RedisSentinelSessions;
 use RedisHa\Typo3Sentinel\Setup;
+use TYPO3\CMS\Core\Core\Environment;
 use TYPO3\CMS\Core\Utility\ExtensionManagementUtility;
 
-/**
- * The state of all that a site has in Redis, for the backend and the command line.
- *
- * @phpstan-type Entry array{backend?: string, options?: array<mixed>}
- */
+/** The state of all that a site has in Redis, for the backend and the command line. */
 final class Site
 {
+    /** The frontend that the settings of `redis-ha typo3.settings` give to each cache that they name. */
+    private const PRINTED_FRONTEND = 'RedisAwareFrontend';
+
     /**
      * @param list<Part> $parts
      * @param list<string> $unregistered the caches that only `Setup::apply()` seems to know
-     * @param list<Line> $webServers
+     * @param list<Line> $traces what other processes have noted
      */
     public function __construct(
         private readonly array $parts,
         private readonly array $unregistered = [],
-        private readonly array $webServers = [],
+        private readonly array $traces = [],
     ) {
     }
 
     public static function present(): self
     {
-        /** @var array{SYS: array{caching: array{cacheConfigurations: array<string, Entry>}, session: array<string, Entry>}} $variables */
-        $variables = $GLOBALS['TYPO3_CONF_VARS'];
-        $caches = $variables['SYS']['caching']['cacheConfigurations'];
-        $parts = Setup::lockDatabase() === null ? [] : [new Part(Part::LOCKS, ['database' => Setup::lockDatabase()])];
-        foreach (array_unique($variables['SYS']['session'], SORT_REGULAR) as $entry) {
-            if (is_a($entry['backend'] ?? '', RedisSentinelSessions::class, true)) {
-                $parts[] = new Part(Part::SESSIONS, $entry['options'] ?? []);
-            }
-        }
-        foreach ($caches as $name => $entry) {
-            if (is_a($entry['backend'] ?? '', RedisSentinelBackend::class, true)) {
-                $parts[] = new Part($name, $entry['options'] ?? []);
-            }
-        }
-        $isUnregistered = static fn (string $name): bool => count($caches[$name] ?? []) <= 2 && !self::isInExtension($name);
-        $unregistered = array_values(array_filter(Setup::newCaches(), $isUnregistered));
+        $traces = [
+            ...OtherSites::present()->lines(),
+            ...(new WebServers())->lines(Setup::places()),
+            ...Fallbacks::lines(Environment::getVarPath()),
+        ];
 
-        return new self($parts, $unregistered, (new WebServers())->lines(Setup::places()));
+        return new self(Part::all(), array_values(array_filter(Setup::newCaches(), self::isUnregistered(...))), $traces);
     }
 
     /** @return list<Line> */
@@ -65,7 +52,7 @@ final class Site
             $lines = [...$lines, ...(new Overview($parts[0]->client, $parts))->lines()];
         }
 
-        return [...$lines, ...$this->caches(), ...$this->webServers, $this->apcu()];
+        return [...$lines, ...$this->caches(), ...$this->traces, $this->apcu()];
     }
 
     /** @return list<Line> the caches that do not exist, or that have the same keys as another */
@@ -109,6 +96,16 @@ final class Site
         $remark = 'each request waits for a server that hangs, and generates its page: enable the PHP extension apcu';
 
         return $isOn ? new Line('APCu', 'on') : new Line('APCu', 'off', $remark, false);
+    }
+
+    /** Say whether a cache has only the settings that move it to Redis. */
+    private static function isUnregistered(string $cache): bool
+    {
+        /** @var array{SYS: array{caching: array{cacheConfigurations: array<string, array<string, mixed>>}}} $variables */
+        $variables = $GLOBALS['TYPO3_CONF_VARS'];
+        $others = array_diff_key($variables['SYS']['caching']['cacheConfigurations'][$cache] ?? [], ['backend' => 0, 'options' => 0]);
+
+        return in_array($others, [[], ['frontend' => self::PRINTED_FRONTEND]], true) && !self::isInExtension($cache);
     }
 
     /** Say whether an extension registers a cache. With `??= []` that leaves no trace in the settings. */

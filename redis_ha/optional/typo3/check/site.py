@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import unquote
 
@@ -239,16 +240,41 @@ class NamedServer:
 
 @dataclass(frozen=True)
 class Garbage:
-    """The scheduler tasks for the garbage collection of caches.
+    """The scheduler tasks for the garbage collection of caches and sessions.
 
     Args:
         trouble: the error if they cannot be read.
-        ago_s: the seconds since the last run, by backend class; None if there is no task, infinite
-            if it has never run.
+        ago_s: the seconds since the last run, by backend class or command; None if there is no
+            task, infinite if it has never run.
+        lacks_scheduler: the error is that the database has no table of the scheduler.
     """
 
     trouble: str = ""
     ago_s: Mapping[str, float | None] = field(default_factory=dict)
+    lacks_scheduler: bool = False
+
+
+@dataclass(frozen=True)
+class Fallback:
+    """The note that the printed settings leave when a process works without Redis."""
+
+    path: str
+    cause: str
+    age_s: int
+
+    @property
+    def is_of_command(self) -> bool:
+        """Say whether the command line has written it, and not a web server."""
+        return PurePosixPath(self.path).name.startswith("redis-fallback-command")
+
+
+@dataclass(frozen=True)
+class OtherSite:
+    """An installation with another SQL database, and the parts whose keys it uses too."""
+
+    folder: str
+    parts: tuple[str, ...]
+    age_s: int
 
 
 @dataclass(frozen=True)
@@ -276,6 +302,7 @@ class Site:
         typo3: the version, None if unknown.
         modes: the permissions of files with passwords, by name.
         unread: files of extensions that may set Redis, and that the check cannot run.
+        web_servers: how many have used the extension in the last minutes; None if unknown.
     """
 
     typo3: str | None
@@ -289,6 +316,9 @@ class Site:
     variables: Variables = Variables()
     has_apcu: bool = True
     unread: tuple[str, ...] = ()
+    fallbacks: tuple[Fallback, ...] = ()
+    other_sites: tuple[OtherSite, ...] = ()
+    web_servers: int | None = None
 
     @property
     def version(self) -> Typo3Version | None:
@@ -330,6 +360,12 @@ def read_site(report: Mapping[str, Any]) -> Site:
         ),
         has_apcu=report.get("apcu", True),
         unread=tuple(report.get("unread", {}).values()),
+        fallbacks=tuple(Fallback(**note) for note in report.get("fallbacks", {}).values()),
+        other_sites=tuple(
+            OtherSite(other["folder"], tuple(other["parts"].values()), other["age_s"])
+            for other in report.get("other_sites", {}).values()
+        ),
+        web_servers=report.get("web_servers"),
     )
 
 
@@ -368,7 +404,7 @@ def _option_values(report: Mapping[str, Any]) -> dict[str, Value]:
 
 def _garbage_tasks(report: Mapping[str, Any]) -> Garbage:
     if "trouble" in report:
-        return Garbage(trouble=report["trouble"])
+        return Garbage(report["trouble"], lacks_scheduler=report.get("lacks_scheduler", False))
     now = report["now"]
     return Garbage(
         ago_s={

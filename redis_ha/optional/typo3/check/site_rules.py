@@ -16,6 +16,7 @@ BETTER_TIMEOUT_S = 10
 """Longer than a proxy holds a connection."""
 EXTENSION = "RedisHa\\Typo3Sentinel\\"
 """The namespace of the extension `redis_sentinel`, which has its own timeouts."""
+SESSIONS_COMMAND = "redis:sessions"
 READABLE_BY_OTHERS = 0o004
 REDIS_WORDS = ("REDIS", "VALKEY", "KEYDB", "CACHE", "SESSION", "PLATFORM")
 """Environment variables with these words in their names probably configure Redis."""
@@ -81,14 +82,32 @@ def garbage_task(site: Site) -> Iterator[Finding]:
         yield _garbage_finding(classes, Severity.NOTE, site.garbage.trouble, why)
         return
     for backend in classes:
-        ago_s = site.garbage.ago_s.get(backend)
-        if ago_s is None:
+        if lapse := _lapse(site.garbage.ago_s.get(backend)):
             why = "tag sets never expire, and fill the memory until Redis refuses writes"
-            yield _garbage_finding([backend], Severity.RISKY, "no task", why)
-        elif ago_s > 2 * DAY_S:
-            ago = "never" if ago_s == float("inf") else f"{ago_s // DAY_S:.0f} days ago"
-            why = "tag sets fill the memory until Redis refuses writes; does the scheduler run?"
-            yield _garbage_finding([backend], Severity.RISKY, f"ran {ago}", why)
+            yield _garbage_finding([backend], Severity.RISKY, lapse, why)
+
+
+def sessions_task(site: Site) -> Iterator[Finding]:
+    """Check that a scheduler task removes the extension's old sessions: they never expire."""
+    if not any(part.is_of_extension for part in site.sessions):
+        return
+    setting, better = f"scheduler: {SESSIONS_COMMAND}", "a nightly task for this command"
+    if site.garbage.trouble and not site.garbage.lacks_scheduler:
+        why = "it is not known whether old sessions are removed"
+        yield Finding(setting, Severity.NOTE, site.garbage.trouble, better, why)
+    elif lapse := _lapse(site.garbage.ago_s.get(SESSIONS_COMMAND)):
+        why = "sessions never expire in Redis, and fill the memory until no login works"
+        yield Finding(setting, Severity.RISKY, lapse, better, why)
+
+
+def _lapse(ago_s: float | None) -> str | None:
+    """Return what is wrong with a nightly task, None if it runs."""
+    if ago_s is None:
+        return "no task"
+    if ago_s <= 2 * DAY_S:
+        return None
+    ago = "never" if ago_s == float("inf") else f"{ago_s // DAY_S:.0f} days ago"
+    return f"ran {ago}; does cron start `scheduler:run`?"
 
 
 def _garbage_finding(backends: Iterable[str], severity: Severity, now: str, why: str) -> Finding:
@@ -135,6 +154,37 @@ def uses_redis(site: Site) -> Iterator[Finding]:
     else:
         now, why = "not in the settings", "the check does not see what extensions set later"
     yield Finding("Redis", Severity.NOTE, now, f"those of `{CMD} typo3.settings`", why)
+
+
+def fallbacks(site: Site) -> Iterator[Finding]:
+    """Yield the last day's notes of processes that worked without Redis."""
+    for note in (note for note in site.fallbacks if note.age_s < DAY_S):
+        process, severity = (
+            ("a command", Severity.RISKY)
+            if note.is_of_command
+            else ("a web request", Severity.WRONG)
+        )
+        now = f"worked without Redis {note.age_s} s ago"
+        yield Finding(process, severity, now, f"repair that, then delete {note.path}", note.cause)
+
+
+def web_servers(site: Site) -> Iterator[Finding]:
+    """Check that a web server has used the extension. It may have another php.ini or account."""
+    if site.web_servers == 0:
+        better = "request a page, and repeat the check"
+        why = "if none appears then, the web server does not use Redis"
+        yield Finding("web servers", Severity.NOTE, "none seen in 5 minutes", better, why)
+
+
+def other_sites(site: Site) -> Iterator[Finding]:
+    """Check that no site with another SQL database uses the same keys."""
+    for other in site.other_sites:
+        now = f"used the keys of {', '.join(other.parts)} {other.age_s} s ago"
+        better = "another prefix for one of them in redis.local.php, then `cache:flush` in both"
+        why = (
+            f"{other.folder} has another SQL database, but shares pages or sessions with this site"
+        )
+        yield Finding("another site", Severity.WRONG, now, better, why)
 
 
 def database_names(site: Site) -> Iterator[Finding]:
@@ -244,9 +294,13 @@ RULES: tuple[Rule, ...] = (
     unknown_backends,
     socket_timeout,
     garbage_task,
+    sessions_task,
     readable_settings,
     unread_files,
     uses_redis,
+    fallbacks,
+    web_servers,
+    other_sites,
 )
 
 

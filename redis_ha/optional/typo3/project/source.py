@@ -189,6 +189,7 @@ def copy_code(project: Project, target: Path, without: Collection[Path] = ()) ->
             (target / WEB / old).rename(target / new)
     if (target / ADDITIONAL).exists():
         (target / ADDITIONAL).rename(target / PROJECT)
+    (target / SYSTEM / "redis.local.php").unlink(missing_ok=True)  # the copy has a Redis of its own
     localise_bases(target, (target / SITES).glob("*/config.yaml"), _extensions(target))
 
 

@@ -10,9 +10,11 @@ from redis_ha.optional.typo3.check import option_rules, server_rules, site_rules
 from redis_ha.optional.typo3.check.site import (
     SESSION_KEY_PREFIX,
     Failure,
+    Fallback,
     Garbage,
     NamedServer,
     Origin,
+    OtherSite,
     RedisUse,
     Site,
     TrialStage,
@@ -98,6 +100,16 @@ def with_server(**changed: Any) -> Site:
 
 
 WITH_EXTENSION = changed_cache(origin=Origin.EXTENSION)
+
+
+def with_sessions_task(garbage: Garbage) -> Site:
+    return site(sessions=(replace(sessions(), origin=Origin.EXTENSION),), garbage=garbage)
+
+
+def with_fallback(kind: str, age_s: int = 60) -> Site:
+    return site(fallbacks=(Fallback(f"/site/var/redis-fallback-{kind}-33", "no password", age_s),))
+
+
 REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
     "port as text": (option_rules.option_values, with_cache(port="6379"), WRONG),
     "port as text, TYPO3 12": (
@@ -353,6 +365,26 @@ REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
         RISKY,
     ),
     "garbage task ran long ago": (site_rules.garbage_task, site(garbage=garbage_run(10**6)), RISKY),
+    "no sessions task": (site_rules.sessions_task, with_sessions_task(garbage_run(60)), RISKY),
+    "sessions task never ran": (
+        site_rules.sessions_task,
+        with_sessions_task(Garbage(ago_s={"redis:sessions": float("inf")})),
+        RISKY,
+    ),
+    "no scheduler": (
+        site_rules.sessions_task,
+        with_sessions_task(Garbage("no table", lacks_scheduler=True)),
+        RISKY,
+    ),
+    "sessions task unknown": (site_rules.sessions_task, with_sessions_task(Garbage("no")), NOTE),
+    "fallback of a web request": (site_rules.fallbacks, with_fallback("web"), WRONG),
+    "fallback of a command": (site_rules.fallbacks, with_fallback("command"), RISKY),
+    "no web server": (site_rules.web_servers, site(web_servers=0), NOTE),
+    "another site": (
+        site_rules.other_sites,
+        site(other_sites=(OtherSite("web:/srv/staging", ("pages",), 5),)),
+        WRONG,
+    ),
     "garbage tasks unknown": (site_rules.garbage_task, site(garbage=Garbage("no answer")), NOTE),
     "settings readable by all": (
         site_rules.readable_settings,
@@ -506,6 +538,14 @@ ACCEPTED: dict[str, tuple[Rule, Site]] = {
         site_rules.socket_timeout,
         site(socket_timeout_s=60, caches=(), sessions=(), locks=()),
     ),
+    "sessions task ran": (
+        site_rules.sessions_task,
+        with_sessions_task(Garbage(ago_s={"redis:sessions": 3600})),
+    ),
+    "no sessions task without the extension": (site_rules.sessions_task, GOOD),
+    "fallback of last week": (site_rules.fallbacks, with_fallback("web", 7 * 86_400)),
+    "a web server": (site_rules.web_servers, site(web_servers=1)),
+    "no other site": (site_rules.other_sites, GOOD),
     "garbage task ran": (site_rules.garbage_task, GOOD),
     "no garbage task without a cache": (
         site_rules.garbage_task,
