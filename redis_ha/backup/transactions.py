@@ -48,7 +48,7 @@ def _suspects(path: str | os.PathLike[str]) -> Iterator[Entry]:
     """Yield each MULTI that is still open at the next one, and the last one."""
     previous = None
     for multi in scan(path, r"1\r\n\$5\r\nMULTI"):
-        if previous and multi.is_in_transaction:
+        if previous and multi.transaction is not None:
             yield previous
         previous = multi
     if previous:
