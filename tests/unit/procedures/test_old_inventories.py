@@ -448,6 +448,15 @@ def test_history_stays_that_of_its_author_when_a_colleague_renews_the_records(te
         ben.keep_history(0).up()
 
 
+def test_default_lag_needs_no_confirmation_against_an_earlier_record(team, empty, release):
+    anna, ben = team
+    run_release(release, load(anna), is_first=True)
+    with pytest.raises(ConfirmationNeeded, match="`min_replicas_max_lag` from 1 to 5"):
+        load(ben, "redis.min_replicas_max_lag = 5").up()
+    load(ben, "sentinel.handover = true").up()
+    assert "`min_replicas_max_lag` from 1 to 5" in empty.lines[0]
+
+
 def test_log_names_the_author_of_a_history_that_no_record_has(team, empty, release):
     _, ben = team
     load(ben, "backup.history_hours = 24").up()
