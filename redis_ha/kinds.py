@@ -93,6 +93,7 @@ class Kind(StrEnum):
         SSH,
     )
     PROCESS = "process", SERVICE, "such a service runs, and does not work", SSH
+    PROXY_FULL = "proxy_full", SERVICE, "a proxy has reached `proxy.max_connections`"
 
     UNGUARDED = "unguarded", FAILOVER, "a guard hangs, or is not connected to its Redis"
     CLOCK_SET_BACK = (

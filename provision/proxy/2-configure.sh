@@ -7,6 +7,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
 CONFIG=/etc/redis-proxy/haproxy.cfg
+STATUS=/usr/local/lib/redis-ha/proxy-status.sh
 # Debian does not have these folders in a user's PATH
 PATH=$PATH:/usr/local/sbin:/usr/sbin
 
@@ -18,6 +19,23 @@ check_config() {
 	quietly haproxy -c -f "$FILES/files$CONFIG"
 }
 
+# runs_its_file - whether the worker that serves has read the installed configuration
+runs_its_file() {
+	local place address state
+	place=$(sed -n '/^frontend status/,$ s/^ *bind //p' "$ROOT$CONFIG")
+	address=${place%:*}
+	state=$(timeout 10 bash "$ROOT$STATUS" "${address//[][]/}" "${place##*:}" "$ROOT$CONFIG" 2>/dev/null)
+	[[ $state == 'file current'* ]]
+}
+
+# reload_older_worker - after a reload that has failed, the file is in place and the old worker still serves
+reload_older_worker() {
+	if [ -n "$(pending proxy)" ] || ! service_active proxy || runs_its_file; then return; fi
+	mark_pending reload proxy
+	# If the clock was set back, the file would stay newer than each worker
+	[ -n "$CHECK" ] || touch "$ROOT$CONFIG"
+}
+
 main() {
 	umask 022
 	parse_role "$@"
@@ -25,6 +43,7 @@ main() {
 	require_processes
 	check_config
 	install_files
+	reload_older_worker
 	run_processes
 }
 

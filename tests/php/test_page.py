@@ -15,7 +15,6 @@ from redis_ha.templates import PROJECT
 PROGRAMS = Path(__file__).with_name("page")
 COLUMNS = ("# pxname", "svname", "status", "bck", "lastchg", "check_status", "last_chk")
 NODES = ("redis1", "redis2", "redis3")
-MISMATCH = "TCPCHK did not match content '$10\r\n127.0.0.12\r\n' at step 5"
 
 
 def run_php(program: str, text: str, *options: str) -> Any:
@@ -47,20 +46,19 @@ def status_page(
     rows.writerow(("clients", "FRONTEND", "OPEN", "", "", "", ""))
     for node in NODES:
         rows.writerow(("redis", node, "UP" if node == master else "DOWN", "0", "75", "", ""))
-    rows.writerow(("redis", "hold", "UP", "1", "80", "L7OK", ""))
+    for server in ("hold", "hold_2"):
+        rows.writerow(("redis", server, "UP", "0", "80", "L7OK", ""))
     for node in NODES:
-        status, check = ("UP", "L7OK") if node == master else ("DOWN", "L7RSP")
-        if node != master and node in writable:
-            check = "L7STS"
+        status, check = ("UP", "L7OK") if node in (master, *writable) else ("DOWN", "L7RSP")
         check = "* L4TOUT" if node in unreachable else check
         rows.writerow((f"master_{node}", node, status, "0", "9", check, ""))
-        for sentinel, vote in votes.items():
-            result = ("UP", "L7OK", "") if vote == node else ("DOWN", "L7RSP", MISMATCH)
-            if sentinel in silent:
-                result = ("DOWN", "* L4CON", "Connection refused")
-            rows.writerow((f"named_{node}", sentinel, result[0], "0", "9", *result[1:]))
-        rows.writerow((f"named_{node}", "BACKEND", "UP", "0", "9", "", ""))
-    return text.getvalue()
+    for sentinel in votes:
+        status, check = ("DOWN", "* L4CON") if sentinel in silent else ("UP", "L7OK")
+        rows.writerow((f"sentinel_{sentinel}", sentinel, status, "0", "9", check, ""))
+        rows.writerow((f"sentinel_{sentinel}", "BACKEND", status, "0", "9", "", ""))
+    named = [vote for sentinel, vote in votes.items() if sentinel not in silent]
+    counts = " ".join(f"{node}={named.count(node)}" for node in NODES)
+    return f"redis-votes: {counts}\n{text.getvalue()}"
 
 
 UNANIMOUS = dict.fromkeys(NODES, "redis1")

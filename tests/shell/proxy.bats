@@ -15,6 +15,8 @@ setup() {
 proxy() {
 	rm -f "$files/files.list"
 	add_file /etc/redis-proxy/haproxy.cfg "$1" reload proxy
+	mkdir -p "$root/usr/local/lib/redis-ha"
+	echo "echo file ${worker:-current}" >"$root/usr/local/lib/redis-ha/proxy-status.sh"
 	run_on_local_node proxy/2-configure.sh --process proxy=redis-proxy.service "${@:2}"
 }
 
@@ -76,6 +78,15 @@ proxy() {
 	[ "$(steps | grep -c ' ok$')" -eq 2 ]
 	[ -z "$(process_actions)" ]
 	refute grep -q '^haproxy' "$calls"
+}
+
+@test "a worker with an older file is reloaded, although the file is in place" {
+	proxy 'global'
+	worker=older proxy 'global' --check
+	[[ "$output" == *':: proxy due'* ]]
+	[ -z "$(process_actions)" ]
+	worker=older proxy 'global'
+	[ "$(process_actions)" = 'signal HUP redis1:proxy' ]
 }
 
 @test "a configuration that HAProxy refuses is not installed" {

@@ -2,13 +2,12 @@
 
 import socket
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from redis_ha import faults, inventory, proc, roles
+from redis_ha import faults, roles
 from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import logs, query
@@ -17,14 +16,10 @@ from redis_ha.errors import RedisHaError
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.optional.proxy import provision as proxy_provision
 from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import CONFIG, Proxy
-from redis_ha.optional.proxy.service import ProxyStatus
-from redis_ha.providers import local
-from redis_ha.provision import apply, files
-from redis_ha.secrets import Secrets
-from redis_ha.tool import locate
+from redis_ha.optional.proxy.role import Proxy
+from redis_ha.provision import apply
+from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.proxy_writers import (
@@ -35,8 +30,6 @@ from tests.suites.support.proxy_writers import (
     forwarded,
     writing,
 )
-from tests.unit.builders import environment as built
-from tests.unit.builders import folder_host, make_folders
 
 HOST_LOSS = "host-loss"
 """Stands for the fault that stops a whole node of the provider."""
@@ -52,16 +45,6 @@ MAX_CLIENTS = 20
 TIME_WAIT = "06"
 MAX_TIME_WAIT = 1000
 """More sockets than other programs leave, and far fewer than a check every 15 ms would."""
-KEYS = 4000
-SLOW_LOADING = """
-enable-debug-command yes
-dir "{folder}"
-save ""
-appendonly no
-key-load-delay 2000
-loading-process-events-interval-bytes 1024
-"""
-"""Settings with which Redis needs 2 ms per key to load its data."""
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("proxy_node", "quick_sentinels")]
 
@@ -196,16 +179,13 @@ def test_a_restarted_proxy_connects_only_to_the_master(
 def test_a_reloaded_proxy_closes_old_connections_after_a_switchover(
     environment: Environment, proxy_node: Node
 ) -> None:
-    settings = environment.topology.table(Proxy)
-    changed = replace(settings, max_connections=settings.max_connections + 1)
+    limit = environment.topology.table(Proxy).max_connections
     old = str(query.read_snapshot(environment).master)
     with forwarded(environment) as address:
         with closing(Connection(address, environment.secrets.redis)) as old_connection:
             assert environment.node_at(old_connection.server) is environment.node(old)
             with writing(environment) as record:
-                provision_proxy(
-                    replace(environment, topology=environment.topology.with_tables(changed))
-                )
+                provision_proxy(with_proxy(environment, max_connections=limit + 1))
             result = switchover.switch_over(environment, None)
             with pytest.raises(OSError, match=r"closed|reset|[Bb]roken"):
                 old_connection.send("PING")
@@ -330,109 +310,43 @@ def test_the_log_of_the_proxy_has_no_passwords(environment: Environment, proxy_n
     assert environment.secrets.masked(log) == log
 
 
-needs_local_haproxy = pytest.mark.only_on(
-    "local", reason="these tests run HAProxy on this machine; other providers add nothing"
-)
-PASSWORDS = {
-    "spaces": "pass word",
-    "quotes": "\"two\" 'kinds'",
-    "dollars": "$HOME ${PATH}",
-    "backslashes": "back\\slash\\n",
-    "comment": "#1 %d",
-    "non-ASCII": "Zoë\u20ac",
-}
+def with_proxy(environment: Environment, **settings: object) -> Environment:
+    changed = replace(environment.topology.table(Proxy), **settings)
+    return replace(environment, topology=environment.topology.with_tables(changed))
 
 
-@needs_local_haproxy
-@pytest.mark.parametrize("password", PASSWORDS.values(), ids=PASSWORDS)
-def test_the_proxy_accepts_passwords_with_special_characters(
-    environment: Environment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, password: str
+def proxy_findings(environment: Environment) -> list[str]:
+    findings = read_verdict(environment).findings
+    return [str(finding) for finding in findings if "proxy" in finding.problem]
+
+
+@pytest.mark.only_on("local", reason="the test occupies a port of the proxy's node")
+def test_a_refused_reload_fails_until_its_cause_is_gone(
+    environment: Environment, proxy_node: Node
 ) -> None:
-    monkeypatch.setattr(proxy_provision, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
-    unstarted = unstarted_environment(tmp_path, Secrets({"redis": password, "sentinel": "another"}))
-    web, server = unstarted.node("web1"), unstarted.node("redis1")
-    for file in files.read_files(unstarted, web, "redis1", [roles.registry()["proxy"]]):
-        write_file(web, file.path, file.text)
-    quoted = password.replace("\\", r"\\").replace('"', r"\"")
-    settings = f'bind {server.address}\nport 6379\nsave ""\nrequirepass "{quoted}"\n'
-    config = write_file(server, "/etc/redis/redis.conf", settings)
-    with (
-        proc.background(str(local.locate_server()), config),
-        proc.background(str(locate("haproxy")), "-f", web.path(CONFIG)),
-    ):
-        wait_until(
-            lambda: proxy_status(unstarted, web),
-            accept=lambda status: bool(status and status.writable == {"redis1"}),
-            what="a proxy with a master",
-            timeout_s=30,
-        )
+    address = proxy_service.address(proxy_node)
+    with socket.create_server((address, 0)) as occupant:
+        port = occupant.getsockname()[1]
+        moved = with_proxy(environment, port=port)
+        with pytest.raises(RedisHaError, match=rf"HAProxy says: .*cannot bind.*{port}.*free that"):
+            provision_proxy(moved)
+        (finding,) = proxy_findings(moved)
+        assert "the proxy runs an older file" in finding
+    provision_proxy(moved)  # the file is in place already
+    assert proxy_findings(moved) == []
+    with closing(Connection((address, port), environment.secrets.redis)) as connection_:
+        assert connection_.send("PING") == "PONG"
+    provision_proxy(environment)
 
 
-@needs_local_haproxy
-def test_the_proxy_ignores_a_master_that_loads_its_data(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(proxy_provision, "SOCKETS_IN_FOLDER", f"unix@{tmp_path}/")
-    unstarted = unstarted_environment(tmp_path, Secrets({"redis": "one", "sentinel": "another"}))
-    web, server = unstarted.node("web1"), unstarted.node("redis1")
-    for file in files.read_files(unstarted, web, "redis1", [roles.registry()["proxy"]]):
-        write_file(web, file.path, file.text)
-    settings = f"bind {server.address}\nport 6379\nrequirepass one\n"
-    config = write_file(server, "/redis.conf", settings + SLOW_LOADING.format(folder=tmp_path))
-    with proc.background(str(local.locate_server()), config), connect_to(server) as client:
-        client.send("DEBUG", "POPULATE", str(KEYS))
-        client.send("SAVE")
-    with (
-        proc.background(str(local.locate_server()), config),
-        proc.background(str(locate("haproxy")), "-f", web.path(CONFIG)),
-    ):
-        with connect_to(server) as client:
-            wait_until(lambda: proxy_status(unstarted, web), what="the proxy", timeout_s=30)
-            pause_until(now_s() + IDLE_S)
-            status = proxy_status(unstarted, web)
-            assert "loading:1" in client.send("INFO", "persistence")
-            assert status
-            assert status.writable == frozenset()
-        wait_until(
-            lambda: proxy_status(unstarted, web),
-            accept=lambda status: bool(status and status.writable == {"redis1"}),
-            what="a master with loaded data",
-            timeout_s=60,
-        )
-
-
-def connect_to(server: Node) -> AbstractContextManager[Connection]:
-    """Connect to a Redis of these tests as soon as it answers."""
-
-    def try_connect() -> Connection | None:
-        with suppress(OSError):
-            return Connection((server.address, 6379), "one")
-        return None
-
-    connection_ = wait_until(try_connect, what="Redis answers", timeout_s=30)
-    assert connection_
-    return closing(connection_)
-
-
-def unstarted_environment(folder: Path, secrets: Secrets) -> Environment:
-    """Return an environment with its own addresses in which nothing runs."""
-    default = inventory.load("default")
-    topology = default.with_tables(replace(default.redis, min_replicas_to_write=0))
-    hosts = [folder_host(spec, folder, f"127.0.9.{spec.host}") for spec in topology.nodes]
-    environment = built(hosts, topology, folder)
-    make_folders(environment)
-    return environment.with_secrets(secrets)
-
-
-def write_file(node: Node, path: str, text: str) -> str:
-    target = Path(node.path(path))
-    target.parent.mkdir(parents=True, exist_ok=True)
-    target.write_text(text)
-    return str(target)
-
-
-def proxy_status(environment: Environment, node: Node) -> ProxyStatus | None:
-    try:
-        return proxy_service.read_status(environment, node)
-    except RedisHaError:
-        return None
+def test_a_full_proxy_is_a_finding(environment: Environment, proxy_node: Node) -> None:
+    small = with_proxy(environment, max_connections=10)
+    provision_proxy(small)
+    assert proxy_findings(small) == []
+    with forwarded(small) as address, ExitStack() as stack:
+        for _ in range(10):
+            stack.enter_context(socket.create_connection(address))
+        (finding,) = wait_until(lambda: proxy_findings(small), what="a finding", timeout_s=30)
+        assert finding.startswith(f"{proxy_node.name}: the proxy is full")
+    provision_proxy(environment)
+    wait_until(lambda: not proxy_findings(environment), what="no finding", timeout_s=30)

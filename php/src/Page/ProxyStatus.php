@@ -8,16 +8,18 @@ namespace RedisHa\Page;
 final class ProxyStatus
 {
     // The backends of files/proxy/haproxy.cfg.j2.
-    private const SENTINEL_CHECKS = 'named_';
+    private const SENTINEL_CHECKS = 'sentinel_';
     private const MASTER_CHECKS = 'master_';
     private const CLIENTS = 'redis';
     private const STARTING = 'starting';
     private const ANSWERED = ['L7OK', 'L7RSP'];
-    private const NOT_CHOSEN = 'L7STS'; // a master that takes writes, and does not get the clients
+    private const HOLD = ['hold', 'hold_2'];
+    private const VOTES = '/^Redis-Votes:(.*)$/mi';
     private const NO_CONNECTION = 'L4'; // L4CON and L4TOUT
 
     /**
-     * @param non-empty-array<string, array<string, bool>> $votes whether a Sentinel names a node, by node and Sentinel
+     * @param non-empty-array<string, int> $votes how many Sentinels name each node
+     * @param int $all the number of all Sentinels
      * @param list<string> $answering the Sentinels that answer
      * @param list<string> $writable the nodes that report to be master and accept writes
      * @param list<string> $unreachable the nodes whose Redis the proxy cannot connect to
@@ -28,6 +30,7 @@ final class ProxyStatus
      */
     private function __construct(
         private readonly array $votes,
+        private readonly int $all,
         private readonly array $answering,
         private readonly array $writable,
         private readonly array $unreachable,
@@ -44,13 +47,13 @@ final class ProxyStatus
         $context = stream_context_create(['http' => ['timeout' => $timeout, 'header' => 'Connection: close']]);
         $csv = @file_get_contents($url, false, $context);
 
-        return $csv === false ? null : self::parse($csv);
+        return $csv === false ? null : self::parse($csv, implode("\n", $http_response_header));
     }
 
-    /** Parse the CSV of a status page; null if it is not from the proxy of redis-ha. */
-    public static function parse(string $csv): ?self
+    /** Parse the CSV and the headers of a status page; null if it is not from the proxy of redis-ha. */
+    public static function parse(string $csv, string $headers): ?self
     {
-        $votes = $answering = $writable = $unreachable = [];
+        $sentinels = $answering = $writable = $unreachable = [];
         $master = $masterForS = null;
         $isStarting = false;
         $rows = [...self::servers($csv)];
@@ -59,31 +62,33 @@ final class ProxyStatus
             $isUp = str_starts_with($row['status'], 'UP');
             $check = ltrim($row['check_status'], '* ');
             if (str_starts_with($backend, self::SENTINEL_CHECKS)) {
-                $votes[substr($backend, strlen(self::SENTINEL_CHECKS))][$server] = $isUp;
+                $sentinels[$backend] = true;
                 if (in_array($check, self::ANSWERED, true)) {
-                    $answering[$server] = $server;
+                    $answering[$backend] = $backend;
                 }
             } elseif (str_starts_with($backend, self::MASTER_CHECKS)) {
-                if ($isUp || $check === self::NOT_CHOSEN) {
+                if ($isUp) {
                     $writable[] = $server;
                 }
                 if (str_starts_with($check, self::NO_CONNECTION)) {
                     $unreachable[] = $server;
                 }
-            } elseif ($backend === self::CLIENTS && $isUp && $row['bck'] === '0') {
+            } elseif ($backend === self::CLIENTS && $row['status'] !== 'DOWN' && !in_array($server, self::HOLD, true)) {
                 [$master, $masterForS] = [$server, (int) $row['lastchg']];
             } elseif ($backend === self::STARTING) {
                 $isStarting = $isUp;
             }
         }
 
-        if ($votes === []) {
+        $votes = self::votes($headers);
+        if ($votes === [] || $sentinels === []) {
             return null;
         }
         $former = array_intersect_key(self::formerMasters($rows), $votes);
 
         return new self(
             $votes,
+            count($sentinels),
             array_values($answering),
             $writable,
             $unreachable,
@@ -92,6 +97,15 @@ final class ProxyStatus
             $isStarting,
             $former,
         );
+    }
+
+    /** @return array<string, int> */
+    private static function votes(string $headers): array
+    {
+        preg_match(self::VOTES, $headers, $header);
+        preg_match_all('/(\S+)=(\d*)/', $header[1] ?? '', $pairs);
+
+        return array_combine($pairs[1], array_map('intval', $pairs[2]));
     }
 
     /**
@@ -115,7 +129,7 @@ final class ProxyStatus
     /** Say whether a new connection may reach a master, now or as soon as the health checks have ended. */
     public function mayHaveMaster(): bool
     {
-        $isNamed = fn (string $node): bool => ($this->counts()[$node] ?? 0) >= $this->majority();
+        $isNamed = fn (string $node): bool => ($this->votes[$node] ?? 0) >= $this->majority();
 
         return $this->master !== null || $this->isStarting || array_filter($this->writable, $isNamed) !== [];
     }
@@ -128,18 +142,18 @@ final class ProxyStatus
     public function sentinels(): array
     {
         return [
-            'all' => $this->all(),
+            'all' => $this->all,
             'majority' => $this->majority(),
             'answering' => count($this->answering),
-            'agreeing' => max($this->counts()),
+            'agreeing' => max($this->votes),
         ];
     }
 
     /** Explain in one sentence why clients get no connection to a master. */
     public function reason(): string
     {
-        $all = $this->all();
-        $counts = array_filter($this->counts());
+        $all = $this->all;
+        $counts = array_filter($this->votes);
         arsort($counts);
         $node = array_key_first($counts);
         $isChosen = $node !== null && $counts[$node] >= $this->majority();
@@ -162,25 +176,14 @@ final class ProxyStatus
         $answering = count($this->answering);
         $verb = $answering === 1 ? 'answers' : 'answer';
 
-        return "No majority of Sentinels is left: {$answering} of {$this->all()} {$verb} this node, "
+        return "No majority of Sentinels is left: {$answering} of {$this->all} {$verb} this node, "
             . "{$this->majority()} have to agree. Until then the proxy has no master. "
             . 'The task `status` shows what helps.';
     }
 
-    /** @return array<string, int> how many Sentinels name each node */
-    private function counts(): array
-    {
-        return array_map(static fn (array $votes): int => count(array_filter($votes)), $this->votes);
-    }
-
-    private function all(): int
-    {
-        return max(array_map('count', $this->votes));
-    }
-
     private function majority(): int
     {
-        return intdiv($this->all(), 2) + 1;
+        return intdiv($this->all, 2) + 1;
     }
 
     /** @return iterable<array<string, string>> the rows of servers, without those of frontends and backends */

@@ -3,6 +3,7 @@
 The rules are those of the guard itself.
 """
 
+import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -33,6 +34,8 @@ HANG_S = 5
 """A guard that has sent no command for this long hangs. It sends several in a second."""
 CONNECTS_S, STARTS_S = 2.0, 15.0
 """The time that a guard needs to connect to its Redis: after a failover, and after its start."""
+FULL_PROXY = "redis-ha-full-proxy:"
+"""A proxy that accepts no more clients keeps a connection with this name, followed by its node."""
 
 
 @dataclass(frozen=True)
@@ -42,12 +45,14 @@ class GuardedSet:
     Args:
         idle_s: by node, the seconds since the last command of its guard.
         guardless: the nodes of a release that had no guards.
+        full_proxies: the nodes whose proxy reports that it is full.
     """
 
     snapshot: Snapshot
     view: View
     idle_s: Mapping[str, int] = field(default_factory=dict)
     guardless: Collection[str] = ()
+    full_proxies: Collection[str] = ()
 
     @property
     def reports(self) -> dict[str, Report]:
@@ -147,7 +152,7 @@ def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
     }
     addresses = {state.name: state.address for state in snapshot.nodes}
     view = View(
-        servers=tuple(server for server, _ in answers.values()),
+        servers=tuple(server for server, _, _ in answers.values()),
         size=len(snapshot.nodes),
         min_replicas=environment.topology.redis.min_replicas_to_write,
         sentinels=tuple(
@@ -158,12 +163,15 @@ def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
         sentinel_count=len(snapshot.sentinels),
         is_durable=environment.topology.redis.is_append_only,
     )
-    idle_s = {name: min(times_s) for name, (_, times_s) in answers.items() if times_s}
-    return GuardedSet(snapshot, view, idle_s)
+    idle_s = {name: min(times_s) for name, (_, times_s, _) in answers.items() if times_s}
+    full = sorted({name for _, _, names in answers.values() for name in names})
+    return GuardedSet(snapshot, view, idle_s, full_proxies=full)
 
 
-def _read_server(environment: Environment, state: RedisState) -> tuple[Server, list[int]]:
-    """Return a server, and for how many seconds the connections of its guard have been idle."""
+def _read_server(
+    environment: Environment, state: RedisState
+) -> tuple[Server, list[int], list[str]]:
+    """Return a server, the idle seconds of its guard's connections, and the full proxies."""
     with redis_client(environment, environment.node(state.name)) as client:
         pipeline = client.pipeline(transaction=False)
         send(pipeline, "CLIENT", "LIST")
@@ -173,7 +181,8 @@ def _read_server(environment: Environment, state: RedisState) -> tuple[Server, l
     text = next((reply for reply in marks if isinstance(reply, str)), None)
     own = map(client_fields, filter(REPORTS.search, str(clients).splitlines()))
     server = Server.of(state.address, state.info, text, REPORTS.findall(str(clients)))
-    return server, [int(fields.get("idle", 0)) for fields in own]
+    full = re.findall(rf" name={FULL_PROXY}([\w.-]+) ", str(clients))
+    return server, [int(fields.get("idle", 0)) for fields in own], full
 
 
 def read_connected(
@@ -188,7 +197,7 @@ def read_connected(
 
 
 def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
-    """Yield guards that do not work, the reason for a wait, and all that the guards report."""
+    """Yield guards that do not work, the reason for a wait, and what guards and proxies report."""
     for name in guarded.unguarded:
         problem = "guard does not watch its Redis"
         fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` repairs and starts it"
@@ -196,6 +205,7 @@ def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
             problem = f"guard hangs: it has sent no command for {guarded.idle_s[name]} s"
             fix = "its watchdog restarts it within seconds"
         yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNGUARDED)
+    yield from map(_full_proxy, guarded.full_proxies)
     yield from (Diagnosis(reason, kind=Kind.WAITING) for reason in wait_reasons(guarded))
     yield from maintenance.warnings(guarded.snapshot, guarded.reports)
     for name, report in guarded.reports.items():
@@ -220,6 +230,12 @@ def _diagnose_files(name: str, report: Report) -> Iterator[Diagnosis]:
         problem = "an unfinished undo holds append-only files, which take disk space"
         fix = f"`{CMD} status` says how to finish it, or to release them"
         yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNDO_FILES)
+
+
+def _full_proxy(node: str) -> Diagnosis:
+    problem = "the proxy is full, so new connections hang"
+    fix = "raise `proxy.max_connections`, or close connections of the application"
+    return Diagnosis(problem, node=node, fix=fix, kind=Kind.PROXY_FULL)
 
 
 def wait_reasons(guarded: GuardedSet) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Rules about the proxy: the Sentinels that it needs, and how long it holds connections."""
+"""Rules about the proxy: the Sentinels that it needs, its hold time, and what its checks cost."""
 
 from collections.abc import Iterator
 
@@ -8,6 +8,11 @@ from redis_ha.doctor.settings import Settings
 from redis_ha.finding import Finding, Severity
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME as PROXY
+
+CHECK_COST = 0.0025
+"""The share of a core that one proxy's checks take on each Redis and Sentinel. With TLS they are
+more expensive and less frequent."""
+MAX_CHECK_COST = 0.1
 
 
 def sentinel_majority(settings: Settings) -> Iterator[Finding]:
@@ -40,4 +45,15 @@ def hold_time(settings: Settings) -> Iterator[Finding]:
         yield Finding("down-after-milliseconds", Severity.NOTE, now, "2000", why)
 
 
-RULES = hooks.RULES.offer((sentinel_majority, hold_time))
+def check_cost(settings: Settings) -> Iterator[Finding]:
+    """Check that the health checks of all proxies leave the servers time for their work."""
+    count, limit = len(settings.topology.nodes_with(PROXY)), round(MAX_CHECK_COST / CHECK_COST)
+    if count > limit:
+        why = (
+            f"their health checks take about {count * CHECK_COST:.0%} of the time of each Redis "
+            "and Sentinel; let further applications ask the Sentinels"
+        )
+        yield Finding("proxy", Severity.RISKY, f"{count} proxies", f"at most {limit}", why)
+
+
+RULES = hooks.RULES.offer((sentinel_majority, hold_time, check_cost))

@@ -3,50 +3,33 @@
 from collections.abc import Mapping
 from math import ceil
 
+from redis_ha.cluster.judging.guards import FULL_PROXY
+from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import NAME
+from redis_ha.optional.proxy.role import NAME, Proxy
 from redis_ha.provision import hooks
 from redis_ha.tool import locate
 
-TIMES = {
-    "named_ms": 150,
-    "unnamed_ms": 125,
-    "able_ms": 50,
-    "unable_ms": 100,
-    "again_ms": 10,
-    "answer_ms": 180,
-    "retry_ms": 50,
-    "start_ms": 500,
-}
-"""The times of checks and connections.
-
-named_ms, able_ms: the check interval of a Sentinel that names this node as master, and of a Redis
-    that gets the clients. HAProxy also ends the handshake of a check after this time.
-unnamed_ms, unable_ms: those of the others. After a failover, connections wait for both in turn, and
-    then for their next retry. An idle proxy does nothing but these checks.
-again_ms: the check interval after a wrong or late answer. Two in a row count, because one may be
-    late on a busy machine, and connections are closed for it.
-answer_ms: the timeout of a check. A hung server is detected after about 0.4 s. With 120 ms, a
-    benchmark at a load of 20 on two cores closed the connections of a healthy master.
-retry_ms: the connect timeout, and the interval at which a connection that waits for a master
-    retries.
-start_ms: the time until the first checks have ended, including that of a server that does not
-    answer.
-"""
-TLS_TIMES = {
-    "named_ms": 500,
-    "unnamed_ms": 250,
-    "able_ms": 500,
-    "unable_ms": 100,
-    "again_ms": 50,
-    "answer_ms": 500,
-    "retry_ms": 250,
-    "start_ms": 1000,
-}
-"""The same with TLS: each check is a new connection, which costs seven times as much."""
-HOLD_MS = 250
+TICK_MS = 100
+"""The unit in which the proxy measures the age of replies."""
+CHOICE_MS = 50
+"""The interval at which the proxy decides from the last replies. After a failover it takes the
+clients from the old master, and then gives them to the new one."""
+RETRY_MS = 50
+"""The interval at which a connection that waits for a master retries."""
+LATE_MS = 200
+"""New connections wait while the master's reply is overdue by more than this. If it hangs, they
+are then not closed with the others."""
+MIN_PATIENCE_MS = 1000
+"""The shortest silence that closes connections, also with a smaller `down_after_ms`."""
+PAUSE_SLOTS = 250
+"""The waiting connections that retry at the same time. It limits their processor time."""
+OWN_SLOTS = 50
+"""The connections to the status page, and those of the proxy's checks of itself."""
+MAX_IDLE_S = 24 * 24 * 3600
+"""The longest timeout of HAProxy. Without any, it warns at each start."""
 OLD_WORKER_MS = 1000
 """How long connections remain open after a reload."""
 SOCKETS = "unix@/run/redis-proxy/"
@@ -72,39 +55,58 @@ def variables(
     """Return the template variables of the proxy."""
     del files
     topology = environment.topology
-    grace_s = proxy_service.grace_s(topology)
-    sockets = SOCKETS if node.is_machine else SOCKETS_IN_FOLDER
-    kinds = proxy_service.kinds(environment.tls)
-    times = TLS_TIMES if environment.tls.is_used else TIMES
     return {
         "listen": proxy_service.address(node),
-        "nodes": [
-            {"name": redis_node.name, "address": redis_node.address}
-            for redis_node in environment.redis_nodes
-        ],
+        "sockets": SOCKETS if node.is_machine else SOCKETS_IN_FOLDER,
+        "servers": _servers(environment),
         "sentinels": _sentinels(environment),
-        "kinds": kinds,
+        "kinds": proxy_service.kinds(environment.tls),
         "majority": proxy_service.majority(topology),
         "fatal": proxy_service.critical_nodes(topology),
         "way_out": "a third machine with a Sentinel is the way out",
-        "check_socket": f"{sockets}is_any.sock",
         "takes_writes": takes_writes(topology.redis.min_replicas_to_write),
         "is_full": IS_FULL,
-        **times,
-        "old_worker_ms": OLD_WORKER_MS,
+        "full_name": f"{FULL_PROXY}{node.name}",
+        "pause_slots": PAUSE_SLOTS,
+        "own_slots": OWN_SLOTS,
+        **times(topology, has_tls=environment.tls.is_used),
+    }
+
+
+def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
+    """Return the intervals and timeouts of checks and connections."""
+    check_ms = proxy_service.check_ms(has_tls=has_tls)
+    patience_ms = max(topology.sentinel.down_after_ms, MIN_PATIENCE_MS)
+    grace_s = proxy_service.grace_s(topology)
+    return {
+        "check_ms": check_ms,
+        "choice_ms": CHOICE_MS,
+        "tick_ms": TICK_MS,
+        # A reply is up to one interval old when the server falls silent.
+        "late_ticks": ceil((check_ms + LATE_MS) / TICK_MS),
+        "forget_ticks": ceil((check_ms + patience_ms) / TICK_MS),
+        # A check whose packets were lost leaves time for another one.
+        "reply_ms": patience_ms // 2,
+        # This includes the TLS handshake. A connection to a lost machine should give up, and wait
+        # for the next master, before the proxy closes it.
+        "connect_ms": patience_ms if has_tls else MIN_PATIENCE_MS // 2,
+        "start_ms": 1000 if has_tls else 500,
+        "retry_ms": RETRY_MS,
+        # Each second attempt may go to a master that has just crashed, and fail at once.
+        "retries": 2 * ceil((grace_s + 1) * 1000 / RETRY_MS),
         "grace_s": f"{grace_s:g}",
-        "hold_ms": HOLD_MS,
-        "hold_checks": round(grace_s * 1000 / HOLD_MS),
-        "retries": ceil((grace_s + 1) * 1000 / times["retry_ms"]),
-        "socket": f"{sockets}haproxy.sock",
+        "grace_ticks": ceil(grace_s * 1000 / TICK_MS),
+        "idle_s": topology.table(Proxy).idle_timeout_s or MAX_IDLE_S,
+        "old_worker_ms": OLD_WORKER_MS,
     }
 
 
 @hooks.SETTLE.offer
 def settle(environment: Environment, node: Node) -> None:
-    """Wait until the proxy has found the master, or that there is none.
+    """Wait until the new worker has found the master, or that there is none.
 
     Raises:
+        NotStarted: HAProxy refuses its configuration.
         TimedOut: it runs, but has no result.
     """
     proxy_service.wait_ready(environment, node)
@@ -123,14 +125,30 @@ def takes_writes(replicas: int) -> str:
     return rf"{role}(.*\r\n)*min_slaves_good_slaves:({enough})\r"
 
 
+def _servers(environment: Environment) -> list[Mapping[str, object]]:
+    """Return an entry for each Redis and each kind of connection. `key` names its variables."""
+    return [
+        {
+            "name": f"{node.name}{kind['suffix']}",
+            "key": f"redis{number}{kind['suffix']}",
+            "node": node.name,
+            "address": node.address,
+            "tls": kind["tls"],
+        }
+        for number, node in enumerate(environment.redis_nodes, 1)
+        for kind in proxy_service.kinds(environment.tls)
+    ]
+
+
 def _sentinels(environment: Environment) -> list[Mapping[str, object]]:
     """Return the Sentinels. The first one of a node has its name, others also have their port."""
     return [
         {
-            "name": f"{node.name}-{process.port}" if number else node.name,
+            "name": f"{node.name}-{process.port}" if position else node.name,
+            "key": f"sentinel{number}_{process.port}",
             "address": node.address,
             "port": process.port,
         }
-        for node in environment.sentinel_nodes
-        for number, process in enumerate(node.processes.of("sentinel"))
+        for number, node in enumerate(environment.sentinel_nodes, 1)
+        for position, process in enumerate(node.processes.of("sentinel"))
     ]

@@ -1,9 +1,10 @@
 """HAProxy: an address that always leads to the master, for clients without Sentinel support."""
 
 from collections.abc import Iterator
+from ipaddress import ip_address
 from typing import Annotated, Any
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
 from redis_ha import roles
 from redis_ha.roles.connection import Connection
@@ -19,21 +20,42 @@ CONFIG = "/etc/redis-proxy/haproxy.cfg"
 STATUS = "/usr/local/lib/redis-ha/proxy-status.sh"
 
 
+def _one_address(text: str) -> str:
+    """Return an IP address in its usual form, unless it stands for many or is in use already."""
+    try:
+        address = ip_address(text)
+    except ValueError:
+        raise ValueError("takes an IP address such as `172.17.0.1`") from None
+    if address.is_unspecified or address.is_multicast or "%" in text:
+        raise ValueError("takes one address of the machine, such as `172.17.0.1`")
+    if str(address) == "127.0.0.1":
+        raise ValueError("takes a further address: the proxy always listens on 127.0.0.1")
+    return str(address)
+
+
+ExtraAddress = Annotated[
+    str, AfterValidator(_one_address), Field(title="an IP address such as `172.17.0.1`")
+]
+
+
 @table
 class Proxy:
-    """The proxy, which forwards connections to the master. It listens on loopback only."""
+    """The proxy, which forwards connections to the master. It listens on loopback."""
 
     port: Port = 6379
     """The port on which clients on the same node reach the master."""
+    extra_address: ExtraAddress | None = None
+    """A further address for that port, such as the bridge of containers. Everyone who reaches it
+    can try to log in, without TLS."""
     status_port: Port = 8404
     """The port of the status page."""
     check_port: Port = 18410
     """Has no effect."""
     max_connections: Annotated[int, Field(ge=10, le=100_000)] = 1000
     """The maximum number of client connections, including those that wait for a master."""
-    idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] = 3600
-    """Idle connections are closed after this time, in seconds. Blocking commands must be
-    shorter."""
+    idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
+    """Closes idle connections after this time, in seconds, also those of subscribers and blocking
+    commands. Without it they stay for 24 days, the longest timeout of HAProxy."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:

@@ -1,20 +1,22 @@
 """HAProxy while it runs: the master it forwards to, and how long it holds connections."""
 
 import csv
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from itertools import takewhile
 from math import ceil
 from typing import Any
 
 from redis_ha.cluster.judging import failover_time
 from redis_ha.cluster.judging.processes import DETAIL, TELL, ProcessHealth
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import NotStarted, RedisHaError
+from redis_ha.errors import Diagnosis, NotStarted, RedisHaError, TimedOut
 from redis_ha.inventory import Inventory
-from redis_ha.nodes import Node, loopback
+from redis_ha.nodes import Node, loopback, start_failure
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
-from redis_ha.optional.proxy.role import NAME, STATUS, Proxy
+from redis_ha.optional.proxy.role import CONFIG, NAME, STATUS, Proxy
 from redis_ha.places import CMD
 from redis_ha.text import endpoint
 from redis_ha.wait import wait_until
@@ -27,8 +29,19 @@ MAX_HOLD_S = 15.0
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
 """The timeout for the status page on a busy machine."""
-NOT_CHOSEN = "L7STS"
-"""The status of the check of a master that takes writes, and does not get the clients."""
+CHECK_MS, TLS_CHECK_MS = 100, 400
+"""The interval at which the proxy asks each server. With TLS each check needs a handshake. HAProxy
+also gives up connecting after this time."""
+HOLD = ("hold", "hold_2")
+"""The servers of the backend `redis` that keep connections waiting."""
+ALERT = re.compile(
+    r"\[ALERT\] +\(\d+\) : (?:\[.*?\] )?(?!.*(?:Some protocols|[wW]orker|exit-on|no server))(.+)"
+)
+"""An error in HAProxy's log, except those that only follow from another."""
+FIXES = {
+    "cannot bind": "free that port, or change `proxy.port` or `proxy.status_port`",
+    "FD limit": "lower `proxy.max_connections`, or raise the limit of open files",
+}
 
 TLS_SUFFIX = "_tls"
 """During a change to TLS or back the proxy has two entries for each server. The one with TLS has
@@ -42,19 +55,26 @@ def kinds(tls: Tls) -> list[dict[str, Any]]:
     return [{"suffix": "", "tls": tls.is_used}]
 
 
+def check_ms(*, has_tls: bool) -> int:
+    """Return the interval at which the proxy asks each Redis and each Sentinel."""
+    return TLS_CHECK_MS if has_tls else CHECK_MS
+
+
 @dataclass(frozen=True)
 class ProxyStatus:
     """The state of a proxy, from its status page.
 
     Args:
         master: the node to which it forwards connections, None for no node.
-        since_s: the seconds since `master` changed.
+        since_s: the seconds since `master` changed, or was late.
         connections: the open client connections, including those that wait for a master.
         votes: the number of Sentinels that name each node as master.
         writable: the nodes that are masters and accept writes.
         is_ready: the first checks after the start have ended.
         unreachable: the nodes to whose Redis it cannot connect.
         unreachable_sentinels: the number of Sentinels to which it cannot connect.
+        is_late: the master's reply is overdue, so new connections wait.
+        is_outdated: it runs an older configuration than the file has.
     """
 
     master: str | None
@@ -65,9 +85,12 @@ class ProxyStatus:
     is_ready: bool = True
     unreachable: frozenset[str] = frozenset()
     unreachable_sentinels: int = 0
+    is_late: bool = False
+    is_outdated: bool = False
 
     def __str__(self) -> str:
-        return f"to {self.master or 'no node'} for {self.since_s} s, {self.connections} connections"
+        target = f"{self.master or 'no node'}{' (late)' if self.is_late else ''}"
+        return f"to {target} for {self.since_s} s, {self.connections} connections"
 
 
 @TELL.offer
@@ -83,7 +106,12 @@ def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHea
 
 
 def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str | None:
-    """Return why the proxy does not forward to the master, None if it does."""
+    """Return why the proxy does not work as it should, None if it does."""
+    if status.is_outdated:
+        return (
+            f"the proxy runs an older file than {CONFIG}: `{CMD} provision.proxy` reloads it, or "
+            "says why that fails"
+        )
     master = snapshot.named_master()
     if status.master is None:
         reason = _connection_problem(status, snapshot, topology) or _vote_problem(status, topology)
@@ -150,28 +178,46 @@ def read_status(environment: Environment, node: Node) -> ProxyStatus:
         RedisHaError: the node or the status page does not respond.
     """
     port = str(environment.topology.table(Proxy).status_port)
-    command = ("bash", node.path(STATUS), address(node), port)
+    command = ("bash", node.path(STATUS), address(node), port, node.path(CONFIG))
     return parse_status(node.run(*command, timeout_s=STATUS_TIMEOUT_S).stdout.splitlines())
 
 
 def wait_ready(environment: Environment, node: Node) -> None:
-    """Wait until a proxy has finished its first checks. It may have found no master.
+    """Wait until a proxy runs its file, and has finished its first checks.
+
+    It may have found no master.
 
     Raises:
+        NotStarted: the proxy does not run, or its old worker continues.
         TimedOut: the checks do not end.
-        NotStarted: the proxy does not run.
     """
 
     def is_ready() -> bool:
         try:
-            return read_status(environment, node).is_ready
+            status = read_status(environment, node)
         except RedisHaError:
             if not node.units.is_active(NAME):
-                raise NotStarted(node.why_down(NAME)) from None
+                reason = _refusal(node, "the proxy does not run") or node.why_down(NAME)
+                raise NotStarted(reason) from None
             return False
+        return status.is_ready and not status.is_outdated
 
-    what = f"{node.name}: the proxy has checked all servers"
-    wait_until(is_ready, what=what, timeout_s=STATUS_TIMEOUT_S)
+    what = f"{node.name}: the proxy runs its new file, and has checked all servers"
+    try:
+        wait_until(is_ready, what=what, timeout_s=STATUS_TIMEOUT_S)
+    except TimedOut:
+        if reason := _refusal(node, "the proxy does not serve with its new file"):
+            raise NotStarted(reason) from None
+        raise
+
+
+def _refusal(node: Node, problem: str) -> Diagnosis | None:
+    """Return a problem with the last error in HAProxy's log, None if the log has none."""
+    command = node.units.log_command(NAME, start_failure.LINES, follow=False)
+    if not (alerts := ALERT.findall(node.run(*command, check=False).stdout)):
+        return None
+    fix = next((fix for words, fix in FIXES.items() if words in alerts[-1]), "")
+    return Diagnosis(f"{problem}, HAProxy says: {alerts[-1].rstrip('.')}", node=node.name, fix=fix)
 
 
 Rows = Mapping[tuple[str, str], Mapping[str, str]]
@@ -179,45 +225,46 @@ Rows = Mapping[tuple[str, str], Mapping[str, str]]
 
 
 def parse_status(lines: Iterable[str]) -> ProxyStatus:
-    """Return the state of a proxy from its status page in CSV.
+    """Return the state of a proxy from the output of files/proxy/status.sh.
 
     Raises:
         RedisHaError: it is another page.
     """
-    rows = list(csv.DictReader(line.removeprefix("# ") for line in lines))
+    lines = list(lines)
+    head = list(takewhile(lambda line: not line.startswith("# "), lines))
+    table = csv.DictReader(line.removeprefix("# ") for line in lines[len(head) :])
     try:
-        return _status({(row["pxname"], row["svname"]): row for row in rows})
+        return _status({(row["pxname"], row["svname"]): row for row in table}, head)
     except (KeyError, ValueError):
         raise RedisHaError("its status page is not HAProxy's") from None
 
 
-def _status(rows: Rows) -> ProxyStatus:
-    names = [server for backend, server in rows if backend == "redis"][:-2]  # not `hold`, BACKEND
-    masters = [name for name in names if name in _servers_up(rows, "redis")]
-    nodes = dict.fromkeys(map(_node_of, names))
-    votes = {name: len(_servers_up(rows, f"named_{name}")) for name in nodes}
+def _status(rows: Rows, head: list[str]) -> ProxyStatus:
+    names = [
+        name for backend, name in rows if backend == "redis" and name not in (*HOLD, "BACKEND")
+    ]
+    masters = [name for name in names if rows["redis", name]["status"] != "DOWN"]
     first_checks = rows["starting", "checks"]
     has_started = first_checks["status"] == "DOWN" and int(first_checks["lastchg"]) > 0
+    # Up to 0.5.0 the script printed only the page, which had a backend `named_…` for each node.
+    votes = {node: len(_servers_up(rows, f"named_{node}")) for node in map(_node_of, names)}
+    votes |= {node: int(count) for node, count in re.findall(r"(\S+)=(\d+)", " ".join(head))}
     return ProxyStatus(
         master=_node_of(masters[0]) if masters else None,
         since_s=min(int(rows["redis", name]["lastchg"]) for name in masters or names),
         connections=int(rows["clients", "FRONTEND"]["scur"]),
         votes={name: count for name, count in votes.items() if count},
-        writable=frozenset(_node_of(name) for name in names if _takes_writes(rows, name)),
-        is_ready=bool(masters) or has_started,
+        writable=frozenset(_node_of(name) for name in names if _servers_up(rows, f"master_{name}")),
+        is_ready=has_started or (bool(masters) and first_checks["status"] == "DOWN"),
         unreachable=_unreachable(rows, "master_"),
-        unreachable_sentinels=len(_unreachable(rows, "named_")),
+        unreachable_sentinels=len(_unreachable(rows, "sentinel_", "named_")),
+        is_late=bool(masters) and not {*masters} & {*_servers_up(rows, "redis")},
+        is_outdated="file older" in head,
     )
 
 
 def _node_of(server: str) -> str:
     return server.removesuffix(TLS_SUFFIX)
-
-
-def _takes_writes(rows: Rows, name: str) -> bool:
-    """Say whether a server is a master that takes writes, even if it does not get the clients."""
-    row = rows.get((f"master_{name}", _node_of(name)), {})
-    return row.get("status", "").startswith("UP") or NOT_CHOSEN in row.get("check_status", "")
 
 
 def _servers_up(rows: Rows, name: str) -> list[str]:
@@ -228,7 +275,7 @@ def _servers_up(rows: Rows, name: str) -> list[str]:
     ]
 
 
-def _unreachable(rows: Rows, prefix: str) -> frozenset[str]:
+def _unreachable(rows: Rows, *prefixes: str) -> frozenset[str]:
     """Return the servers to which a check of these backends could not connect (`L4…`).
 
     `* ` marks the result of a check that runs again.
@@ -236,7 +283,8 @@ def _unreachable(rows: Rows, prefix: str) -> frozenset[str]:
     return frozenset(
         server
         for (backend, server), row in rows.items()
-        if backend.startswith(prefix) and row.get("check_status", "").lstrip("* ").startswith("L4")
+        if backend.startswith(prefixes)
+        and row.get("check_status", "").lstrip("* ").startswith("L4")
     )
 
 

@@ -32,7 +32,8 @@ def timeouts(settings: Settings) -> Iterator[Finding]:
     if not topology.nodes_with(NAME):
         return
     limits, web = web_service.web_timeouts(topology), topology.table(Web)
-    if (idle_s := topology.table(Proxy).idle_timeout_s) <= limits.terminate_s:
+    idle_s = topology.table(Proxy).idle_timeout_s
+    if idle_s and idle_s <= limits.terminate_s:
         why = f"a page may take {limits.terminate_s} s; the proxy closes its connection earlier"
         better = str(2 * limits.terminate_s)
         yield Finding("proxy.idle_timeout_s", Severity.RISKY, str(idle_s), better, why)

@@ -140,6 +140,7 @@ RULES: Mapping[str, Rule] = {
     "commander.url_prefix": SHOWN,
     "commander.trusted_proxies": SHOWN,
     "proxy.port": SHOWN,
+    "proxy.extra_address": SHOWN,
     "proxy.status_port": SHOWN,
     "proxy.check_port": SHOWN,
     "proxy.max_connections": SHOWN,

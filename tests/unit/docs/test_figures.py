@@ -23,7 +23,6 @@ def figures(name: str, first: str) -> list[float]:
 def test_timeouts_of_the_web_node() -> None:
     assert figures("docs/web.md", "who waits") == [
         *(WAITS.hold_s, WAITS.read_s, WAITS.lock_s, 240, WAITS.terminate_s, WAITS.fastcgi_s),
-        3600,
     ]
 
 

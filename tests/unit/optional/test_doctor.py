@@ -42,11 +42,18 @@ def slow(topology: Inventory, down_after_ms: int) -> Inventory:
     return changed(topology, sentinel=changed(topology.sentinel, down_after_ms=down_after_ms))
 
 
+def with_proxies(count: int) -> Settings:
+    (web,) = DEFAULT.nodes_with("proxy")
+    more = [changed(web, name=f"app{n}", host=100 + n, roles=("proxy",)) for n in range(1, count)]
+    return replace(settings(), topology=changed(DEFAULT, nodes=(*DEFAULT.nodes, *more)))
+
+
 def summary(findings: Iterable[Finding]) -> list[tuple[str, Severity, str]]:
     return [(finding.setting, finding.severity, finding.better) for finding in findings]
 
 
 REPORTED: dict[str, tuple[Any, Settings, list[tuple[str, Severity, str]]]] = {
+    "too many proxies": (doctor.check_cost, with_proxies(41), [("proxy", RISKY, "at most 40")]),
     "no proxy on the web node": (
         web_doctor.missing_proxy,
         settings(roles=("web",)),
@@ -89,6 +96,7 @@ REPORTED: dict[str, tuple[Any, Settings, list[tuple[str, Severity, str]]]] = {
     ),
 }
 ACCEPTED: dict[str, tuple[Any, Settings]] = {
+    "many proxies": (doctor.check_cost, with_proxies(40)),
     "idle timeout longer than a page": (web_doctor.timeouts, settings(Proxy(idle_timeout_s=260))),
     "session lock longer than the hold time": (
         web_doctor.timeouts,

@@ -74,7 +74,7 @@ def test_haproxy_accepts_ipv6_addresses(tmp_path: Path) -> None:
     file = tmp_path / "haproxy.cfg"
     file.write_text(role_files(tmp_path, "fd00:213::{}", "web1")[file.name])
     assert "bind [fd00:213::21]:6379\n" in file.read_text()
-    assert "server redis1 [fd00:213::11]:6379 track" in file.read_text()
+    assert "server redis1 [fd00:213::11]:6379 weight" in file.read_text()
     if haproxy := tool.locate("haproxy"):
         assert proc.run(str(haproxy), "-c", "-f", str(file), check=False).ok
 

@@ -3,6 +3,7 @@
 import os
 import re
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -10,7 +11,7 @@ from redis_ha import inventory, tool
 from redis_ha.inventory import Inventory
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import provision as proxy_provision
-from redis_ha.optional.proxy.role import CONFIG, ROLE
+from redis_ha.optional.proxy.role import CONFIG, ROLE, Proxy
 from redis_ha.optional.proxy.service import grace_s, majority
 from redis_ha.provision import files
 from redis_ha.secrets import MASK, Secrets
@@ -131,7 +132,22 @@ def test_only_local_nodes_require_haproxy_on_this_machine(monkeypatch: pytest.Mo
     assert proxy_provision.obstacle(machine) is None
 
 
-def test_idle_proxy_runs_few_checks() -> None:
-    """A check costs about 0.2 ms, and an idle proxy may take 3 % of a core."""
-    counts = {"named_ms": 3, "unnamed_ms": 6, "able_ms": 1, "unable_ms": 2}
-    assert sum(count * 1000 / proxy_provision.TIMES[name] for name, count in counts.items()) < 120
+@pytest.mark.parametrize("has_tls", [False, True])
+@pytest.mark.parametrize("down_after_ms", [200, 2000, 30_000])
+def test_replies_are_forgotten_about_down_after_their_next_check(
+    down_after_ms: int, has_tls: bool
+) -> None:
+    default = inventory.load("default")
+    topology = changed(default, sentinel=changed(default.sentinel, down_after_ms=down_after_ms))
+    times: Any = proxy_provision.times(topology, has_tls=has_tls)
+    silence_ms = times["forget_ticks"] * times["tick_ms"] - times["check_ms"]
+    assert silence_ms == max(down_after_ms, 1000)
+    assert times["late_ticks"] < times["forget_ticks"]
+
+
+@pytest.mark.parametrize(("limit_s", "timeout"), [(None, "2073600s"), (600, "600s")])
+def test_idle_connections_stay_unless_the_inventory_sets_a_limit(
+    limit_s: int | None, timeout: str
+) -> None:
+    text = rendered(machines(inventory.load("default").with_tables(Proxy(idle_timeout_s=limit_s))))
+    assert re.findall(r"timeout (?:client|server) (.*)", text) == [timeout, timeout]

@@ -1,5 +1,6 @@
 """The status page of HAProxy, and the problems that it shows."""
 
+import os
 import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -22,13 +23,14 @@ GOOD = ProxyStatus("redis1", 35, 2, {"redis1": 3}, frozenset({"redis1"}))
 NO_MASTER = replace(GOOD, master=None)
 
 
-def page(up: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+def page(up: Mapping[str, tuple[str, ...]], votes: str = "") -> Iterator[str]:
     """Yield the lines of a page on which these servers of these backends are up."""
+    yield from ("file current", f"votes {votes}")
     yield "# pxname,svname,scur,status,lastchg,"
     yield "clients,FRONTEND,2,OPEN,,"
     yield f"starting,checks,0,{'UP' if 'starting' in up else 'DOWN'},9,"
-    backends: dict[str, tuple[str, ...]] = {"redis": (*NAMES, "hold")}
-    backends |= {f"{kind}_{name}": NAMES for name in NAMES for kind in ("named", "master")}
+    backends: dict[str, tuple[str, ...]] = {"redis": (*NAMES, "hold", "hold_2")}
+    backends |= {f"{kind}_{name}": (name,) for name in NAMES for kind in ("sentinel", "master")}
     for backend, servers in backends.items():
         for server in (*servers, "BACKEND"):
             status = "UP" if server in up.get(backend, ()) else "DOWN"
@@ -36,26 +38,36 @@ def page(up: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
 
 
 def test_status_page_has_the_master_and_the_votes() -> None:
-    up = {"redis": ("redis1", "hold"), "named_redis1": NAMES, "master_redis1": ("redis1",)}
-    assert proxy_service.parse_status(page(up)) == GOOD
+    up = {"redis": ("redis1", "hold"), "master_redis1": ("redis1",)}
+    assert proxy_service.parse_status(page(up, "redis1=3 redis2=0 redis3=")) == GOOD
     assert str(GOOD) == "to redis1 for 35 s, 2 connections"
 
 
 def test_status_page_has_one_master_during_a_change_to_tls() -> None:
-    text = "\n".join(page({"redis": ("redis2",), "named_redis2": NAMES, "master_redis2": NAMES}))
+    text = "\n".join(page({"redis": ("redis2",), "master_redis2": NAMES}, "redis2=3"))
     with_both = text.replace(
-        "redis,hold", "redis,redis1_tls,0,DOWN,9,\nredis,redis2_tls,0,UP,3,\nredis,hold"
+        "redis,hold,", "redis,redis1_tls,0,DOWN,9,\nredis,redis2_tls,0,UP,3,\nredis,hold,"
     )
     status = proxy_service.parse_status(with_both.splitlines())
     assert (status.master, status.votes, status.writable) == ("redis2", {"redis2": 3}, {"redis2"})
 
 
 def test_status_page_without_a_master_has_the_time_since_then() -> None:
-    status = proxy_service.parse_status(
-        page({"redis": ("hold", "BACKEND"), "named_redis2": ("redis3",)})
-    )
+    status = proxy_service.parse_status(page({"redis": ("hold", "hold_2", "BACKEND")}, "redis2=1"))
     assert status == ProxyStatus(None, 9, 2, {"redis2": 1}, frozenset())
     assert str(status) == "to no node for 9 s, 2 connections"
+
+
+def test_late_master_is_still_the_master() -> None:
+    lines = [line.replace("redis,redis1,0,DOWN", "redis,redis1,0,NOLB") for line in page({})]
+    status = proxy_service.parse_status(lines)
+    assert str(status) == "to redis1 (late) for 9 s, 2 connections"
+
+
+def test_page_of_an_earlier_release_has_its_votes_in_backends() -> None:
+    lines = [*page({"redis": ("redis1",)})][2:]
+    status = proxy_service.parse_status([*lines, "named_redis1,redis2,0,UP,35,"])
+    assert (status.master, status.votes, status.is_outdated) == ("redis1", {"redis1": 1}, False)
 
 
 def test_proxy_is_not_ready_during_its_first_checks() -> None:
@@ -70,15 +82,20 @@ def test_another_page_is_refused(lines: list[str]) -> None:
         proxy_service.parse_status(lines)
 
 
-PLAIN = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n# a,b,\n1,2,\n3,4,\n"
-CHUNKED = (
-    "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-    "9\r\n# a,b,\n1,\r\n8\r\n2,\n3,4,\n\r\n0\r\n\r\n"
-)
+OK = "HTTP/1.1 200 OK\r\nredis-started-ms: 1800000000500\r\nredis-votes: a=2 b=1\r\n"
+PLAIN = f"{OK}connection: close\r\n\r\n# a,b,\n1,2,\n3,4,\n"
+CHUNKED = f"{OK}Transfer-Encoding: chunked\r\n\r\n9\r\n# a,b,\n1,\r\n8\r\n2,\n3,4,\n\r\n0\r\n\r\n"
 
 
 @pytest.mark.parametrize("answer", [PLAIN, CHUNKED], ids=["HAProxy 3.0", "HAProxy 2.6"])
-def test_script_prints_the_page_of_both_versions(answer: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("changed_s", "age"), [(1800000000.4, b"current"), (1800000000.6, b"older")]
+)
+def test_script_prints_the_page_of_both_versions(
+    answer: str, changed_s: float, age: bytes, tmp_path: Path
+) -> None:
+    (tmp_path / "cfg").touch()
+    os.utime(tmp_path / "cfg", (changed_s, changed_s))
     script = (FILES / "proxy/status.sh").read_text()
     opened = 'exec 3<>"/dev/tcp/$1/$2"'
     assert opened in script
@@ -87,9 +104,12 @@ def test_script_prints_the_page_of_both_versions(answer: str, tmp_path: Path) ->
         script.replace(opened, "exec 3<answer").replace(">&3", ">/dev/null")
     )
     result = subprocess.run(
-        ["bash", "status.sh", "127.0.0.1", "1"], cwd=tmp_path, capture_output=True, check=True
+        ["bash", "status.sh", "127.0.0.1", "1", "cfg"],
+        cwd=tmp_path,
+        capture_output=True,
+        check=True,
     )
-    assert result.stdout == b"# a,b,\n1,2,\n3,4,\n"
+    assert result.stdout == b"file %s\nvotes a=2 b=1\n# a,b,\n1,2,\n3,4,\n" % age
 
 
 NAMED2 = {"redis2": 2, "redis1": 1}
@@ -99,6 +119,7 @@ NAMED2 = {"redis2": 2, "redis1": 1}
     ("status", "topology", "expected"),
     [
         (GOOD, DEFAULT, None),
+        (replace(GOOD, is_outdated=True), DEFAULT, "runs an older file than /etc/redis-proxy/"),
         (replace(GOOD, master="redis2"), DEFAULT, "forwards to redis2, the Sentinels name redis1"),
         (
             replace(NO_MASTER, votes={"redis1": 1}),
@@ -154,8 +175,8 @@ def test_sentinels_that_only_the_proxy_cannot_reach_are_reported() -> None:
 
 
 def test_status_page_has_the_unreachable_servers() -> None:
-    lines = [*page({})]
-    checks = {"master_redis1,redis1": "* L4TOUT", "named_redis1,redis2": "L4CON"}
+    lines = [*page({})][2:]
+    checks = {"master_redis1,redis1": "* L4TOUT", "sentinel_redis2,redis2": "L4CON"}
     rows = [f"{lines[0]}check_status,"]
     for line in lines[1:]:
         name = ",".join(line.split(",")[:2])
@@ -163,6 +184,26 @@ def test_status_page_has_the_unreachable_servers() -> None:
     status = proxy_service.parse_status(rows)
     assert status.unreachable == frozenset({"redis1"})
     assert status.unreachable_sentinels == 1
+
+
+@pytest.mark.parametrize(
+    ("log", "reason"),
+    [
+        (
+            "[ALERT]    (7) : [haproxy.main()] Cannot raise FD limit to 48061, limit is 20000.\n"
+            "[ALERT]    (9) : backend 'starting' has no server available!",
+            "Cannot raise FD limit to 48061, limit is 20000.",
+        ),
+        (
+            "[ALERT]    (7) : Binding [a.cfg:31] for frontend clients: cannot bind socket\n"
+            "[ALERT]    (7) : [haproxy.main()] Some protocols failed to start their listeners!\n"
+            "[ALERT]    (7) : Current worker (9) exited with code 1 (Exit)",
+            "Binding [a.cfg:31] for frontend clients: cannot bind socket",
+        ),
+    ],
+)
+def test_reason_of_a_refusal_is_the_alert_with_the_cause(log: str, reason: str) -> None:
+    assert proxy_service.ALERT.findall(log) == [reason]
 
 
 def test_master_that_no_sentinel_names_is_a_problem() -> None:

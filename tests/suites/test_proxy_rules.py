@@ -1,0 +1,182 @@
+"""When the proxy closes connections, lets them wait, and leaves them alone."""
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests.suites.support.bare_proxy import NODES, BareProxy
+from tests.suites.support.proxy_writers import Connection
+
+SENTINELS = tuple(f"sentinel-{name}" for name in NODES)
+STALL_S = 1.0
+"""The time for several health checks."""
+CLOSED = r"closed|reset|[Bb]roken"
+PASSWORDS = {
+    "spaces": "pass word",
+    "quotes": "\"two\" 'kinds'",
+    "dollars": "$HOME ${PATH}",
+    "backslashes": "back\\slash\\n",
+    "comment": "#1 %d",
+    "non-ASCII": "Zoë\u20ac",
+}
+KEYS = 2000
+SLOW_LOADING = """
+enable-debug-command yes
+key-load-delay 2000
+loading-process-events-interval-bytes 1024
+"""
+"""Settings with which Redis needs 2 ms per key to load its data."""
+
+pytestmark = pytest.mark.timeout(120)
+
+
+@pytest.fixture
+def bare(tmp_path: Path) -> Iterator[BareProxy]:
+    with BareProxy(tmp_path) as bare:
+        bare.start()
+        yield bare
+
+
+def assert_closed(connection: Connection) -> None:
+    with pytest.raises(OSError, match=CLOSED):
+        connection.send("PING")
+
+
+def test_late_checks_close_nothing(bare: BareProxy) -> None:
+    connection = bare.client()
+    for stalled in (("redis1",), SENTINELS, ("proxy",)):
+        with bare.frozen(*stalled):
+            pause_until(now_s() + STALL_S)
+        assert connection.send("PING") == "PONG"
+        assert bare.client().server == bare.address("redis1")
+
+
+def test_a_new_connection_waits_for_a_late_master(bare: BareProxy) -> None:
+    with ThreadPoolExecutor() as pool:
+        with bare.frozen("redis1"):
+            bare.wait_for(lambda status: status.is_late)
+            waiting = pool.submit(bare.client)
+            bare.wait_for(lambda status: status.connections == 1)
+        assert waiting.result().server == bare.address("redis1")
+
+
+def test_a_minority_of_sentinels_changes_nothing(bare: BareProxy) -> None:
+    connection = bare.client()
+    bare.name_master("redis2", "redis3")
+    bare.wait_for(lambda status: status.votes == {"redis1": 2, "redis2": 1})
+    assert connection.send("PING") == "PONG"
+    assert bare.client().server == bare.address("redis1")
+
+
+def test_a_silent_master_loses_its_clients_when_most_sentinels_name_another(
+    bare: BareProxy,
+) -> None:
+    connection = bare.client()
+    with ThreadPoolExecutor() as pool, bare.frozen("redis1", "sentinel-redis1"):
+        bare.wait_for(lambda status: status.is_late)
+        waiting = pool.submit(bare.client)
+        bare.wait_for(lambda status: status.connections == 2)
+        bare.name_master("redis2", "redis2", "redis3")
+        assert waiting.result().server == bare.address("redis2")
+        assert_closed(connection)
+
+
+def test_a_server_that_is_no_master_loses_its_clients(bare: BareProxy) -> None:
+    connection = bare.client()
+    with bare.redis("redis1") as master:
+        master.send("REPLICAOF", bare.address("redis2"), "6379")
+    bare.wait_for(lambda status: status.master is None)
+    assert_closed(connection)
+
+
+def test_a_master_that_lacks_its_replica_loses_its_clients(tmp_path: Path) -> None:
+    with BareProxy(tmp_path, min_replicas=1) as bare:
+        bare.start(
+            redis1="min-replicas-to-write 1\nmin-replicas-max-lag 60\nrepl-diskless-sync-delay 0",
+            redis2=f"replicaof {bare.address('redis1')} 6379\nmasterauth {bare.password}",
+        )
+        connection = bare.client()
+        bare.kill("redis2")
+        bare.wait_for(lambda status: status.master is None)
+        assert_closed(connection)
+
+
+@pytest.mark.parametrize(
+    "silent",
+    [("redis1",), pytest.param(SENTINELS[:2], marks=pytest.mark.night)],
+    ids=["master", "sentinels"],
+)
+def test_connections_are_closed_after_a_silence_of_down_after(
+    tmp_path: Path, silent: tuple[str, ...], time_limit
+) -> None:
+    with BareProxy(tmp_path, down_after_ms=2000) as bare:
+        bare.start()
+        connection = bare.client()
+        with bare.frozen(*silent):
+            start_s = now_s()
+            bare.wait_for(lambda status: status.master is None)
+            took_s = now_s() - start_s
+        assert_closed(connection)
+        assert took_s > 1
+        time_limit(took_s, 2.7)
+        assert bare.client().server == bare.address("redis1")
+
+
+@pytest.mark.night
+def test_a_long_stall_of_the_proxy_itself_closes_nothing(tmp_path: Path) -> None:
+    with BareProxy(tmp_path, down_after_ms=2000) as bare:
+        bare.start()
+        connection = bare.client()
+        with bare.frozen("proxy"):
+            pause_until(now_s() + 2.5)
+        assert bare.client().send("PING") == connection.send("PING") == "PONG"
+
+
+def test_the_proxy_listens_on_its_extra_address(tmp_path: Path) -> None:
+    with BareProxy(tmp_path, extra_address="127.0.9.99") as bare:
+        bare.start()
+        assert bare.client("127.0.9.99").server == bare.client().server == bare.address("redis1")
+
+
+@pytest.mark.parametrize("address", ["192.0.2.1", "2001:db8::1"])
+def test_the_proxy_starts_before_the_machine_has_its_extra_address(
+    tmp_path: Path, address: str
+) -> None:
+    with BareProxy(tmp_path, extra_address=address) as bare:
+        bare.start()
+        assert bare.client().send("PING") == "PONG"
+
+
+def test_the_proxy_needs_two_open_files_for_each_connection(tmp_path: Path) -> None:
+    with BareProxy(tmp_path, max_connections=1500) as bare:
+        bare.start_proxy("prlimit", "--nofile=4000")
+        bare.wait_for(lambda status: status.is_ready)
+
+
+@pytest.mark.parametrize("password", PASSWORDS.values(), ids=PASSWORDS)
+def test_the_proxy_accepts_passwords_with_special_characters(tmp_path: Path, password: str) -> None:
+    with BareProxy(tmp_path, password=password) as bare:
+        bare.start_redis("redis1")
+        bare.start_proxy()
+        bare.wait_for(lambda status: status.is_ready and status.writable == {"redis1"})
+
+
+def test_the_proxy_ignores_a_master_that_loads_its_data(tmp_path: Path) -> None:
+    with BareProxy(tmp_path) as bare:
+        bare.start_redis("redis1", SLOW_LOADING)
+        with bare.redis("redis1") as client:
+            client.send("DEBUG", "POPULATE", str(KEYS))
+            client.send("SAVE")
+        bare.kill("redis1")
+        bare.start_proxy()
+        bare.wait_for(lambda status: status.is_ready)
+        bare.start_redis("redis1", SLOW_LOADING)
+        with bare.redis("redis1") as client:
+            pause_until(now_s() + STALL_S)
+            status = wait_until(bare.status, what="the proxy", timeout_s=30)
+            assert "loading:1" in client.send("INFO", "persistence")
+            assert status.writable == frozenset()
+        bare.wait_for(lambda status: status.writable == {"redis1"})
