@@ -101,27 +101,20 @@ def _parse(environment: Environment, texts: Mapping[str, str | None]) -> Records
 def _with_history(environment: Environment, records: Records) -> Records:
     """Complete the record of an earlier release with the history that the guards keep."""
     applied = records.applied
-    if (
-        not _is_shared(environment)
-        or "backup" in applied.inventory
-        or NODES not in applied.inventory
-    ):
+    is_incomplete = NODES in applied.inventory and "backup" not in applied.inventory
+    if not (is_incomplete and _is_shared(environment)):
         return records
     config = environment.redis_nodes[0].processes.named(GUARD).config
     texts = read_from_all(environment.redis_nodes, config).values()
     hours = max(map(guard.history_hours, texts), default=0)
     author = _guard_author(environment, applied.operator) if hours else applied.operator
-    return replace(
-        records,
-        applied=replace(
-            applied, inventory={**applied.inventory, "backup": {"history_hours": hours}}
-        ),
-        authors={**records.authors, "backup.history_hours": author},
-    )
+    applied = Record(applied.operator, {**applied.inventory, "backup": {"history_hours": hours}})
+    authors = {**records.authors, "backup.history_hours": author}
+    return replace(records, applied=applied, authors=authors)
 
 
 def _guard_author(environment: Environment, recorded: str) -> str:
-    """Return who has written the guards' file last. For that alone, no record named its operator.
+    """Return who has changed the guards' file last. Earlier releases left the record as it was.
 
     Args:
         recorded: the operator of the record. The log has only the first part of such a name.
@@ -171,11 +164,18 @@ def finish(environment: Environment) -> None:
 
 
 def finish_tables(environment: Environment, names: Collection[str]) -> None:
-    """Record some tables as applied, after a run that has left the servers alone."""
-    records = read(environment)
-    if NODES in records.applied.inventory:
-        new = {name: table for name, table in _begun(environment).items() if name in names}
-        _write(environment, records, _applying(records, new, operator(environment)))
+    """Record some tables as applied, after a run that has left the servers alone.
+
+    Such a run can add an application server. So it also records the nodes, unless that would hide a
+    change of the servers that is still due.
+    """
+    records, topology = read(environment), environment.topology
+    if not (applied := records.applied.restored(topology)):
+        return
+    if servers(applied).keys() == servers(topology).keys():
+        names = [*names, NODES]
+    new = {name: table for name, table in _begun(environment).items() if name in names}
+    _write(environment, records, _applying(records, new, operator(environment)))
 
 
 def _begun(environment: Environment) -> Tables:

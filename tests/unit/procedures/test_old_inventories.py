@@ -374,6 +374,14 @@ def test_run_for_one_service_records_only_its_table(team, empty):
     assert "quorum" not in empty.lines[0]
 
 
+def test_run_for_one_service_records_its_new_node_but_no_new_server(team):
+    anna, ben = team
+    records.finish_tables(anna.add_application_server().environment, ["proxy"])
+    records.finish_tables(anna.edit((1, 2, 3, 4)).environment, ["proxy"])
+    with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: it removes app1; nothing"):
+        ben.up()
+
+
 RELEASES = {"0.4.0": "07adac83", "0.5.0": "15990acd"}
 INVENTORY = """
 extends = "default"
