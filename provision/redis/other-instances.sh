@@ -41,7 +41,8 @@ read_directives() {
 	while IFS=$' \t\r' read -r name value || [ -n "$name" ]; do
 		value=${value#[\"\']} value=${value%[\"\']}
 		case ${name,,} in
-		dir | dbfilename | append* | sentinel) SETTINGS[${name,,}]=$value ;;
+		dir | dbfilename | append*) SETTINGS[${name,,}]=$value ;;
+		sentinel) SETTINGS[sentinel]=yes ;;
 		include)
 			while read -r file; do
 				file=$(realpath "$file")
@@ -90,11 +91,13 @@ configured_instances() {
 }
 
 running_instances() {
-	local process name
+	local process name units
+	# The inventory of an adopted Redis may name an alias
+	units="${UNITS//,/|}|$(systemctl show --property=Id --value "${UNITS%%,*}")"
 	for process in "$PROC"/[0-9]*; do
 		read -r name 2>/dev/null <"$process/comm" || continue
 		[[ $name =~ ^(redis|valkey)-server$ ]] || continue
-		grep -qsE "/(${UNITS//,/|})\$" "$process/cgroup" || grep -qsF '[sentinel]' "$process/cmdline" ||
+		grep -qsE "/(${units%|})\$" "$process/cgroup" || grep -qsF '[sentinel]' "$process/cmdline" ||
 			running_instance "$process"
 	done
 }

@@ -6,6 +6,7 @@ load stubs
 
 setup() {
 	use_stubs
+	stub systemctl 'echo redis_6379.service'
 	root=$BATS_TEST_TMPDIR/root
 	mkdir -p "$root"/{etc/redis,var/lib/redis/shop,proc}
 	config redis.conf 'dir /var/lib/redis' 'appendonly yes'
@@ -36,6 +37,7 @@ finds() {
 	config redis-local.conf 'dir /var/lib/redis'
 	config redis-sentinel.conf 'dir /var/lib/redis' 'sentinel monitor shop 192.0.2.1 6400 2'
 	server 10 redis-server.service /var/lib/redis
+	server 12 redis_6379.service /var/lib/redis # redis.service is its alias
 	server 11 other.service /var/lib/redis 'redis-server *:26400 [sentinel]'
 	finds
 }
@@ -63,7 +65,7 @@ finds() {
 
 @test "a running instance has the file and the options of its unit" {
 	config 6400.conf 'dbfilename one.rdb'
-	stub systemctl 'echo "{ path=/usr/bin/redis-server ; argv[]=/usr/bin/redis-server /etc/redis/6400.conf --dbfilename two.rdb --requirepass secret ; pid=0 }"'
+	stub systemctl '[[ $* != *ExecStart* ]] || echo "{ path=/usr/bin/redis-server ; argv[]=/usr/bin/redis-server /etc/redis/6400.conf --dbfilename two.rdb --requirepass secret ; pid=0 }"'
 	server 10 shop.service /var/lib/redis
 	finds 'two.rdb shop.service'
 }
