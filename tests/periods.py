@@ -18,6 +18,11 @@ turns an old master that returns into a replica. TILT-PERIOD: it does not act af
 AGAIN_S = 0.5
 
 
+def shipped(environment: Environment) -> dict[str, str]:
+    """Return the intervals that `up` leaves."""
+    return DEFAULT | {"INFO-PERIOD": str(environment.topology.sentinel.info_ms)}
+
+
 def apply(environment: Environment, periods: dict[str, str]) -> None:
     """Set the intervals of every Sentinel that answers, until it restarts."""
     words = [word for pair in periods.items() for word in pair]
@@ -58,7 +63,7 @@ def quick(environment: Environment) -> Iterator[None]:
     finally:
         ended.set()
         thread.join()
-        apply(environment, DEFAULT)
+        apply(environment, shipped(environment))
 
 
 def _apply_repeatedly(environment: Environment, ended: Event) -> None:

@@ -6,8 +6,8 @@
 #   PORT    the port, for a unit redis-sentinel@PORT
 set -euo pipefail
 
+# redis-ha installs this script with the periods for `sentinel.handover` of the inventory
 INFO_MS=2000
-# redis-ha installs this script with the period for `sentinel.handover` of the inventory
 PING_MS=1000
 TIMEOUT_S=5
 

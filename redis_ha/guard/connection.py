@@ -38,13 +38,17 @@ class Connection:
             self._cas.append("")
         self._stream: Stream | None = None
 
+    @property
+    def is_open(self) -> bool:
+        return not self.wait_closed(0) and self._stream is not None
+
     def call(self, *command: object) -> Any:
         """Return the reply to a command, or raise `Refused`."""
         return checked(self.pipeline(command))[0]
 
     def pipeline(self, *commands: Command) -> list[Any]:
         """Return the replies to commands. An error reply is returned as `Refused`."""
-        if self.wait_closed(0) or not self._stream:
+        if not self.is_open:
             self._connect()
         self.send(*commands)
         return self.receive(len(commands))

@@ -7,13 +7,15 @@ waits for seconds when the other nodes are silent.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from .config import Config
+from .config import Config, Login
 from .connection import Connection, pairs
 from .server import DROP_REPLICAS, client_fields
+from .stream import Refused
 from .survey import Peer, address_of, parse_info, place_of
 from .system import System
 from .view import replicas_in
@@ -24,7 +26,9 @@ and no Sentinel with the shipped settings begins a failover within 2 s."""
 LOOK_S, REPLICA_LOOK_S = 0.1, 0.5
 """The time between two looks at a master, and at any other server."""
 ASK_S = 0.15
-"""The least time between two questions to the Sentinels."""
+"""The least time between two questions to the Sentinels and the replicas."""
+SHORTEST_QUESTION = ("INFO", "cluster")
+"""The guard has no right to send PING."""
 
 
 class Ack(NamedTuple):
@@ -82,9 +86,17 @@ class Fence:
     def __init__(self, config: Config, system: System) -> None:
         self._config, self._system = config, system
         self._redis = Connection(config, system, (config.address, config.port), config.redis)
-        self._sentinels = [self._peer(name) for name in config.sentinels]
+        self._sentinels = [
+            self._peer(name, place_of(name), config.sentinel, self._ask_sentinel)
+            for name in config.sentinels
+        ]
+        self._servers = {
+            address: self._peer(address, (address, config.port), config.redis, self._ask_replica)
+            for address in config.servers
+        }
         self._opinions: dict[str, Opinion] = {}
         self._acks: dict[str, Ack] = {}
+        self._replied_s: dict[str, float] = {}
         self._suspects: set[str] = set()
         self._asked_s = 0.0
 
@@ -103,26 +115,34 @@ class Fence:
         now_s, is_master = self._system.monotonic(), info["role"] == "master"
         # Redis has this field only if writes need replicas.
         replicas = replicas_in(info) if is_master and "min_slaves_good_slaves" in info else []
-        self._acks = {
-            replica["ip"]: last_ack(self._acks.get(replica["ip"]), replica, now_s)
-            for replica in replicas
-            if replica["state"] == "online"
-        }
-        if self._acks and now_s - self._asked_s >= ASK_S:
-            self._asked_s = now_s
-            for sentinel in self._sentinels:
-                sentinel.ask()
+        self._follow([replica for replica in replicas if replica["state"] == "online"], now_s)
         # Right after a stall of this machine, all others seem silent. So it takes two looks.
         before, self._suspects = self._suspects, self._find_suspects(now_s)
         if late := before & self._suspects:
             self._drop(late)
         return is_master
 
+    def _follow(self, replicas: list[Mapping[str, str]], now_s: float) -> None:
+        """Note the acknowledgements of the replicas, and begin the next questions."""
+        self._acks = {
+            one["ip"]: last_ack(self._acks.get(one["ip"]), one, now_s) for one in replicas
+        }
+        known = [address for address in self._servers if address in self._acks]
+        self._replied_s = {address: self._replied_s.get(address, now_s) for address in known}
+        if replicas and now_s - self._asked_s >= ASK_S:
+            self._asked_s = now_s
+            for peer in (*self._sentinels, *(self._servers[address] for address in known)):
+                peer.ask()
+
     def _find_suspects(self, now_s: float) -> set[str]:
-        """Return the late replicas, unless the Sentinels show that they are only busy."""
+        """Return the silent replicas, unless the Sentinels show that they are only busy."""
         if is_supported(list(self._opinions.values()), len(self._sentinels), now_s):
             return set()
-        return {address for address, ack in self._acks.items() if now_s - ack.at_s >= SILENT_S}
+        return {
+            address
+            for address, ack in self._acks.items()
+            if now_s - min(ack.at_s, self._replied_s.get(address, now_s)) >= SILENT_S
+        }
 
     def _drop(self, late: set[str]) -> None:
         """Drop late replicas even if enough others remain: those may leave for a successor."""
@@ -140,11 +160,23 @@ class Fence:
             self._redis.batch(*kills)
             self._system.log(f"drops the silent replicas {', '.join(sorted(late))}")
 
-    def _peer(self, name: str) -> Peer:
-        connection = Connection(self._config, self._system, place_of(name), self._config.sentinel)
-        return Peer(self._system, connection, partial(self._read_sentinel, name, connection))
+    def _peer(
+        self,
+        name: str,
+        place: tuple[str, int],
+        login: Login,
+        ask: Callable[[str, Connection], None],
+    ) -> Peer:
+        connection = Connection(self._config, self._system, place, login)
+        return Peer(self._system, connection, partial(ask, name, connection))
 
-    def _read_sentinel(self, name: str, connection: Connection) -> None:
+    def _ask_replica(self, address: str, connection: Connection) -> None:
+        """An acknowledgement still arrives when only the master's own packets are lost."""
+        with suppress(Refused):  # an error is a reply too
+            connection.call(*SHORTEST_QUESTION)
+        self._replied_s[address] = self._system.monotonic()
+
+    def _ask_sentinel(self, name: str, connection: Connection) -> None:
         master = pairs(connection.call("SENTINEL", "MASTER", self._config.master_name))
         now_s = self._system.monotonic()
         is_own = address_of(master["ip"]) == self._config.address

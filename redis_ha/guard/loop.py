@@ -220,7 +220,7 @@ class Guard:
         )
 
     def _ask_sentinels(self, view: View, own: Server) -> None:
-        """Spare a healthy master the surveys: `CLIENT LIST` is slow with many clients."""
+        """Spare a healthy master the surveys."""
         interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
         if self._looked_s - self._asked_s >= interval_s:
             self._asked_s = self._looked_s

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
+from threading import Thread
 
 from . import disk
 from .mark import Mark, Tail, reaches, tail_after
@@ -82,6 +84,8 @@ class Reporter:
         self._file = AppendOnlyFile(own, system)
         self._kept_copies, self._alarms, self._free = 0, 0, -1
         self._holds_undo_files = False
+        self._writer: Thread | None = None
+        """Only one writes the note at a time, so an older note never replaces a newer one."""
         self._final_tail = UNKNOWN
         """What the file had when the last process that took part in the set ended."""
 
@@ -98,11 +102,17 @@ class Reporter:
             self._final_tail = self._file.read(None)
 
     def save(self) -> None:
-        """Measure the disk, count the replaced data, and write the note if it is new."""
+        """Measure the disk, count the replaced data, and begin to write the note if it is new."""
         self._free = self._disk.free_percent(self._own.settings)
         self._kept_copies, self._alarms = self._system.replaced.counts()
         self._holds_undo_files = self._system.history.holds_undo_files(self._own.settings)
-        if (note := self.memory.note) != self._saved_note:
+        is_writing = self._writer is not None and self._writer.is_alive()
+        if (note := self.memory.note) != self._saved_note and not is_writing:
+            self._writer = self._system.start_thread(partial(self._write_note, note))
+
+    def _write_note(self, note: Mark | None) -> None:
+        """A sync can take seconds, and the loop must not wait. A later `save` repeats a failure."""
+        with suppress(OSError):
             self._disk.write(disk.NOTE, f"{note}\n")
             self._saved_note = note
 

@@ -123,7 +123,9 @@ def _as_master(view: View, own: Server) -> Action:
         return _without_name(view, own)
     if not view.min_replicas and (is_named or view.size == 1 or terms.has_term(view, own)):
         return _lead(view, own)
-    if _may_intervene(view) and _lacks_data(view, own) and not may_lead(view, own):
+    # The other guards do not know its earlier witnesses, and would never let their servers join.
+    shared = view._replace(last_witnesses=frozenset())
+    if _may_intervene(view) and _lacks_data(view, own) and not may_lead(shared, own):
         return Action(Step.STEP_DOWN, NEVER, "another server has newer data")
     return Action(Step.WAIT, CANDIDATE, "this master has too few replicas")
 

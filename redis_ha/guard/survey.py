@@ -20,6 +20,8 @@ from .view import ELECTED, NAME, Sentinel, Server, View
 
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
 REPORTS = re.compile(rf" name=({NAME}:\S+)")
+REPORTING = re.compile(rf"^id=(\d+) .* name=(?:{NAME}:|{ELECTED} )", re.MULTILINE)
+"""The IDs of the connections whose names a survey reads."""
 PING_MS = 1000
 """Sentinel pings each server at least once in this time."""
 
@@ -113,6 +115,7 @@ class Survey:
             for name in config.sentinels
         }
         self._peers = {**self._servers, **self._sentinels}
+        self._client_ids: dict[str, list[str]] = {}
 
     def _peer(
         self, name: str, place: tuple[str, int], login: Login, read: Callable[[str], Any]
@@ -162,10 +165,18 @@ class Survey:
         return self._peers[name].connection
 
     def read_server(self, address: str) -> Server:
-        """Ask one server."""
-        clients = ("CLIENT", "LIST", "TYPE", "normal")
-        info, reply, names = self.connection(address).pipeline(INFO, mark.READ, clients)
+        """Ask one server. Listing thousands of clients is slow, so list only its guard if possible.
+
+        A promotion closes all connections, so the list is complete again after each one.
+        """
+        connection, ids = self.connection(address), self._client_ids.pop(address, None)
+        selection = ("ID", *ids) if ids and connection.is_open else ("TYPE", "normal")
+        info, reply, names = connection.pipeline(INFO, mark.READ, ("CLIENT", "LIST", *selection))
         checked([info, names])
+        if REPORTS.search(names):
+            self._client_ids[address] = REPORTING.findall(names)
+        elif selection[0] == "ID":  # its guard has a new connection, or has ended
+            return self.read_server(address)
         return parse_server(address, parse_info(info), reply, names)
 
     def _read_sentinel(self, name: str) -> Sentinel:

@@ -84,11 +84,13 @@ REBOOT_MS = 2000
 treat a master as down that has already loaded its data."""
 INFO_MS = 2000
 """The interval of INFO from Sentinels to servers; Sentinel's default is 10 s."""
+QUICK_INFO_MS = 1000
+"""The same with the hand-over, whose short ping period makes an INFO too old after 2 s."""
 PING_MS = 1000
 """Sentinel's own interval of PING. It uses `down-after-milliseconds` if that is shorter."""
 QUICK_PING_MS = 400
 """The same with the hand-over. A leader promotes no replica whose last INFO is older than five
-of these, and it sends INFO once a second. That leaves a second for the reply.
+of these. With `QUICK_INFO_MS`, that leaves a busy replica a second for its reply.
 
 The period of the questions to other Sentinels stays: a Sentinel forgets their answers after five
 of those, and the one that completes the quorum asks at once anyway."""
@@ -144,6 +146,11 @@ class Sentinel:
         return self.down_after_ms / 1000
 
     @property
+    def info_ms(self) -> int:
+        """Return the interval of INFO that redis-ha sets."""
+        return QUICK_INFO_MS if self.handover else INFO_MS
+
+    @property
     def ping_ms(self) -> int:
         """Return the interval of PING that redis-ha sets."""
         return QUICK_PING_MS if self.handover else PING_MS
@@ -188,8 +195,9 @@ def _drop_in(unit: str, _topology: Any) -> str:
 
 def _periods_script(topology: Any) -> str:
     """Return the script that sets the periods of a new Sentinel process."""
-    line = f"PING_MS={topology.sentinel.ping_ms}"
-    return read_source(PERIODS_SCRIPT).replace(f"PING_MS={PING_MS}", line)
+    settings, text = topology.sentinel, read_source(PERIODS_SCRIPT)
+    text = text.replace(f"INFO_MS={INFO_MS}", f"INFO_MS={settings.info_ms}")
+    return text.replace(f"PING_MS={PING_MS}", f"PING_MS={settings.ping_ms}")
 
 
 def contradictions(topology: Any) -> Iterator[Contradiction]:

@@ -20,15 +20,20 @@ Fault = Callable[[Round], AbstractContextManager[object]]
 
 
 @dataclass(frozen=True)
-class MoreSentinels(Setup):
-    """Two more nodes have only a Sentinel. The quorum stays 2, which is below the majority."""
+class LowQuorum(Setup):
+    """Five Sentinels have a quorum of 2, which is below the majority."""
+
+    def inventory(self, network: str) -> str:
+        return super().inventory(network).replace("quorum = 3\n", "quorum = 2\n")
+
+
+@dataclass(frozen=True)
+class MoreSentinels(LowQuorum):
+    """Two more nodes have only a Sentinel."""
 
     @property
     def machines(self) -> list[str]:
         return [*super().machines, "sentinel4", "sentinel5"]
-
-    def inventory(self, network: str) -> str:
-        return super().inventory(network).replace("quorum = 3\n", "quorum = 2\n")
 
 
 LOW_QUORUM = MoreSentinels(**vars(SHIPPED))

@@ -80,7 +80,7 @@ def settled(environment: Environment) -> None:
     """Wait until the Sentinels know all servers; they have their default periods."""
     with periods.quick(environment):
         wait.wait_settled(environment)
-    assert all(values == periods.DEFAULT for values in periods.read(environment))
+    assert all(values == periods.shipped(environment) for values in periods.read(environment))
 
 
 @pytest.fixture

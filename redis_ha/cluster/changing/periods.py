@@ -6,7 +6,7 @@ from redis_ha.cluster.reading.client import Server, all_sentinels, send, server_
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.sentinel import INFO_MS, PING_MS
+from redis_ha.roles.sentinel import PING_MS
 
 
 def shorten(environment: Environment) -> float:
@@ -18,9 +18,10 @@ def shorten(environment: Environment) -> float:
 
 def _set(environment: Environment, sentinel: Server) -> int:
     """Return its ping period. The periods hold for all its masters, so it must have only one."""
-    ping_ms = environment.topology.sentinel.ping_ms
+    settings = environment.topology.sentinel
+    periods = ("INFO-PERIOD", settings.info_ms, "PING-PERIOD", settings.ping_ms)
     with server_connection(environment, sentinel) as client:
         if len(send(client, "SENTINEL", "MASTERS")) > 1:
             return PING_MS
-        send(client, "SENTINEL", "DEBUG", "INFO-PERIOD", str(INFO_MS), "PING-PERIOD", str(ping_ms))
-    return ping_ms
+        send(client, "SENTINEL", "DEBUG", *map(str, periods))
+    return settings.ping_ms

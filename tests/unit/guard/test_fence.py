@@ -71,6 +71,16 @@ def test_master_that_is_cut_off_stops_before_a_sentinel_finds_it_down(start, tim
     assert len(bench.sent(bench.nodes[0], "^stops taking writes")) == 1
 
 
+def test_acknowledgement_that_arrives_after_a_cut_in_one_direction_delays_no_stop(start):
+    bench = start(hands_over=True)
+    master = bench.nodes[0]
+    faults.cut_off(master)
+    bench.run(0.9)
+    for link in master.redis.links:
+        master.redis.acknowledge(link, 0, link.offset + 1)
+    assert 0.9 + stop_s(bench) < 2
+
+
 def test_loop_that_waits_does_not_delay_the_stop(start):
     bench = start(hands_over=True)
     has_begun = []
@@ -88,13 +98,13 @@ def test_without_the_hand_over_redis_alone_stops_the_master(start):
 
 
 def delay_sentinels(bench, monkeypatch, delay_s):
-    read = fence.Fence._read_sentinel
+    read = fence.Fence._ask_sentinel
 
     def read_slowly(self, *arguments):
         Program.sleep(delay_s)
         read(self, *arguments)
 
-    monkeypatch.setattr(fence.Fence, "_read_sentinel", read_slowly)
+    monkeypatch.setattr(fence.Fence, "_ask_sentinel", read_slowly)
     faults.restart_guard(bench.nodes[0])
     bench.run(3)
 

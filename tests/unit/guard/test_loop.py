@@ -5,7 +5,8 @@ import pytest
 from redis_ha.guard import rules
 from redis_ha.guard.disk import CHOSEN, NOTE
 from redis_ha.guard.loop import WITNESS_S, Guard
-from redis_ha.guard.view import Report
+from redis_ha.guard.mark import Mark
+from redis_ha.guard.view import ELECTED, Report
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.clock import sleep
 
@@ -191,6 +192,58 @@ def test_healthy_master_gets_no_surveys_from_its_replicas(bench):
     assert bench.sent(replica, "SENTINEL MASTER")
     assert not bench.sent(replica, "CLIENT LIST")
     assert 2 * 2 <= len(bench.sent(master, "CLIENT LIST")) <= 2 * 4
+
+
+def test_replica_that_copies_lists_all_clients_of_the_master_only_once(start):
+    bench = start(is_large=True)
+    master, replica, _ = bench.nodes
+    faults.empty_disk(replica)
+    replica.start_redis()
+    bench.run(2.5)
+    lists = [one.text for one in bench.sent(replica, "CLIENT LIST") if one.server is master.redis]
+    assert len(lists) > 10
+    assert sum("LIST ID" not in text for text in lists) <= 1
+
+
+@pytest.mark.parametrize("change", ["new guard", "no guard", "elected"])
+def test_survey_that_lists_only_the_guard_misses_no_change(bench, change):
+    master, replica, _ = bench.nodes
+
+    def survey(guard):
+        guard.survey.read_server(master.address)
+        if change == "elected":  # its guard's next connection even has the same ID
+            (number,) = (one.id for one in master.redis.streams if Report.parse(one.name))
+            master.redis.drop_clients()
+            sleep(0.3)
+            next(one for one in master.redis.streams if Report.parse(one.name)).id = number
+            guard.system.connect((master.address, 6379), "", 1).name = ELECTED
+        else:
+            (faults.kill_guard if change == "no guard" else faults.restart_guard)(master)
+            sleep(1.5)
+        server = guard.survey.read_server(master.address)
+        return bool(server.report), server.is_elected
+
+    assert bench.in_place_of_guard(replica, survey) == (change != "no guard", change == "elected")
+
+
+def test_slow_disk_does_not_delay_a_join(bench):
+    for node in bench.nodes:
+        node.sync_s = 5
+    bench.run(2)
+    bench.nodes[0].redis.drop_replicas()
+    assert bench.pause_s() < 1
+
+
+def test_notes_reach_a_slow_disk_in_order(bench):
+    node, notes = bench.nodes[1], []
+    for sync_s in (4, 0):  # a second writer would overtake the first one
+        node.sync_s = sync_s
+        for _ in range(30):
+            bench.run(0.1)
+            notes.append(Mark.parse(node.files.get(NOTE)))
+    orders = [note.order for note in notes if note]
+    assert orders == sorted(orders)
+    assert len(set(orders)) > 1
 
 
 def test_master_that_was_frozen_asks_the_sentinels_at_once(bench):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import actions, compare, heir, memory, rules, terms
+from redis_ha.guard import actions, compare, fence, heir, memory, rules, terms
 from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
@@ -100,6 +100,10 @@ def data_are_not_passed_on(patch):
     patch(compare, "source", lambda view: None)
 
 
+def master_is_not_fenced(patch):
+    patch(fence, "is_supported", lambda *_: True)
+
+
 @pytest.mark.parametrize(
     ("plant", "sequence", "violation"),
     [
@@ -121,6 +125,7 @@ def data_are_not_passed_on(patch):
         (every_link_counts, "link-to-a-master-that-has-rebooted", "is lost"),
         (clients_stay_connected, "long-hang", "READONLY for good"),
         (data_are_not_passed_on, "newest-replica-in-maintenance", OUTAGE),
+        (master_is_not_fenced, "master-is-cut-off", "beside its successor"),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
@@ -136,3 +141,8 @@ def test_simulation_finds_a_planted_bug(plant, sequence, violation, monkeypatch)
 )
 def test_loss_within_the_limits_is_counted_and_raises_the_alarm(name):
     assert +play_saved(f"limits/{name}").outcomes == {"lost: unnoticed": 1}
+
+
+def test_loss_before_the_guard_has_seen_a_mark_is_undecidable():
+    outcomes = +play_saved("limits/slow-guard-misses-the-last-mark").outcomes
+    assert outcomes == {"lost: unwritten": 1, "lost without an alarm": 1}

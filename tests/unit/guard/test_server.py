@@ -147,7 +147,7 @@ def test_connections_of_applications_are_closed_and_those_of_guards_stay(bench):
 
     bench.in_place_of_guard(replica, drop)
     assert not bench.world.has_client(replica.redis)
-    assert [packet.text for packet in bench.sent(replica, "KILL")] == ["CLIENT KILL ID 1"]
+    assert [packet.text for packet in bench.sent(replica, "KILL")] == ["CLIENT KILL ID 0"]
 
 
 @pytest.mark.parametrize(

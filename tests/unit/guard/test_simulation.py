@@ -7,7 +7,7 @@ from datetime import date
 import pytest
 
 from tests.unit.guard.simulation import __main__ as program
-from tests.unit.guard.simulation import checks
+from tests.unit.guard.simulation import checks, faults, sentinel
 from tests.unit.guard.simulation.sequences import SAVED, Sequence, play, play_random, play_saved
 
 RANDOM_SEQUENCES = 40
@@ -50,6 +50,22 @@ def test_clients_of_the_sentinels_get_no_error_in_a_hand_over():
 )
 def test_pause_is_short(name, limit_s):
     assert 1 < play_saved(name).longest_pause_s < limit_s
+
+
+@pytest.mark.parametrize(("info_s", "gives_up"), [(sentinel.SHORT_INFO_S, False), (2, True)])
+def test_leader_finds_a_replica_that_is_busy_for_a_moment(start, monkeypatch, info_s, gives_up):
+    monkeypatch.setattr(sentinel, "SHORT_INFO_S", info_s)
+    bench = start(hands_over=True, timing=1)
+    master, *replicas = bench.nodes
+    for nodes, fault, after_s in (
+        ([master], faults.hang, 0.17),
+        (replicas, faults.hang, 1.9),
+        (replicas, faults.wake, 0.8),
+    ):
+        bench.run(after_s)
+        for node in nodes:
+            fault(node)
+    assert (bench.pause_s() > 2) is gives_up
 
 
 @pytest.mark.parametrize(

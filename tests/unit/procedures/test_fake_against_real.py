@@ -47,6 +47,7 @@ USERS = [
     "ACL DELUSER app",
     "LOGIN app new",
     "CLIENT KILL ID 99999",
+    "CLIENT LIST ID 99998 99999",
     "CLIENT LIST TYPE replica",
 ]
 REDIS = [

@@ -7,9 +7,9 @@ import pytest
 from redis_ha import recover
 from redis_ha.cluster.changing import periods
 from redis_ha.roles import sentinel
-from redis_ha.roles.sentinel import INFO_MS, PING_MS, QUICK_PING_MS
+from redis_ha.roles.sentinel import INFO_MS, PING_MS, QUICK_INFO_MS, QUICK_PING_MS
 
-OWN, SLOW, QUICK = (10_000, PING_MS), (INFO_MS, PING_MS), (INFO_MS, QUICK_PING_MS)
+OWN, SLOW, QUICK = (10_000, PING_MS), (INFO_MS, PING_MS), (QUICK_INFO_MS, QUICK_PING_MS)
 
 
 def switch(fake, *, handover):
@@ -40,12 +40,12 @@ def test_provision_sets_the_periods_and_takes_the_short_ping_back(fake):
     assert running(fake) == [SLOW] * 3
 
 
-@pytest.mark.parametrize(("handover", "ping_ms"), [(True, QUICK_PING_MS), (False, PING_MS)])
-def test_script_of_the_units_has_the_same_periods(fake, handover, ping_ms):
+@pytest.mark.parametrize(("handover", "periods_ms"), [(True, QUICK), (False, SLOW)])
+def test_script_of_the_units_has_the_same_periods(fake, handover, periods_ms):
     (script,) = (one for one in sentinel.ROLE.files if one.source == sentinel.PERIODS_SCRIPT)
     fake.change(replace(fake.topology.sentinel, handover=handover))
     lines = script.made(fake.topology).splitlines()
-    assert {f"INFO_MS={INFO_MS}", f"PING_MS={ping_ms}"} <= {*lines}
+    assert {f"INFO_MS={periods_ms[0]}", f"PING_MS={periods_ms[1]}"} <= {*lines}
 
 
 def test_heal_sets_them_in_a_restarted_sentinel(fake):

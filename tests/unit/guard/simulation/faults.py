@@ -55,6 +55,8 @@ def _crash_and_lose(node, seconds):
     file, was_running, seen_s = node.file, node.redis.is_alive, node.world.clock.now - LOOK_S
     before = file.data.writes
     unseen = ~[state for state in file.states if state.at_s <= seen_s][-1].data.marked
+    if was_running and node.is_slow:  # its guard looks less often
+        unseen = ~node.redis.seen_by_guard
     crash(node)
     _lose_since(node, seconds)
     if was_running:

@@ -1,6 +1,7 @@
 """Connections of guards to the servers of the model, in place of `redis_ha.guard.stream`."""
 
 from collections import deque
+from itertools import count
 
 from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation.clock import Process, Signal, sleep
@@ -25,7 +26,7 @@ class Server(Process):
 
     def __init__(self, node):
         super().__init__(node)
-        self.streams = []
+        self.streams, self.client_ids = [], count(1)
 
     def kill(self):
         super().kill()
@@ -62,6 +63,7 @@ class Stream:
         self.server = getattr(node, program)
         if not self.server.is_alive:
             raise ConnectionRefusedError("Connection refused")
+        self.id = str(next(self.server.client_ids))
         self.server.streams.append(self)
         client.streams.append(self)
 

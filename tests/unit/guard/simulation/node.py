@@ -26,6 +26,7 @@ class Node:
 
     Attributes:
         files: the guard's folder.
+        sync_s: the time that writing a file there takes.
         lags: its replica keeps its link, and gets nothing.
         is_damaged: its disk has lost more than a power cut takes.
         hindered_s: the last time at which its Redis or its guard did not run at full speed.
@@ -38,7 +39,7 @@ class Node:
         self.is_disk_full, self.answers_since_s, self.hindered_s = False, 0, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
         self.file, self.files, self.saved = File(), {}, None
-        self.kept_files, self.files_age_s = KeptFiles(self), 0
+        self.kept_files, self.files_age_s, self.sync_s = KeptFiles(self), 0, 0
         self.noted, self.watched = 0, deque()
         self.lock_owner, self.lock_signal = None, Signal()
         self.redis = self.sentinel = self.guard = self.handover = SimpleNamespace(is_alive=False)
@@ -116,6 +117,7 @@ class Program(Process):
         self.beat_s = self.clock.now
         self.voters = set()
         """The Sentinels that have voted for it in its last election."""
+        self.elected_s = 0
 
     def start(self, work):
         self.start_thread(partial(work, self))
@@ -138,6 +140,7 @@ class Program(Process):
 
     def random_id(self):
         self.voters.clear()
+        self.elected_s = self.clock.now
         return self.world.new_id()
 
     def beat(self):
@@ -183,6 +186,8 @@ class Disk:
 
     def write(self, name, text):
         self._program.require_life()
+        if self._node.sync_s:
+            sleep(self._node.sync_s)
         self._node.files[name] = text
 
     def remove(self, name):

@@ -56,6 +56,8 @@ class Redis(Server):
         self.unconfirmed = 0
         """The writes for which clients wait with WAIT."""
         self.client_kills = 0
+        self.seen_by_guard = self.data.marked
+        """The writes before the last mark that its own guard has read."""
         self.after(self.world.random.random(), self._cron)
 
     @property
@@ -310,9 +312,10 @@ class Redis(Server):
             case ("CLIENT", "LIST", "TYPE", "replica"):
                 addresses = (link.replica.node.address for link in self.links)
                 return "".join(f"id={one} addr={one}:50000\n" for one in addresses)
+            case ("CLIENT", "LIST", "ID", *ids):
+                return self._list_clients(lambda number: number in ids)
             case ("CLIENT", "LIST", *_):
-                names = [one.name for one in self.streams] + [""] * self.world.has_client(self)
-                return "".join(f"id=1 addr= name={name} age=1 flags=N\n" for name in names)
+                return self._list_clients(lambda _: True)
             case ("CLIENT", "KILL", "TYPE", kind):
                 self._kill_clients(kind, stream)
             case ("CLIENT", "KILL", "ID", address) if address in self.world.by_address:
@@ -328,6 +331,8 @@ class Redis(Server):
             case ("FCALL_RO", *_):
                 if self.data.mark is None:
                     raise Refused("ERR Function not found")
+                if stream.client is self.node.guard:
+                    self.seen_by_guard = self.data.marked
                 return self.data.mark
             case ("FUNCTION", "LOAD", "REPLACE", code):
                 return self._load_function(stream, code.split("return '")[1].split("'")[0])
@@ -341,6 +346,15 @@ class Redis(Server):
             case _:
                 raise AssertionError(f"the model does not know {command}")
         return "OK"
+
+    def _list_clients(self, is_wanted):
+        clients = [(one.id, one.name) for one in self.streams]
+        clients += [("0", "")] * self.world.has_client(self)
+        return "".join(
+            f"id={number} addr= name={name} age=1 flags=N\n"
+            for number, name in clients
+            if is_wanted(number)
+        )
 
     def _kill_clients(self, kind, stream):
         if kind == "normal":

@@ -8,12 +8,13 @@ from collections import Counter
 from dataclasses import dataclass
 
 from redis_ha.guard.stream import Refused
+from redis_ha.roles.sentinel import QUICK_INFO_MS
 from tests.unit.guard.simulation.network import Server, deliver
 
 DOWN_AFTER_S, FAILOVER_TIMEOUT_S, TILT_S = 2, 10, 30
 PING_S, ASK_S, INFO_S, HELLO_S = 1, 1, 2, 2
-SHORT_PING_S = 0.4
-"""The period with `sentinel.handover`. A Sentinel may refuse it."""
+SHORT_PING_S, SHORT_INFO_S = 0.4, QUICK_INFO_MS / 1000
+"""The periods with `sentinel.handover`. A Sentinel may refuse them."""
 VALID_PERIODS = 5
 
 
@@ -46,7 +47,7 @@ class Sentinel(Server):
         self.tilt_until_s = self.hello_s = 0
         self._timer_s = self.clock.now
         is_quick = self.world.setup.hands_over and self.world.random.random() < 0.9
-        self._ping_s = SHORT_PING_S if is_quick else PING_S
+        self._ping_s, self._info_s = (SHORT_PING_S, SHORT_INFO_S) if is_quick else (PING_S, INFO_S)
         self._quorum = self.world.setup.quorum or self.world.setup.majority
         self._watch(self.saved.master)
         self.after(self.world.random.uniform(0, 0.1), self._timer)
@@ -117,7 +118,7 @@ class Sentinel(Server):
         elif server.ping_s or is_due:
             server.pong_s, server.ping_s = now, None
         is_urgent = server is not self.master and (self.state or server.link_down_s)
-        if server.info_s is None or now - server.info_s > (1 if is_urgent else INFO_S):
+        if server.info_s is None or now - server.info_s > (1 if is_urgent else self._info_s):
             self._read_info(server, redis, now)
 
     def _read_info(self, server, redis, now):
@@ -143,7 +144,7 @@ class Sentinel(Server):
             return
         master = self.master
         is_sane = master.is_master and not master.down_since_s and master.info_s
-        is_sane = is_sane and now - master.info_s < 2 * INFO_S
+        is_sane = is_sane and now - master.info_s < 2 * self._info_s
         wait_s = 4 * HELLO_S if server.is_master else FAILOVER_TIMEOUT_S
         is_wrong = server.is_master or server.follows is not master.node
         if is_wrong and is_sane and now - max(server.follows_s, server.up_since_s) > wait_s:
@@ -154,7 +155,7 @@ class Sentinel(Server):
     def _check_down(self, server, now):
         is_down = server.ping_s is not None and now - server.ping_s > DOWN_AFTER_S
         if server is self.master and not server.is_master:
-            is_down = is_down or now - server.role_s > DOWN_AFTER_S + 2 * INFO_S
+            is_down = is_down or now - server.role_s > DOWN_AFTER_S + 2 * self._info_s
         if is_down:
             server.down_since_s = server.down_since_s or now
             server.up_since_s = now
@@ -266,7 +267,7 @@ class Sentinel(Server):
     def _best_replica(self):
         now = self.clock.now
         longest_s = 10 * DOWN_AFTER_S + now - (self.master.down_since_s or now)
-        valid_s = VALID_PERIODS * self._ping_s if self.master.down_since_s else 3 * INFO_S
+        valid_s = VALID_PERIODS * self._ping_s if self.master.down_since_s else 3 * self._info_s
         candidates = [
             server
             for server in self.servers.values()

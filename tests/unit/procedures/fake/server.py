@@ -230,6 +230,8 @@ class Server:
                 return "".join(map(self._client_line, self.clients))
             case ["NO-EVICT", "on"]:
                 return "OK"
+            case ["LIST", "ID", *ids]:
+                return "".join(self._client_line(one) for one in self.clients if str(one.id) in ids)
             case ["LIST", "TYPE", kind]:
                 return "".join(map(self._client_line, self._clients_of(kind)))
             case ["KILL", "TYPE", kind]:
