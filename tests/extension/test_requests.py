@@ -1,14 +1,12 @@
 """The extension in a site that is not ideal: wrong settings, fatal errors, long jobs, updates."""
 
 import base64
-import io
 import json
 import os
 import re
 import shutil
 import signal
 import subprocess
-import tarfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -23,7 +21,6 @@ from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
 from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
-from tests.php.typo3 import printed_settings
 
 pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
@@ -133,7 +130,8 @@ def test_sessions_and_caches_are_on_separate_servers(site: Path, start: Start) -
     with pool(site, first, on(caches, databases={"pages": 0, "hash": 1, "rootline": 2})) as web:
         member = web.member()
         assert web.is_cached(1)
-        assert keys(sessions, 0) == keys(sessions, 0, "typo3_ses_*") != []
+        data = [key for key in keys(sessions, 0) if not key.startswith("redis-sentinel:sites")]
+        assert data == keys(sessions, 0, SESSIONS) != []
         assert keys(caches, 0, "typo3_ses_*") == []
         assert web.typo3("redis:status").count("Master") == 2
 
@@ -330,8 +328,7 @@ def test_a_low_priority_leaves_locks_to_files(site: Path, start: Start) -> None:
 def earlier_release(site: Path, folder: Path, commit: str) -> Path:
     """Return a copy of the site with an earlier extension. Both have the same database."""
     command = ("git", "-C", PROJECT, "archive", f"{commit}:php", *RELEASES[commit])
-    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(command))) as archive:
-        archive.extractall(folder, filter="data")
+    subprocess.run(("tar", "-x", "-C", folder), input=subprocess.check_output(command), check=True)
     ignored = shutil.ignore_patterns("pool-*", "var", extension.PACKAGE.partition("/")[2])
     copy = shutil.copytree(site, folder / "site", symlinks=True, ignore=ignored)
     installed = shutil.copytree(folder / "typo3", copy / "vendor" / extension.PACKAGE)
@@ -358,9 +355,9 @@ def test_an_update_from_the_first_release_logs_no_user_out(
         assert "give the user +subscribe" in new.typo3("redis:status")
 
 
-def released_settings(server: Server, folder: Path) -> str:
-    """Return the `redis.php` that the last release has printed, for one server."""
-    golden = f"{LAST_RELEASE}:tests/golden/typo3/13.4-sentinel.php"
+def printed_by(commit: str, server: Server, folder: Path) -> str:
+    """Return the `redis.php` that a commit prints, for one server."""
+    golden = f"{commit}:tests/golden/typo3/13.4-sentinel.php"
     text = subprocess.check_output(("git", "-C", PROJECT, "show", golden), text=True)
     for name in ("redis-password", "sentinel-password"):
         (folder / name).write_text(server.password)
@@ -373,14 +370,14 @@ def test_an_update_from_the_last_release_keeps_sessions_and_pages(
     site: Path, start: Start, tmp_path: Path, is_printed_anew: bool
 ) -> None:
     server = start()
-    settings = released_settings(server, tmp_path)
+    settings = printed_by(LAST_RELEASE, server, tmp_path)
     with pool(earlier_release(site, tmp_path, LAST_RELEASE), printed=settings) as old:
         member = old.member()
         old.edit(1)
         page = made(old.story(1))
 
     if is_printed_anew:
-        settings = printed_settings(server, "sentinel", tmp_path)
+        settings = printed_by("HEAD", server, tmp_path)
     with pool(site, printed=settings) as new:
         member.base = new.user().base
         assert member.session() == ("visitor", 2)
