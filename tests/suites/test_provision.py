@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -27,6 +28,7 @@ from redis_ha.provision.scripts import StepResult
 from redis_ha.wait import poll, wait_until
 from tests.alike import addressed, elsewhere
 from tests.suites.support.writes_under_load import LIGHT_LOAD
+from tests.unit.backup.half_transactions import commands
 
 pytestmark = pytest.mark.usefixtures("quick_sentinels")
 
@@ -185,8 +187,26 @@ DAMAGES = {
 the error."""
 
 
+UNCLEAR_GAP = commands("SELECT 0, MULTI, SELECT 1, DEL a, SELECT 0, DEL b, MULTI, SELECT 2")
+OBSTACLES = {
+    "unclear gap": (
+        f"printf %s {shlex.quote(UNCLEAR_GAP.decode())} >>FILE",
+        "Redis must not start",
+        "printf ",
+        (provision_all,),
+    ),
+    "file of root": ("chown root: FILE", "Permission denied", "chown ", (provision_all,)),
+}
+"""The same for what depends on the unit and its user."""
+WITH_UNIT = pytest.mark.only_on("docker", "vagrant", reason="local nodes have no unit")
+
+
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize(("command", "error", "fix", "tasks"), DAMAGES.values(), ids=DAMAGES)
+@pytest.mark.parametrize(
+    ("command", "error", "fix", "tasks"),
+    [*DAMAGES.values(), *(pytest.param(*case, marks=WITH_UNIT) for case in OBSTACLES.values())],
+    ids=[*DAMAGES, *OBSTACLES],
+)
 def test_damaged_data_are_reported_with_the_error_of_redis_and_the_fix(
     environment: Environment, command: str, error: str, fix: str, tasks: tuple[Task, ...]
 ) -> None:
