@@ -15,7 +15,7 @@ QUERIES=(
 	'(find|sed|getent|id|lslocks|matchpathcon|selinuxenabled|systemd-detect-virt) '
 )
 CHANGING_OPTIONS='^(find|sed) .*-(i|delete|exec) '
-PROCESSES=(--process redis=redis.service --process mariadb=mariadb.service)
+PROCESSES=(--process redis=redis.service --process mariadb=mariadb.service --process proxy=redis-proxy.service)
 
 setup() {
 	create_node
