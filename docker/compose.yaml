@@ -18,5 +18,5 @@ services:
     # NET_ADMIN: nftables in drills
     # SYS_PTRACE: a drill that fills the disk enters the mount namespace of Redis
     cap_add: [SYS_ADMIN, NET_ADMIN, SYS_PTRACE]
-    # the default profiles forbid the mounts of systemd
-    security_opt: [seccomp=unconfined, apparmor=unconfined]
+    # the default profiles and the label of SELinux forbid the mounts of systemd
+    security_opt: [seccomp=unconfined, apparmor=unconfined, label=disable]

@@ -6,14 +6,15 @@ FROM ${BASE_IMAGE}
 COPY rootfs/ /tmp/rootfs/
 COPY ca/ /tmp/ca/
 
-# rootfs is copied with cp, because COPY would change the mode of /etc to that of the checkout.
+# rootfs is copied with cp, because COPY would change the mode of /etc to that of the checkout. With systemd,
+# /etc/default/locale may be a dangling link.
 # Official images have a policy-rc.d that prevents services from starting, and compressed package lists,
 # which make apt slow. Both settings are removed.
 # OpenSSH of Debian 12 does not know PerSourcePenalties.
 # The package lists are kept, so `provision` fetches only changes.
 RUN set -eu; \
 	chmod -R u=rwX,go=rX /tmp/rootfs /tmp/ca; \
-	cp -r /tmp/rootfs/. /; chmod 0440 /etc/sudoers.d/ops; \
+	cp -r --remove-destination /tmp/rootfs/. /; chmod 0440 /etc/sudoers.d/ops; \
 	rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*; \
 	if [ -s /tmp/ca/host.crt ]; then \
 		echo 'Acquire::https::CAInfo "/tmp/ca/host.crt";' >/etc/apt/apt.conf.d/99build; \
@@ -33,6 +34,7 @@ RUN set -eu; \
 # Disable units that wait for hardware, a console or the network, and timers that would disturb benchmarks.
 # With an empty machine-id, each node creates its own at the first boot. The two .updated files prevent
 # that boot from updating users, library cache and journal catalog again.
+# The provider installs the key of ops for the user id 1000, which Ubuntu's image has given to another user.
 RUN set -eu; \
 	systemctl set-default multi-user.target; \
 	systemctl mask \
@@ -45,7 +47,8 @@ RUN set -eu; \
 		systemd-update-utmp.service systemd-journald-audit.socket; \
 	systemctl enable ssh.service; \
 	: >/etc/machine-id; \
-	useradd --create-home --shell /bin/bash --groups sudo,adm,systemd-journal ops; \
+	if taken=$(id -nu 1000 2>/dev/null); then userdel "$taken"; fi; \
+	useradd --uid 1000 --create-home --shell /bin/bash --groups sudo,adm,systemd-journal ops; \
 	install -d -m 0700 -o ops -g ops /home/ops/.ssh; \
 	journalctl --update-catalog; \
 	touch /etc/.updated /var/.updated
