@@ -33,6 +33,8 @@ def similar_name(word: str, known: Iterable[str]) -> str | None:
     """Return the most similar known name, None if none is similar."""
     names = {name.lower(): name for name in known}
     matches = get_close_matches(word[:LONGEST].lower(), list(names), n=1, cutoff=SIMILARITY)
+    # Two swapped letters make a short name too different: `tsl`.
+    matches += (name for name in names if sorted(name) == sorted(word[:LONGEST].lower()))
     return names[matches[0]] if matches else None
 
 
@@ -122,16 +124,24 @@ def problem_text(error: ValidationError, keys_beside: KeysBeside) -> str:
 
 
 def validation_problems(
-    error: ValidationError, keys_beside: KeysBeside, inside: Loc = ()
+    error: ValidationError,
+    keys_beside: KeysBeside,
+    inside: Loc = (),
+    hint: Callable[[Loc, list[str]], str] = lambda loc, keys: did_you_mean(str(loc[-1]), keys),
 ) -> Iterator[Problem]:
     """Yield every problem.
 
     Args:
         inside: the place of the validated part in the file.
+        hint: returns the advice for an unknown key, from its place and the keys allowed there.
     """
     for item in _innermost_cause(error):
         loc = (*inside, *item["loc"])
-        yield Problem(loc, _message(item, loc, keys_beside))
+        if item["type"] == "unexpected_keyword_argument":
+            keys = keys_beside(loc)
+            yield Problem(loc, f"unknown key{hint(loc, keys)}; allowed are {', '.join(keys)}")
+        else:
+            yield Problem(loc, _message(item))
 
 
 def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
@@ -141,16 +151,8 @@ def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
     return (item for item in items if item["loc"] not in outer)
 
 
-def _message(item: dict[str, Any], loc: Loc, keys_beside: KeysBeside) -> str:
-    value = shorten(str(item["input"]))
-    match item["type"]:
-        case "unexpected_keyword_argument":
-            keys = keys_beside(loc)
-            hint = did_you_mean(str(loc[-1]), keys)
-            if "directives" in keys and not hint:
-                hint = f"; a directive of the server belongs in `[{loc[0]}.directives]`"
-            return f"unknown key{hint}; allowed are {', '.join(keys)}"
-        case "missing" | "missing_argument":
-            return REQUIRED
+def _message(item: dict[str, Any]) -> str:
+    if item["type"] in ("missing", "missing_argument"):
+        return REQUIRED
     message = item["msg"].removeprefix("Value error, ")
-    return f"{message[0].lower()}{message[1:]}, not `{value}`"
+    return f"{message[0].lower()}{message[1:]}, not `{shorten(str(item['input']))}`"

@@ -123,6 +123,14 @@ def _plain_size(text: str) -> str:
     return str(int(number) * DECIMAL_UNITS[unit]) if unit in DECIMAL_UNITS else size
 
 
+def _whole_size(value: object) -> object:
+    """Refuse a fraction, and name the same size in a smaller unit."""
+    if match := re.fullmatch(r"([0-9]{1,4})[.,]([0-9]{1,4}) ?gb", str(value).lower()):
+        megabytes = round(float(".".join(match.groups())) * 1024)
+        raise ValueError(f"takes a whole number, such as `{megabytes}mb`")
+    return value
+
+
 Size = Annotated[
     str,
     TextPattern(
@@ -130,6 +138,7 @@ Size = Annotated[
         "a size as Redis takes it, from `1mb` to `9999gb`, or `0` for no limit",
     ),
     AfterValidator(_plain_size),
+    BeforeValidator(_whole_size),
 ]
 """An amount of memory. Redis also accepts smaller values, which leave no room for keys, and larger
 ones, which overflow."""

@@ -32,6 +32,7 @@ FORMS = {
     "sentinel` prints its settings for any web server",
 }
 """What `connect` can print, with the hint that follows it."""
+LANGUAGES = {"python": "redis-py", "node": "ioredis", "javascript": "ioredis", "php": "phpredis"}
 
 
 @environment_task(
@@ -53,6 +54,8 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     """
     from redis_ha.operations.connect import printed_form
 
+    if library := LANGUAGES.get(form.lower()):
+        raise RedisHaError(f"no form `{form}` (did you mean `{library}`?)")
     if form and form not in FORMS:
         raise RedisHaError(
             unknown_name("form", form, FORMS),

@@ -50,7 +50,8 @@ def doctor(environment: Environment, json: bool = False) -> None:
         show(requirements_table(f"Needed by {environment.choice.name} nodes", needed))
         if findings:
             show(settings_table(findings))
-        others = [item for item in requirements if not item.needed]
+        hidden = (*run.FOR_TESTS, "vagrant")
+        others = [item for item in requirements if not item.needed and item.name not in hidden]
         show(requirements_table("For other providers and single commands", others))
     if problems:
         raise CheckFailed(problems)

@@ -211,15 +211,17 @@ def down(
 ) -> None:
     """Stop the nodes; --purge deletes them and their data.
 
-    Production servers keep running: their services stop.
+    On production servers it stops the services; the machines keep running.
     """
     from redis_ha.operations import lifecycle
 
     how: Down = "purge-data" if purge_data else "purge" if purge else "stop"
     require_permission(environment, "down" if how == "stop" else f"down --{how}", confirm)
+    result = "is down" if how == "stop" else "is deleted"
+    if not lifecycle.exists(environment):
+        result = "does not exist, so nothing was changed"
     lifecycle.down(environment, how, progress, display=output.spinner("stopping the nodes"))
-    result = "down" if how == "stop" else "deleted"
-    say(f"{environment.topology.name} is {result} ({environment.choice.name})")
+    say(f"{environment.topology.name} {result} ({environment.choice.name})")
 
 
 @environment_task(

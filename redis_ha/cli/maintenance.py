@@ -36,7 +36,12 @@ def maintenance(environment: Environment, node: str = "", state: str = "") -> No
     from redis_ha.operations.maintenance import begin, end
 
     if not node or state not in STATES:
-        raise RedisHaError(f"name a node or `all`, then `on` or `off`: `{CMD} maintenance all on`")
+        words = [word.lower() for word in (node, state) if word]
+        node = next((word for word in words if word not in STATES), "NODE")
+        state = next((word for word in words if word in STATES), "on")
+        raise RedisHaError(
+            f"name a node or `all`, then `on` or `off`: `{CMD} maintenance {node} {state}`"
+        )
     environment = living.without_dead_nodes(environment, output.note)
     with environment.changing(), output.spinner(f"maintenance {state}"):
         result = begin(environment, node, output.say) if state == "on" else end(environment, node)

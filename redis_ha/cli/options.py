@@ -259,7 +259,8 @@ class Flag:
         if choices := self.option.choices:
             names = ", ".join(choices.names(inventory))
             yield f"one of {names}{f'; or {choices.more}' if choices.more else ''}"
-        yield f"default: {self.default}"
+        if self.takes_value:
+            yield f"default: {self.default}"
 
 
 def flags(

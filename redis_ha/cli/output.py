@@ -20,6 +20,7 @@ from rich.spinner import Spinner
 from rich.table import Table
 from rich.text import Text
 
+from redis_ha.cli.suggestions import completed
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
 from redis_ha.roles.process import killed_message
@@ -97,11 +98,15 @@ def listing(title: str, rows: Mapping[str, str]) -> None:
 def next_steps(steps: Iterable[tuple[str, str]]) -> None:
     """Print commands with their purposes, after an empty line."""
     say("")
-    listing("Next:", {f"{CMD} {command}": purpose for command, purpose in steps})
+    listing("Next:", {completed(f"{CMD} {command}"): purpose for command, purpose in steps})
 
 
 def wrapped(text: str, console: Console, indent: str = "") -> str:
-    """Break a text between words, for a terminal only. Paths, URLs and commands stay whole."""
+    """Complete the commands of a text, and break it between words for a terminal.
+
+    Paths, URLs and commands stay whole.
+    """
+    text = completed(text)
     if not console.is_terminal:
         return text
     wrapper = TextWrapper(
@@ -131,7 +136,7 @@ def error_text(message: str) -> str:
 
 def paragraph(text: str, style: str = "") -> Text:
     """Return a text that wraps in a live display."""
-    return Text(text, style=style, no_wrap=False, overflow="fold")
+    return Text(completed(text), style=style, no_wrap=False, overflow="fold")
 
 
 def show(table: Table) -> None:
@@ -163,7 +168,9 @@ def table(title: str, columns: Iterable[str], rows: Iterable[Iterable[object]]) 
         )
     for row in rows:
         cells = ("-" if cell is None else cell for cell in row)
-        grid.add_row(*(cell if isinstance(cell, Text) else Text(str(cell)) for cell in cells))
+        grid.add_row(
+            *(cell if isinstance(cell, Text) else Text(completed(str(cell))) for cell in cells)
+        )
     return grid
 
 

@@ -20,10 +20,12 @@ GLOBAL_OPTIONS = ("--help", "--list", "--print-completion-script", "--version")
 SHORT_OPTIONS = {"-h": "--help", "-f": "--follow", "-y": "--yes"}
 OTHER_TOOLS = {
     "start": "up",
+    "setup": "up",
     "deploy": "up",
     "apply": "provision",
     "stop": "down",
     "halt": "down",
+    "poweroff": "down",
     "destroy": "down --purge",
     "delete": "down --purge",
     "list": "status",
@@ -31,6 +33,8 @@ OTHER_TOOLS = {
     "ps": "status",
     "ssh": "shell",
     "exec": "run -- COMMAND",
+    "snapshot": "backup",
+    "version": "--version",
     "launch": "web.open",
     "pause": "maintenance all on",
     "resume": "maintenance all off",
@@ -111,6 +115,9 @@ class Line:
 
     def _add_option(self, word: str) -> None:
         name, equals, value = word.partition("=")
+        if self.family and not self.task and name not in self.core:
+            example = f"{CMD} {self.family} {self.members[0]} {word}"
+            raise RedisHaError(f"options follow the second word of `{self.family}`: `{example}`")
         if self.task and SHORT_OPTIONS.get(name) in ("--help", *self._flags):
             name = word = SHORT_OPTIONS[name]
         if name in self.core:

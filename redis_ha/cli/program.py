@@ -69,10 +69,10 @@ def _with_names(tasks: Collection) -> Iterator[tuple[list[str], CliTask]]:
 WIDTH = 78
 """The maximum length of a line."""
 EVERYDAY = {
-    "First steps": ("up", "connect", "status", "failover", "report", "doctor", "down"),
+    "First steps": ("up", "connect", "status", "failover", "report", "doctor", "init", "down"),
     "Every day": (
-        *("init", "provision", "provision.ROLE", "diff", "logs.ROLE", "events", "switchover"),
-        *("restart", "upgrade", "backup", "restore", "heal", "drill", "typo3.settings"),
+        *("provision", "provision.ROLE", "diff", "monitor", "logs.ROLE", "events", "switchover"),
+        *("maintenance", "restart", "upgrade", "backup", "history", "restore"),
     ),
 }
 """The tasks that the list explains, in order. Of the others it has only the names."""
@@ -163,7 +163,7 @@ def usage_lines(name: str, task: CliTask, inventory: str) -> Iterator[str]:
     """Yield the help of a task.
 
     Args:
-        name: the task as the user typed it.
+        name: the shortest name of the task.
         inventory: provides the node names among the choices.
     """
     words = "".join(f" [{flag.value}]" for flag in task.words)
@@ -270,7 +270,9 @@ class CommandLine(Program):
 
     def print_task_help(self, name: str) -> None:
         """Print the help of a task."""
-        _print_lines(usage_lines(name, self.tasks_by_name[name], self.inventory))
+        task = self.tasks_by_name[name]
+        names = (other for other, same in self.tasks_by_name.items() if same is task)
+        _print_lines(usage_lines(min(names, key=len), task, self.inventory))
 
     @cached_property
     def tasks_by_name(self) -> dict[str, CliTask]:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from enum import StrEnum
 from functools import wraps
 from pathlib import Path
@@ -18,6 +18,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.tasks import Task
 
+from redis_ha.cli import suggestions
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
 from redis_ha.cli.output import error_text, masked, note
 from redis_ha.errors import RedisHaError
@@ -38,6 +39,7 @@ class TaskGroup(StrEnum):
     CHANGE = "change"
     RECOVER = "recover"
     CONSOLE = "console"
+    SITE = "site"
     MACHINES = "machines"
     DEVELOPMENT = "development"
 
@@ -283,7 +285,12 @@ def lazy_environment_task(
         def run(context: Context, provider: str, inventory: str, **values: Any) -> None:
             config = context.config
             chosen = EnvironmentOptions(inventory or config.inventory, provider or config.provider)
-            with errors_as_exit():
+            typed = {
+                f"--{name}": value
+                for name, value in asdict(chosen).items()
+                if value != config[name]
+            }
+            with suggestions.selecting(typed), errors_as_exit():
                 body(chosen, **_convert(values, options))
 
         return _create_task(run, group, options, words)

@@ -12,6 +12,8 @@ from redis_ha.roles.users import DEFAULT
 FIXED = {"Redis": (8, 6), "Valkey": (9, 1, 2)}
 """The first tested version of each product that loads them with all rights."""
 ALL_KEYS = "~*"
+ADMINISTRATION = ("+flushall", "+swapdb", "+migrate", "+pfdebug", "+restore-asking")
+"""The writes that the user `app` lacks. MIGRATE is stored as DEL, and the last two are internal."""
 WIDEN = (
     "on each server: `ACL SETUSER default off`, `CLIENT KILL USER default`, "
     "`ACL SETUSER default ~* &* +@all`, and save the users"
@@ -54,23 +56,30 @@ def _of_servers(snapshot: Snapshot) -> Iterator[Finding]:
         users = {name: rules for _, name, *rules in map(str.split, server.users)}
         if version.numbers < FIXED[version.product] and (names := _with_more_rights(users)):
             kind = ON if "on" in users[DEFAULT] else OFF
+            is_risky = bool(_with_more_rights(users, ADMINISTRATION))
+            why = (
+                f"at a restart {version} skips the commands of transactions and scripts that "
+                "`default` may not run, so keys that they have deleted return, or writes are lost"
+                if is_risky
+                else f"if {' or '.join(names)} runs FLUSHALL or SWAPDB inside a transaction or "
+                f"script, a restart of {version} undoes it; applications are not affected"
+            )
             yield Finding(
                 "user default",
-                Severity.RISKY,
+                Severity.RISKY if is_risky else Severity.NOTE,
                 f"{'on' if kind == ON else 'off'}, with fewer rights than {', '.join(names)}",
                 BY_HAND[kind],
-                f"at a restart {version} skips the commands of transactions and scripts that "
-                "`default` may not run, so keys that they have deleted return, or writes are lost",
+                why,
                 node=server.name,
                 kind=kind,
             )
 
 
-def _with_more_rights(users: dict[str, list[str]]) -> list[str]:
-    """Return the users who may write something that `default` may not."""
+def _with_more_rights(users: dict[str, list[str]], ignored: Sequence[str] = ()) -> list[str]:
+    """Return the users who may write something that `default` may not, even with more rules."""
     if DEFAULT not in users:
         return []
-    default = Writes.of(_selectors(users[DEFAULT])[0])
+    default = Writes.of([*_selectors(users[DEFAULT])[0], *ignored])
     return [
         name
         for name, rules in sorted(users.items())

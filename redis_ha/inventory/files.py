@@ -26,7 +26,9 @@ MAX_VALUES = 5000
 LINE_NUMBER = re.compile(r"at line (\d+), column")
 STATEMENT = re.compile(r"\s*[^\s\[\]#][^\[{]*$")
 """A key with a value in one line, which can be removed without an effect on other lines."""
+NODE_HEADER = "each node begins with the line `[[nodes]]`"
 CAUSES = {
+    r"\s*\[\s*nodes\s*\]": NODE_HEADER,
     r"\s*```": "this line belongs to Markdown",
     r".*[“”„‟‘’‚‛«»]": "quotation marks are `\"` or `'`, not typographic ones",
     r".*[\u00a0\u2007\u202f\u200b]": "it contains a no-break space",

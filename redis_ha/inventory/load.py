@@ -15,6 +15,7 @@ from redis_ha.errors import InvalidValues
 from redis_ha.inventory.access import ApplicationUser
 from redis_ha.inventory.files import (
     INHERITANCE_HEADER,
+    NODE_HEADER,
     NODES,
     Document,
     InheritanceHeader,
@@ -25,9 +26,17 @@ from redis_ha.inventory.files import (
 from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
-from redis_ha.roles.redis import Redis
+from redis_ha.roles.redis import SENTINEL_KEYS, Redis
 from redis_ha.roles.sentinel import Sentinel
-from redis_ha.text import MAX_ERRORS, REQUIRED, Loc, Problem, did_you_mean, validation_problems
+from redis_ha.text import (
+    MAX_ERRORS,
+    REQUIRED,
+    Loc,
+    Problem,
+    did_you_mean,
+    similar_name,
+    validation_problems,
+)
 from redis_ha.values import Name
 
 
@@ -63,7 +72,7 @@ def read_table(
         return TableRead(_validate(plain, kind))
     except ValidationError as error:
         keys_beside = partial(_keys_beside, table or kind)
-        problems = tuple(validation_problems(error, keys_beside, loc))
+        problems = tuple(validation_problems(error, keys_beside, loc, _key_hint))
         return TableRead(_valid_part(plain, kind, error), problems)
 
 
@@ -84,6 +93,28 @@ def _validate(plain: Any, kind: Any) -> Any:
 def _keys_beside(table: Any, loc: Loc) -> list[str]:
     """Return the allowed keys of a table, or of one in its list at this place."""
     return sorted({item.name for item in fields(LISTS.get(loc[:-2], table))} - WITHOUT_EFFECT)
+
+
+def _key_hint(loc: Loc, allowed: list[str]) -> str:
+    """Return what an unknown key may stand for: a key of this or another table, or a directive."""
+    word, homes = str(loc[-1]), _tables_by_key()
+    if loc[:-1] == ("sentinel",):
+        word = SENTINEL_KEYS.get(f"sentinel {word}", word).removeprefix("sentinel.") or word
+    if word in allowed or (word not in homes and similar_name(word, allowed)):
+        return did_you_mean(word, allowed)
+    if "directives" in allowed and word not in homes:
+        return f"; a directive of the server belongs in `[{loc[0]}.directives]`"
+    key = similar_name(word, homes)  # a line at the end of a file belongs to its last node
+    return f" (did you mean `{key}` in {' or '.join(homes[key])}?)" if key else ""
+
+
+def _tables_by_key() -> dict[str, list[str]]:
+    """Return the headers of the tables that have each key."""
+    homes: dict[str, list[str]] = {}
+    for table in tables().values():
+        for key in _keys_beside(table.kind, ()):
+            homes.setdefault(key, []).append(f"`[{table.name}]`")
+    return homes
 
 
 WITHOUT_EFFECT = {"restart_grace_s", "check_port"}
@@ -189,6 +220,8 @@ def load(name: str) -> Inventory:
     file_name = read_table(merged.path.name.split(".")[0].lower(), Name, (FILE_NAME,))
     tables_of_nodes = with_host_numbers(merged.data.get(NODES))
     nodes = read_table(tables_of_nodes, NodeTables, (NODES,), NodeSpec)
+    if any(isinstance(source.data.get(NODES), dict) for source in sources):
+        nodes = TableRead(None, (Problem((NODES,), NODE_HEADER),))
     results = {
         table.kind: read_table(merged.data.get(table.name, {}), table.kind, (table.name,))
         for table in tables().values()
@@ -248,7 +281,7 @@ def _unknown_tables(data: Document) -> list[Problem]:
     names = [NODES, *INHERITANCE_HEADER, *tables()]
     allowed = ", ".join(sorted(names))
     return [
-        Problem((key,), f"unknown key{did_you_mean(key, names)}; allowed are {allowed}")
+        Problem((key,), f"unknown key{_key_hint((key,), names)}; allowed are {allowed}")
         for key in data
         if key not in names
     ]

@@ -205,6 +205,8 @@ def memory_verdict(memory: Memory) -> str:
     """Return a summary in one line."""
     server, share = memory.server, memory.fixed / max(memory.server.counted, 1)
     fixed = f"{share:.0%} of that cannot be evicted ({server.policy})"
+    if memory.purposes and not any(map(memory.fixed_size, memory.purposes)):
+        fixed = f"all keys can be evicted ({server.policy})"
     if server.excess_scripts:
         fixed += f"; {mib(server.scripts)} are cached scripts"
     if not server.maxmemory:

@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
-from redis_ha import recover, roles, state
+from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
 from redis_ha.cluster.changing import handover, living, persist, wait
 from redis_ha.cluster.judging import processes
@@ -17,7 +17,7 @@ from redis_ha.nodes import handover_switch, identity, release
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, Restarting, no_log
+from redis_ha.providers import ExistingMachines, Log, NodeLister, Restarting, no_log
 from redis_ha.provision import (
     application_servers,
     apply,
@@ -70,7 +70,7 @@ class UpResult:
         if problems:
             raise CheckFailed(
                 f"Redis is up, but other services are not: {'; '.join(problems)}",
-                fix=f"then repeat `{CMD} up`" if self.machine_problems else "",
+                fix=f"fix that, then repeat `{CMD} up`" if self.machine_problems else "",
             )
 
 
@@ -139,6 +139,7 @@ def up(
         credentials.report_outdated(environment, log)
         snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
         states = processes.follow_processes(environment, snapshot, missing)
+    _take_login_problems(environment)  # later logins have found the same ones
     problems = [*processes.process_problems(states), *_essential(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
 
@@ -161,11 +162,18 @@ def _require_sources(environment: Environment) -> None:
 
 def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> dict[str, str]:
     """Check existing machines; return why some without a server cannot be used, by name."""
+    if not isinstance(environment.provider, ExistingMachines):
+        return {}
+    return machines.check_machines(environment, _take_login_problems(environment), on_step, log)
+
+
+def _take_login_problems(environment: Environment) -> dict[str, str]:
+    """Return why logins have failed. `up` reports that itself, so its task must not repeat it."""
     provider = environment.provider
     if not isinstance(provider, ExistingMachines):
         return {}
-    login_problems, provider.problems = provider.problems, {}  # `up` reports them itself
-    return machines.check_machines(environment, login_problems, on_step, log)
+    problems, provider.problems = provider.problems, {}
+    return problems
 
 
 def _start_nodes(environment: Environment, log: Log) -> None:
@@ -184,6 +192,14 @@ def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator
         is_essential = provision_hooks.IS_ESSENTIAL.of(role)
         if is_essential and is_essential(environment):
             yield reason
+
+
+def exists(environment: Environment) -> bool:
+    """Say whether an environment has nodes, or passwords in its state folder."""
+    provider = environment.provider
+    if (environment.folder / secrets.FILE).exists() or not isinstance(provider, NodeLister):
+        return True
+    return bool(provider.existing_nodes())
 
 
 def down(

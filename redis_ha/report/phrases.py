@@ -111,10 +111,12 @@ def command_line(drill: Drill) -> str:
     clients = {
         kind for result in drill.rounds for kind, figures in result.clients.items() if figures.pages
     }
+    share = min((result.load_share for result in drill.rounds), default=1.0)
     options = {
         "--rounds": len(drill.rounds) if len(drill.rounds) > 1 else None,
         "--min-replicas": drill.all_settings.get(MIN_REPLICAS) if drill.comparison else None,
         "--clients": ",".join(sorted(clients.difference(IMPLIED).union(drill.clients))) or None,
+        "--load": f"{share:.2g}" if share < 1 else None,
         "--site": drill.all_settings.get("site"),
     }
     if drill.provider != "ddev":  # there the site selects the nodes

@@ -203,9 +203,17 @@ def _periods_script(topology: Any) -> str:
 def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, quorum and scripts."""
     settings = topology.table(Sentinel)
-    yield from redis.directive_contradictions(NAME, settings.directives, redis.SENTINEL_KEYS)
+    without_prefix = {
+        name.removeprefix(f"{NAME} "): key for name, key in redis.SENTINEL_KEYS.items()
+    }
+    rendered = without_prefix | redis.SENTINEL_KEYS
+    yield from redis.directive_contradictions(NAME, settings.directives, rendered)
     count = sum(len(node.sentinels) for node in topology.nodes)
-    if settings.quorum > count:
+    if not count:
+        yield Contradiction(
+            "nodes.sentinels", "no node has a Sentinel: add `sentinels = [26379]` to three nodes"
+        )
+    elif settings.quorum > count:
         yield Contradiction(
             "sentinel.quorum", f"at most {count} (the number of Sentinels)", ("nodes",)
         )

@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -72,8 +74,12 @@ class Inv:
         return passwords
 
     def __call__(self, *words: str, **variables: str) -> Result:
+        """Run a task. The commands that it suggests lose the options that this class has added."""
         task, *rest = words
-        return run(task, *self.options, *rest, **{**self.variables, **variables})
+        result = run(task, *self.options, *rest, **{**self.variables, **variables})
+        added = re.escape(f" --inventory {shlex.quote(str(self.inventory))}")
+        added += f"( --provider {self.provider})?"
+        return Result(result.status, re.sub(added, "", result.out), re.sub(added, "", result.err))
 
     def start(self, *words: str, stdin: int = subprocess.DEVNULL) -> subprocess.Popen[str]:
         """Start a command without waiting for its end."""

@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from tests.contract.conftest import SUBNET, RunningEnvironment
-from tests.contract.inv import Inv
+from tests.contract.inv import Inv, run
 
 
 def test_up_prints_the_status_and_the_next_steps(running_environment: RunningEnvironment) -> None:
@@ -16,6 +16,17 @@ def test_up_prints_the_status_and_the_next_steps(running_environment: RunningEnv
     assert f"\nConnect:\n  Sentinels    127.8.{SUBNET}.11:26379, " in running_environment.up.out
     assert "\nNext:\n  ./inv connect  " in running_environment.up.out
     assert running_environment.up.err.startswith("provider: local (as asked)\n")
+
+
+def test_hints_select_the_environment_and_purge_invents_no_deletion(bare: Inv) -> None:
+    selection = f"--inventory {bare.inventory} --provider local"
+    error = run("maintenance", "on", "redis2", *bare.options).error
+    assert error.endswith(f"`./inv maintenance redis2 on {selection}`")
+    error = run("maintenance", INVOKE_INVENTORY=str(bare.inventory), INVOKE_PROVIDER="local").error
+    assert error.endswith("`./inv maintenance NODE on`")
+    assert "did you mean `phpredis`" in bare("connect", "php").error
+    result = bare("down", "--purge")
+    assert (result.status, "does not exist" in result.out) == (0, True)
 
 
 def test_up_with_a_taken_port_fails_and_writes_no_files(bare: Inv) -> None:

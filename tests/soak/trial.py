@@ -132,7 +132,7 @@ class Trial:
         result = self.run(task, "--json")
         if not result.status or not (advice := ADVICE.search(result.out + result.err)):
             return
-        command, *words = advice[1].split()
+        command, *words = advice[1].partition(" --inventory ")[0].split()
         if command == "up":
             self.check_up()
             return

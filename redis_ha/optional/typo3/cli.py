@@ -33,7 +33,7 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
 
 
 @environment_task(
-    TaskGroup.INSPECT,
+    TaskGroup.SITE,
     help={
         "typo3": Option("the version of the site", VERSION_NAMES),
         "mode": Option("how the site connects to Redis", options.MODES),
@@ -117,7 +117,7 @@ def settings(
         note(warning)
 
 
-@task(TaskGroup.INSPECT, help={"to": Option("the folder for the file", value="FOLDER")})
+@task(TaskGroup.SITE, help={"to": Option("the folder for the file", value="FOLDER")})
 def extension(to: str = "dist") -> None:
     """Write the package of the TYPO3 extension.
 
@@ -128,7 +128,7 @@ def extension(to: str = "dist") -> None:
     say(str(build(Path(to))))
 
 
-@task(TaskGroup.INSPECT, help={"to": Option("the folder of the add-on", value="FOLDER")})
+@task(TaskGroup.SITE, help={"to": Option("the folder of the add-on", value="FOLDER")})
 def ddev(to: str = "dist/ddev-redis-ha") -> None:
     """Write the DDEV add-on: three Redis nodes with Sentinels."""
     from shlex import quote
@@ -147,7 +147,7 @@ def _split(names: str) -> tuple[str, ...]:
 
 
 @lazy_environment_task(
-    TaskGroup.INSPECT,
+    TaskGroup.SITE,
     help={
         "site": Option(
             "the folder of the site, here or as ssh://[USER@]HOST[:PORT]/PATH or "
@@ -295,7 +295,7 @@ def _read_own_site(environment_options: EnvironmentOptions, address: str, php: P
     return _read_folder(Path(), php)
 
 
-@environment_task(TaskGroup.CHANGE)
+@environment_task(TaskGroup.SITE)
 def sync(environment: Environment) -> None:
     """Bring changes of your TYPO3 project to its copy.
 
@@ -325,7 +325,7 @@ PARTS = ("code", "database", "files")
 """The steps that bring a part of the project."""
 
 
-@environment_task(TaskGroup.INSPECT, help={"password": "print only the password of `admin`"})
+@environment_task(TaskGroup.SITE, help={"password": "print only the password of `admin`"})
 def open_site(environment: Environment, password: bool = False) -> None:
     """Open the TYPO3 site in a browser.
 

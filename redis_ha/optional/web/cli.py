@@ -18,7 +18,7 @@ NEXT = hooks.NEXT.offer((("web.open", "open the page that shows who is master"),
 
 
 @environment_task(
-    TaskGroup.INSPECT,
+    TaskGroup.SITE,
     help={
         "node": Option("the node", options.nodes_with("web"), "the first one"),
         "password": PASSWORD_HELP,

@@ -63,6 +63,8 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
         ),
         ("start", "no task `start` (did you mean `up`?); `./inv` shows all"),
         ("destroy", "no task `destroy` (did you mean `down --purge`?); `./inv` shows all"),
+        ("version", "no task `version` (did you mean `--version`?); `./inv` shows all"),
+        ("logs -f redis", "options follow the second word of `logs`: `./inv logs redis -f`"),
         ("up site", "no task `site` (did you mean `up --inventory site`?); `./inv` shows all"),
         (
             "up --dry-run",

@@ -17,10 +17,11 @@ INVENTORY = "default"
 
 @pytest.mark.parametrize(("name", "flag"), FLAGS, ids=[name for name, _ in FLAGS])
 def test_every_option_has_a_text_and_a_default(name: str, flag: Flag) -> None:
-    text, *accepted, default = flag.help_lines(INVENTORY)
+    text, *accepted = flag.help_lines(INVENTORY)
     assert text, name
     assert "default" not in text
-    assert default.removeprefix("default: ")
+    if flag.takes_value:
+        assert accepted.pop().removeprefix("default: ")
     assert len(accepted) == bool(flag.option.choices) + bool(flag.option.number)
 
 

@@ -27,3 +27,13 @@ def test_lines_of_help_fit_the_width(name: str) -> None:
 
 def test_usage_of_a_task_without_options() -> None:
     assert next(program.usage_lines("ci", TASKS["ci"], "default")) == "Usage: ./inv ci"
+
+
+def test_help_names_the_task_as_it_is_typed_and_no_default_of_a_switch(capsys) -> None:
+    with pytest.raises(SystemExit):
+        program.CommandLine(namespace=namespace(), config_class=program.Settings).run(
+            ["inv", "provision", "-h"]
+        )
+    text = capsys.readouterr().out
+    assert text.startswith("Usage: ./inv provision [options]\n")
+    assert "default: no\n" not in text

@@ -5,13 +5,19 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.doctor import loading
-from tests.unit.builders import redis_view, snapshot
+from redis_ha.nodes.accounts import Phase
+from redis_ha.provision import files
+from tests.unit.builders import folders, redis_view, snapshot
 
 ADMIN = "admin on #1 ~* &* +@all"
 APPLICATION = "~* &* +@all -@admin -@dangerous +flushdb"
 
 
-def kinds(*users, version="Redis 7.0.15", appends=1):
+def kinds(*users, **options):
+    return [finding.kind for finding in findings(*users, **options)]
+
+
+def findings(*users, version="Redis 7.0.15", appends=1):
     product, number = version.split()
     server = replace(
         redis_view("redis1", info={"aof_enabled": appends}),
@@ -19,7 +25,7 @@ def kinds(*users, version="Redis 7.0.15", appends=1):
         version=number,
         users=tuple(f"user {user}" for user in users),
     )
-    return [finding.kind for finding in loading.skipped_commands(snapshot([server]))]
+    return loading.skipped_commands(snapshot([server]))
 
 
 @pytest.mark.parametrize(
@@ -55,3 +61,13 @@ def test_only_affected_versions_get_a_warning(version, is_affected):
 
 def test_server_without_an_append_only_file_or_readable_users_gets_none():
     assert kinds("default off -@all", ADMIN, appends=0) == kinds() == []
+
+
+def test_shipped_users_get_a_note_that_names_the_case(tmp_path):
+    built = folders(tmp_path).planned(Phase.USERS)
+    context = files.context_for(built, built.node("redis1"), "redis1")
+    users = [line.removeprefix("user ") for line in files.user_lines(context, "redis")]
+    (note,) = findings(*users)
+    assert (note.severity, "operator runs FLUSHALL or SWAPDB" in note.why) == ("note", True)
+    (risk,) = findings("default on #2 ~* +@all -del", ADMIN)
+    assert risk.severity == "risky"

@@ -68,7 +68,9 @@ BROKEN = {
     ),
     "unknown key of a node": (
         ("host = 12", "host = 12\nport = 1"),
-        "nodes[1].port: unknown key; allowed are address, host, login, memory_mb, name, priority, "
+        "nodes[1].port: unknown key (did you mean `port` in `[redis]` or `[commander]` or "
+        "`[proxy]` or `[web]` or `[hosts]`?); "
+        "allowed are address, host, login, memory_mb, name, priority, "
         "roles, sentinels",
     ),
     "missing key": (("host = 12", ""), "nodes[1].host: is required"),
@@ -144,8 +146,23 @@ ROUGHLY = {
     "nodes that are no list": ("nodes = 3\n", ["nodes: ", "`3`"]),
     "nodes by name": (
         '[nodes.redis1]\nname = "redis1"\nhost = 11\nroles = ["redis"]\n',
-        ["nodes: ", "{'redis1': "],
+        ["nodes: ", "`[[nodes]]`"],
     ),
+    "single brackets": (FINE.replace("[[nodes]]", "[nodes]"), ["line 15", "`[[nodes]]`"]),
+    "a key after the last node": (f'{FINE}jump = "gate"\n', ["`jump` in `[hosts]`"]),
+    "a key in the wrong table": (f"{FINE}[local]\nquorum = 2\n", ["`quorum` in `[sentinel]`"]),
+    "swapped letters": (f"{FINE}[access]\ntsl = true\n", ["did you mean `tls`?"]),
+    "swapped letters at the top": (f"tsl = true\n{FINE}", ["`tls` in `[access]`"]),
+    "a directive that is a key": (
+        FINE.replace("quorum = 2", "down-after-milliseconds = 5000"),
+        ["did you mean `down_after_ms`?"],
+    ),
+    "the same among the directives": (
+        f"{FINE}[sentinel.directives]\ndown-after-milliseconds = 5000\n",
+        ["is set by sentinel.down_after_ms"],
+    ),
+    "no Sentinel": (FINE.replace("sentinels = [26379]", ""), ["add `sentinels = [26379]`"]),
+    "a fraction": (FINE.replace("[redis]", '[redis]\nmaxmemory = "1.5gb"'), ["`1536mb`"]),
     "nodes that are no tables": ('nodes = ["redis1"]\n', ["nodes: ", "`['redis1']`"]),
     "table that is none": (f"redis = 3\n{FINE.replace('[redis]', '[local]')}", ["redis: ", "`3`"]),
     "bad subnet": (f'{FINE}\n[docker]\nsubnet = "10.0.0.0/99"\n', ["docker.subnet: ", "/99"]),

@@ -1,3 +1,5 @@
+from dataclasses import replace
+
 import pytest
 
 from redis_ha.memory import model, rules
@@ -129,3 +131,9 @@ def test_what_is_not_keys_is_named_from_a_tenth_of_the_limit(
 def test_advice_on_fragmentation_works_on_builds_without_activedefrag() -> None:
     (finding,) = rules.check_memory(memory(resident=200 * MIB))
     assert "restart --rolling" in finding.better
+
+
+def test_verdict_does_not_count_the_overhead_as_keys_that_cannot_be_evicted() -> None:
+    expiring = replace(memory(), purposes=(entries(10, 0.01),))
+    assert "all keys can be evicted (volatile-ttl)" in model.memory_verdict(expiring)
+    assert "of that cannot be evicted" in model.memory_verdict(memory())

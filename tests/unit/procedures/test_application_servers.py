@@ -90,7 +90,7 @@ def test_up_does_everything_else_and_names_the_machine_at_the_end(fake):
     assert fake.redis("redis3").settings["databases"] == "32"
     rules = fake.machine("redis1").text(firewall.RULES[0])
     assert ("198.51.100.0/24" in rules, APP1 in rules) == (True, True)
-    with pytest.raises(CheckFailed, match=r"^Redis is up, .*app1: no SSH; then repeat"):
+    with pytest.raises(CheckFailed, match=r"^Redis is up, .*app1: no SSH; fix that, then repeat"):
         result.require_complete()
 
 

@@ -76,3 +76,9 @@ def test_stale_reads_text() -> None:
     assert phrases.stale_reads_text(None) == ["–"] * 4
     (result,) = parse_drill(drill([one_round(Random(1))])).rounds
     assert phrases.stale_reads_text(result.stale_reads) == ["1,200", "0", "3", "0.004"]
+
+
+def test_command_repeats_a_drill_with_its_load() -> None:
+    full, light = (drill([one_round(Random(1)) | {"load_share": share}]) for share in (1, 0.2))
+    assert "--load" not in phrases.command_line(parse_drill(full))
+    assert " --load 0.2 " in phrases.command_line(parse_drill(light))
