@@ -194,7 +194,8 @@ def _start_with(
     if all(for_each(environment.redis_nodes, first).values()):
         _start_all(environment)
     delete_upload(master)
-    return apply.provision_required(environment, run.on_step, run.log, master.name)
+    request = apply.Request(data_from=master.name)
+    return apply.provision_required(environment, run.on_step, run.log, request)
 
 
 def _save_data(run: ScriptRun, node: Node) -> set[str]:
@@ -251,7 +252,8 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
             first_master.select(run, environment.node(before.master))
         if all_follow(before, master):
             _start_all(environment)
-        apply.provision_required(environment, run.on_step, run.log, before.master)
+        request = apply.Request(data_from=before.master)
+        apply.provision_required(environment, run.on_step, run.log, request)
     except RedisHaError as error:
         return f"it has its old data again, but: {error}"
     return "it runs with its old data again"

@@ -88,11 +88,7 @@ def provision(
             made.write(Path(save).expanduser())
             lines += [*made.steps, f"plan: {save}"]
         elif not change.renamed:  # otherwise their files are still under the old names
-            apply.provision(
-                environment,
-                selected,
-                steps.add,
-                lines.append if check else output.progress,
+            request = apply.Request(
                 is_check=check,
                 in_place=in_place,
                 may_evict=evict,
@@ -100,6 +96,8 @@ def provision(
                 confirm=output.confirm(yes=yes),
                 confirm_tls=lambda _: confirm == environment.topology.name,
             )
+            log = lines.append if check else output.progress
+            apply.provision(environment, selected, steps.add, log, request)
     if not check:
         credentials.report_outdated(environment, note)
     if json != "-":

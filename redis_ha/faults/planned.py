@@ -162,4 +162,5 @@ def _provision(environment: Environment) -> None:
         master.info.get("maxmemory", 0) for master in query.read_snapshot(environment).masters
     )
     may_evict = all(0 < limit <= highest for limit in limits)
-    apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None, may_evict=may_evict)
+    request = apply.Request(may_evict=may_evict)
+    apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None, request=request)

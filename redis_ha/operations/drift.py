@@ -112,10 +112,9 @@ def _check(environment: Environment, snapshot: Snapshot) -> tuple[dict[str, list
     steps: list[StepResult] = []
     lines: list[str] = []
     roles = plan.available_roles(environment)
+    request = apply.Request(is_check=True)
     try:
-        apply.provision(
-            environment, roles, steps.append, lines.append, is_check=True, snapshot=snapshot
-        )
+        apply.provision(environment, roles, steps.append, lines.append, request, snapshot=snapshot)
     except RedisHaError as error:  # the files may show the reason
         lines.append(f"`{CMD} provision` would stop: {error}")
     due: dict[str, list[str]] = {}

@@ -24,6 +24,7 @@ from redis_ha.provision import (
     inventory_changes,
     machines,
     other_instances,
+    records,
     replacement,
 )
 from redis_ha.provision import hooks as provision_hooks
@@ -91,7 +92,7 @@ def up(
     """Start the nodes, revert what killed commands have left, and apply the inventory.
 
     Args:
-        data_from, in_place, may_evict, confirm, confirm_tls: as in `apply.provision`.
+        data_from, in_place, may_evict, confirm, confirm_tls: as in `apply.Request`.
         backup: the data for new nodes, and the key if they are encrypted.
         only_required: leave out the optional roles. A change of users or TLS needs them to end.
 
@@ -121,20 +122,18 @@ def up(
             data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
         else:
             new_set.require_finished(environment)
-        snapshot = apply.provision_required(
-            environment, on_step, log, data_from, in_place=in_place, may_evict=may_evict
-        )
+        request = apply.Request(data_from=data_from, in_place=in_place, may_evict=may_evict)
+        snapshot = apply.provision_required(environment, on_step, log, request)
         if not is_undone:
             recover.undo(environment, log)
         snapshot = replacement.finish(environment, removal, snapshot, log)
         environment.journal.forget()
-        inventory_changes.save_applied(environment)
+        records.finish(environment)
         if only_required:
             new_set.finish(environment)
             return UpResult(snapshot, {}, [], unusable)
-        missing = apply.provision_optional(
-            environment, on_step, log, snapshot, confirm, confirm_tls=confirm_tls
-        )
+        request = apply.Request(confirm=confirm, confirm_tls=confirm_tls)
+        missing = apply.provision_optional(environment, on_step, log, snapshot, request)
         new_set.finish(environment)
         credentials.report_outdated(environment, log)
         snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime

@@ -97,9 +97,8 @@ def make(
         if step.result == "due":
             due.add(f"{step.node}: {step.step}")
 
-    apply.provision(
-        environment, roles, add, lines.append, is_check=True, in_place=in_place, is_planned=True
-    )
+    request = apply.Request(is_check=True, is_planned=True, in_place=in_place)
+    apply.provision(environment, roles, add, lines.append, request)
     recorded = records.read(environment)
     plan = SavedPlan(
         environment=f"{environment.topology.name} ({environment.choice.name})",

@@ -56,22 +56,41 @@ PERSIST_STEP = "memory"
 """The step in which servers save settings that they have only in memory."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """What the operator has asked for, and agreed to.
+
+    Args:
+        is_check: change nothing, and log the planned changes in order.
+        is_planned: the run makes a saved plan, or applies one.
+        in_place: restart the master without a switchover; writers wait until it has loaded its
+            data.
+        may_evict: apply a `maxmemory` that is below the memory in use.
+        data_from: the node whose data to keep if the newest data cannot be determined.
+        confirm: asks for confirmation of a change that affects users; not called by a check.
+        confirm_tls: the same for a change of TLS that shuts other clients out.
+    """
+
+    is_check: bool = False
+    is_planned: bool = False
+    in_place: bool = False
+    may_evict: bool = False
+    data_from: str | None = None
+    confirm: Confirm = never_confirm
+    confirm_tls: Confirm = never_confirm
+
+
+DEFAULT_REQUEST = Request()
+
+
 def provision(
     environment: Environment,
     roles: Sequence[Role],
     on_step: OnStep,
     log: Log = no_log,
+    request: Request = DEFAULT_REQUEST,
     *,
-    is_check: bool = False,
-    in_place: bool = False,
-    may_evict: bool = False,
     snapshot: Snapshot | None = None,
-    confirm: Confirm = never_confirm,
-    confirm_tls: Confirm = never_confirm,
-    data_from: str | None = None,
-    changes_tls: bool = True,
-    is_planned: bool = False,
-    is_agreed: bool = False,
 ) -> Snapshot | None:
     """Apply the inventory to the nodes of these roles.
 
@@ -79,17 +98,7 @@ def provision(
     unless it needs a restart: then a switchover comes first.
 
     Args:
-        is_check: change nothing, and log the planned changes in order.
-        in_place: restart the master without a switchover; writers wait until it has loaded its
-            data.
-        may_evict: apply a `maxmemory` that is below the memory in use.
         snapshot: the state of the cluster, if nothing has changed since it was read.
-        confirm: asks for confirmation of a change that affects users; not called by a check.
-        confirm_tls: the same for a change of TLS that shuts other clients out.
-        data_from: the node whose data to keep if the newest data cannot be determined.
-        changes_tls: change a running set to TLS or back, if all roles are selected.
-        is_planned: the run makes a saved plan, or applies one.
-        is_agreed: the caller compares the inventory with the records of the nodes, and records it.
 
     Returns:
         The state of the cluster, None if something has changed since it was read.
@@ -105,56 +114,78 @@ def provision(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node was not in sync again after its change.
     """
-    _check_request(environment, roles, confirm, is_check=is_check)
+    run = _start_run(environment, roles, on_step, log, request)
+    only_shows = request.is_check or request.is_planned  # a reviewer has approved the saved plan
+    team.require_agreement(run.environment, log, _logged(log) if only_shows else request.confirm)
+    snapshot = _apply(run, request, snapshot)
+    _record(run)
+    return snapshot
+
+
+def _start_run(
+    environment: Environment, roles: Sequence[Role], on_step: OnStep, log: Log, request: Request
+) -> ScriptRun:
+    """Check the request and the state folder, and return the run."""
+    _check_request(environment, roles, request)
     environment = handover_switch.decide(environment)
     run = ScriptRun(
         environment=environment.accepting_expired(),  # this run replaces them
         roles=roles,
         on_step=on_step,
         log=log,
-        is_check=is_check,
-        in_place=in_place,
-        may_evict=may_evict,
-        data_from=data_from,
+        is_check=request.is_check,
+        in_place=request.in_place,
+        may_evict=request.may_evict,
+        data_from=request.data_from,
     )
-    uses_state = run.has_servers or bool(environment.secrets.unsaved) or environment.tls.is_used
-    if uses_state:
+    if _uses_state(run):
         _require_own(run)
-    if not is_agreed:  # a reviewer has seen in the saved plan what changes
-        team.require_agreement(
-            environment, log, _logged(log) if is_planned or is_check else confirm
-        )
-    is_complete = {*plan.available_roles(environment)} <= {*roles}
+    return run
+
+
+def _uses_state(run: ScriptRun) -> bool:
+    """Say whether a run brings passwords or certificates of the state folder to the nodes."""
+    environment = run.environment
+    return run.has_servers or bool(environment.secrets.unsaved) or environment.tls.is_used
+
+
+def _apply(
+    run: ScriptRun, request: Request, snapshot: Snapshot | None = None, *, changes_tls: bool = True
+) -> Snapshot | None:
+    """Prepare, check and make the change; return as `provision` does.
+
+    Args:
+        changes_tls: change a running set to TLS or back, if all roles are selected.
+    """
+    uses_state = _uses_state(run)  # before the passwords are saved
+    is_complete = {*plan.available_roles(run.environment)} <= {*run.roles}
     _warn_about_memory(run)
-    has_old_ports = _apply_firewall(run, is_planned=is_planned)
+    has_old_ports = _apply_firewall(run, is_planned=request.is_planned)
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
-        tls.confirm_clients(run.environment, snapshot, _logged(log) if is_check else confirm_tls)
+        confirm = _logged(run.log) if run.is_check else request.confirm_tls
+        tls.confirm_clients(run.environment, snapshot, confirm)
     with max_lag.raised_last(run, snapshot, _install_changed):
         snapshot = _prepare(run, snapshot)
         change = _plan_change(run, snapshot)
-        if uses_state and not is_check:
-            identity.publish(environment)
+        if uses_state and not run.is_check:
+            identity.publish(run.environment)
         _make_change(run, change)
         _admit_servers(run, change)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
-    if not is_check:
-        _clean_up(run, has_old_ports=has_old_ports, is_planned=is_planned)
-    if not is_agreed:
-        _record(run)
+    if not run.is_check:
+        _clean_up(run, has_old_ports=has_old_ports, is_planned=request.is_planned)
     return None if run.has_changed else snapshot
 
 
-def _check_request(
-    environment: Environment, roles: Sequence[Role], confirm: Confirm, *, is_check: bool
-) -> None:
+def _check_request(environment: Environment, roles: Sequence[Role], request: Request) -> None:
     """Make the checks that need no server."""
     for role in roles:
         if role.optional and (reason := plan.role_obstacle(environment, role)):
             raise NotApplicable(reason)
-        if not is_check:
-            plan.confirm_impact(environment, role, confirm)
+        if not request.is_check:
+            plan.confirm_impact(environment, role, request.confirm)
     tls.require_support(environment)
     machines.require_checked(environment)
     identity.require_no_other_set(environment)
@@ -357,48 +388,24 @@ def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
 
 
 def provision_required(
-    environment: Environment,
-    on_step: OnStep,
-    log: Log = no_log,
-    data_from: str | None = None,
-    *,
-    in_place: bool = False,
-    may_evict: bool = False,
+    environment: Environment, on_step: OnStep, log: Log = no_log, request: Request = DEFAULT_REQUEST
 ) -> Snapshot:
     """Provision the required roles, and return the state of the cluster when it is healthy.
 
     The Sentinels then forget unexpected servers that no longer run. One that runs is left alone.
     The caller begins with `team.require_agreement`, and records the inventory as applied.
 
-    Args:
-        data_from, in_place, may_evict: as in `provision`.
-
     Raises:
         RedisHaError: a script failed, or a password is refused.
         TimedOut: all servers run, but the cluster is not healthy.
     """
-    snapshot = provision(
-        environment,
-        plan.required_roles(),
-        on_step,
-        log,
-        in_place=in_place,
-        may_evict=may_evict,
-        data_from=data_from,
-        changes_tls=False,  # `provision_optional` does that
-        is_agreed=True,
-    )
+    run = _start_run(environment, plan.required_roles(), on_step, log, request)
+    snapshot = _apply(run, request, changes_tls=False)  # `provision_optional` does that
     return restart.reset_sentinels(environment, wait_healthy(environment, snapshot=snapshot), log)
 
 
 def provision_optional(
-    environment: Environment,
-    on_step: OnStep,
-    log: Log,
-    snapshot: Snapshot,
-    confirm: Confirm = never_confirm,
-    *,
-    confirm_tls: Confirm = never_confirm,
+    environment: Environment, on_step: OnStep, log: Log, snapshot: Snapshot, request: Request
 ) -> dict[str, str]:
     """Provision the optional roles; return the reason for each one that failed, by its name.
 
@@ -406,18 +413,10 @@ def provision_optional(
         ConfirmationNeeded: a change that affects users was not confirmed.
     """
     failures = {}
-    tls.confirm_clients(environment, snapshot, confirm_tls)
+    tls.confirm_clients(environment, snapshot, request.confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            provision(
-                environment,
-                [role],
-                on_step,
-                log,
-                snapshot=snapshot,
-                confirm=confirm,
-                is_agreed=True,
-            )
+            _apply(_start_run(environment, [role], on_step, log, request), request, snapshot)
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:

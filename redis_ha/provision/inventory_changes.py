@@ -31,11 +31,6 @@ from redis_ha.provision.scripts import ScriptRun
 RENAME_STEP = "master name"
 
 
-def save_applied(environment: Environment) -> None:
-    """Save the applied inventory on the nodes and in the state folder."""
-    records.finish(environment)
-
-
 def last_applied(environment: Environment) -> Inventory | None:
     """Return the inventory that was applied last, None if no reachable node has one."""
     return records.read(environment).applied.restored(environment.topology)

@@ -327,6 +327,9 @@ def test_provision_check_causes_no_full_synchronization(environment: Environment
     redis = replace(environment.topology.redis, maxmemory="200mb")
     counts = full_syncs(environment)
     apply.provision(
-        environment.with_tables(redis), plan.required_roles(), lambda _: None, is_check=True
+        environment.with_tables(redis),
+        plan.required_roles(),
+        lambda _: None,
+        request=apply.Request(is_check=True),
     )
     assert full_syncs(environment) == counts

@@ -45,7 +45,9 @@ def upgrade_to(environment: Environment, version: str, *, agreed: bool = False) 
     topology = environment.topology.with_tables(Typo3(version=version))  # type: ignore[arg-type]
     other = replace(environment, topology=topology)
     for name in ("web", NAME):
-        apply.provision(other, [roles.registry()[name]], print, confirm=lambda _: agreed)
+        apply.provision(
+            other, [roles.registry()[name]], print, request=apply.Request(confirm=lambda _: agreed)
+        )
 
 
 def version(node: Node) -> str:

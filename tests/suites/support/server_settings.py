@@ -20,7 +20,11 @@ def provision_servers(
     log: list[str] = []
     roles = [registry()["redis"], registry()["sentinel"]]
     apply.provision(
-        environment, roles, steps.append, log.append, is_check=is_check, in_place=in_place
+        environment,
+        roles,
+        steps.append,
+        log.append,
+        apply.Request(is_check=is_check, in_place=in_place),
     )
     return [f"{step.node} {step.step}" for step in steps if step.result != "ok"], log
 

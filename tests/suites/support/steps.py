@@ -40,7 +40,7 @@ def provision(environment: Environment) -> list[str]:
         plan.available_roles(environment),
         lambda step: results.append(step.result),
         print,
-        confirm_tls=lambda _: True,
+        apply.Request(confirm_tls=lambda _: True),
     )
     return results
 

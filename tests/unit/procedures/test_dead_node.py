@@ -81,7 +81,7 @@ def test_unfinished_change_on_a_dead_node_is_kept(fake, monkeypatch):
 def check(fake):
     environment = living.without_dead_nodes(fake.environment, fake.log)
     roles = plan.available_roles(environment)
-    apply.provision(environment, roles, fake.on_step, fake.log, is_check=True)
+    apply.provision(environment, roles, fake.on_step, fake.log, apply.Request(is_check=True))
     return {step.node for step in fake.steps if step.result == "due"}
 
 

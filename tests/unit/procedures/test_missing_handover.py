@@ -7,7 +7,7 @@ import pytest
 from redis_ha.cluster.changing import handover, switchover
 from redis_ha.errors import NotApplicable
 from redis_ha.nodes import handover_switch
-from redis_ha.provision import inventory_changes
+from redis_ha.provision import records
 from redis_ha.roles import guard
 from tests.unit.procedures.sets import KEYS
 
@@ -31,7 +31,7 @@ def assumed(fake, *, is_on):
 def test_nodes_keep_what_they_have_whatever_the_folder_has_applied(fake, has_it):
     if has_it:
         fake.machine("redis1").files[guard.CONFIG] += b"handover yes\n"
-    inventory_changes.save_applied(assumed(fake, is_on=not has_it))
+    records.finish(assumed(fake, is_on=not has_it))
     decided = handover_switch.decide(assumed(fake, is_on=not has_it))
     assert bool(decided.topology.sentinel.handover) is has_it
     assert handover_switch.decide(decided) is decided

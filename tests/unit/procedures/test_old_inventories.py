@@ -97,7 +97,8 @@ class Operator:
         self.run(lifecycle.up, only_required=has_proxy, **options)
 
     def provision(self, **options):
-        self.run(apply.provision, plan.available_roles(self.environment), **options)
+        roles = plan.available_roles(self.environment)
+        self.run(apply.provision, roles, request=apply.Request(**options))
 
     def plan(self):
         roles = plan.available_roles(self.environment)

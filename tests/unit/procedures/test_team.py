@@ -20,7 +20,7 @@ from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import lifecycle, renewal, rotation, saved_plan, secrets_export
 from redis_ha.operations.secrets_recovery import recover
 from redis_ha.operations.status import read_status
-from redis_ha.provision import apply, inventory_changes, plan
+from redis_ha.provision import apply, inventory_changes, plan, records
 from redis_ha.provision.access import firewall
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
@@ -51,7 +51,8 @@ class Operator:
         return procedure(self.environment, *arguments, self.fake.on_step, self.fake.log, **options)
 
     def provision(self, **options):
-        self.run(apply.provision, plan.available_roles(self.environment), **options)
+        roles = plan.available_roles(self.environment)
+        self.run(apply.provision, roles, request=apply.Request(**options))
 
     def plan(self):
         roles = plan.available_roles(self.environment)
@@ -340,7 +341,7 @@ def test_nodes_record_the_inventory_although_the_folder_has_applied_it_before(te
     anna, ben = team
     ben.topology = ben.topology.with_tables(replace(ben.topology.redis, maxmemory="100mb"))
     for operator in (anna, ben, anna):
-        inventory_changes.save_applied(operator.environment)
+        records.finish(operator.environment)
     assert inventory_changes.last_applied(ben.environment).redis == anna.topology.redis
 
 

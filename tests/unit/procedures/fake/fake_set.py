@@ -122,7 +122,7 @@ class FakeSet:
     def provision(self, **options):
         environment = self.environment
         roles = plan.available_roles(environment)
-        return apply.provision(environment, roles, self.on_step, self.log, **options)
+        return apply.provision(environment, roles, self.on_step, self.log, apply.Request(**options))
 
     def restart_rolling(self):
         restart.restart_rolling(self.environment, self.log)
