@@ -30,7 +30,10 @@ TRAFFIC = [
         Mark("abc", 1, 1, 1, "def").command,
     ]
 ]
-ENDINGS = ["", *(encode([("MULTI",), ("SET", "a", "b")]).decode()[:size] for size in (15, 30, -2))]
+ENDINGS = [
+    "",
+    *(encode([("MULTI",), ("SET", "a", "b")]).decode()[:size] for size in (15, 30, -2, -2)),
+]
 """Without its last line break, a value continues seamlessly into the real commands."""
 SCRIPT = """
 for at = 1, #ARGV, 3 do
@@ -139,7 +142,7 @@ def faults(machine: Machine, chance: Random) -> Iterator[str]:
 
 def traffic(chance: Random) -> str:
     """Return up to 200 kB of recorded traffic, which may begin and end anywhere."""
-    pieces = chance.choices(TRAFFIC, k=chance.choice([1, 5, 30, 1500, 6000]))
+    pieces = chance.choices(TRAFFIC, k=chance.choice([1, 30, 1500, 6000]))
     text = "".join([*pieces, chance.choice(ENDINGS)])[-200_000:]
     return chance.choice(["", "\r\n"]) + text
 
@@ -151,6 +154,10 @@ def write_traffic(machine: Machine, chance: Random) -> list[tuple[Write, int]]:
             (write(client, chance, (traffic(chance), "short")), machine.file.stat().st_size)
             for _ in range(chance.randint(2, 8))
         ]
+        client.select(0)
+        for key, value in (("traffic", traffic(chance)), ("later", "short")):
+            client.set(key, value)  # no real transaction follows
+            writes.append(({(0, key): value}, machine.file.stat().st_size))
         client.shutdown()
     return writes
 
