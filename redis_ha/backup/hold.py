@@ -1,7 +1,7 @@
 """Let the nodes hold the files of an undo until it is finished. `held_files` does the work."""
 
 import json
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -17,6 +17,9 @@ from redis_ha.providers import Log
 from redis_ha.provision.files import DATA
 from redis_ha.text import last_line, printable
 
+Request = dict[str, list[str]]
+"""Arguments of `held_files.main`."""
+
 
 class Hold:
     """The files for the undo of some deletions, on all nodes that can hold them.
@@ -27,14 +30,14 @@ class Hold:
     """
 
     def __init__(self, environment: Environment, ids: Collection[str], log: Log) -> None:
-        self._environment, self._ids, self._log = environment, ids, log
+        self._environment, self._ids, self._log = environment, {*ids}, log
         self.is_needed = False
-        earlier = _ids_by_node(environment).values()
-        self._new_ids = {*ids}.difference(*(text.split(",") for text in earlier))
+        self._earlier = _ids_by_node(environment)
+        """What the nodes hold for earlier commands. It stays until their undo is finished."""
 
     def begin(self) -> None:
         """Hold the files."""
-        self._call(self._environment.redis_nodes, "hold", begins=[*self._ids])
+        self._call(self._environment.redis_nodes, "hold", lambda _: {"begins": [*self._ids]})
 
     def keep_only_on(self, names: Collection[str]) -> None:
         """Release the files of the other nodes, which cannot serve this undo."""
@@ -42,7 +45,7 @@ class Hold:
 
     def finish(self, ids: Collection[str]) -> None:
         """Note that the undo of some deletions is finished, also an earlier one."""
-        self._new_ids, self.is_needed = {*self._new_ids, *ids}, False
+        self._ids, self._earlier, self.is_needed = {*self._ids, *ids}, {}, False
 
     def end(self) -> None:
         """Release the files, unless an unfinished undo needs them."""
@@ -50,11 +53,13 @@ class Hold:
             self._release(self._environment.redis_nodes)
 
     def _release(self, nodes: Iterable[Node]) -> None:
-        if self._new_ids:
-            self._call(nodes, "release", ends=[*self._new_ids])
+        def request(node: Node) -> Request:
+            return {"ends": [*self._ids.difference(self._earlier.get(node.name, "").split(","))]}
 
-    def _call(self, nodes: Iterable[Node], action: str, **request: object) -> None:
-        replies = run_each(nodes, lambda node: _run_on(self._environment, node, **request))
+        self._call(nodes, "release", request)
+
+    def _call(self, nodes: Iterable[Node], action: str, request: Callable[[Node], Request]) -> None:
+        replies = run_each(nodes, lambda node: _run_on(self._environment, node, **request(node)))
         for name, reply in replies.items():
             if isinstance(reply, RedisHaError):
                 self._log(f"warning: {name} cannot {action} the files of the undo: {reply}")

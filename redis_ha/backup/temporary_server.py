@@ -1,6 +1,6 @@
-"""Load data into a temporary server, and print the fields of `trial.Trial` as JSON.
+"""Load data into a temporary server, and return the fields of `trial.Trial`.
 
-This program also runs on nodes: Python 3.9, standard library only. The server has no port. It loads
+This module also runs on nodes: Python 3.9, standard library only. The server has no port. It loads
 as a replica without a master, so it neither evicts nor expires keys meanwhile.
 """
 
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import glob
-import json
 import os
 import re
 import shlex
@@ -16,13 +15,14 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
+
+from redis_ha.backup.merge.protocol import Client, Command, Refused
 
 DATA_SETTINGS = re.compile(
     r"\s*(databases|maxmemory|loadmodule|rename-command|rdbchecksum|sanitize-dump-payload"
@@ -37,11 +37,13 @@ OWN_SETTINGS = (
     *('save ""', f"dbfilename {DUMP}", "aof-load-truncated no"),
     *("notify-keyspace-events Ex", "client-output-buffer-limit pubsub 0 0 0"),
 )
-PROMOTION = ("CONFIG SET maxmemory 0", "CONFIG SET appendonly no", "REPLICAOF NO ONE")
-"""After these commands the server removes expired keys. It evicts none, and writes no file."""
-VISIT_KEYS = (
-    "EVAL \"local at = '0' repeat at = redis.call('SCAN', at, 'COUNT', 1000)[1] until at == '0'\" 0"
+PROMOTION = (
+    ("CONFIG", "SET", "maxmemory", 0),
+    ("CONFIG", "SET", "appendonly", "no"),
+    ("REPLICAOF", "NO", "ONE"),
 )
+"""After these commands the server removes expired keys. It evicts none, and writes no file."""
+VISIT_KEYS = "local at = '0' repeat at = redis.call('SCAN', at, 'COUNT', 1000)[1] until at == '0'"
 STARTED = "Server initialized"
 LOG_WARNING = re.compile(r"^\d+:\w .*? # (?!WARNING|Warning)(.+)", re.MULTILINE)
 WRONG_DATABASE = "DB index is out of range"
@@ -137,21 +139,27 @@ def hand_over(account: str | None) -> dict[str, Any]:
     return {"user": user, "group": group, "extra_groups": []}
 
 
-def read_info(*commands: str) -> Info:
+def connect(timeout_s: float | None = None) -> Client:
+    """Return a connection to the server in the current folder."""
+    with ExitStack() as stack:
+        connection = stack.enter_context(socket.socket(socket.AF_UNIX))
+        connection.settimeout(timeout_s)
+        connection.connect(SOCKET)
+        stack.pop_all()
+    return Client(connection)
+
+
+def read_info(*commands: Command) -> Info:
     """Return INFO of the server, empty if it does not answer.
 
     Args:
-        commands: come first. Each has a reply of one line.
+        commands: come first, and may fail.
     """
-    with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(REPLY_S)
-        connection.connect(SOCKET)
-        connection.sendall("".join(f"{line}\r\n" for line in (*commands, "INFO")).encode())
-        with connection.makefile("rb") as stream:
-            for _ in commands:
-                stream.readline()
-            text = stream.read(int(stream.readline()[1:])).decode(errors="replace")
-        return dict(re.findall(r"^(\w+):(.*)\r$", text, re.MULTILINE))
+    with suppress(OSError), closing(connect(REPLY_S)) as client:
+        for command in commands:
+            with suppress(Refused):
+                client.call(*command)
+        return client.info()
     return {}
 
 
@@ -191,7 +199,11 @@ def load(options: argparse.Namespace, stack: ExitStack, *settings: str) -> dict[
 
 def without_expired(counts: dict[str, int]) -> dict[str, Any]:
     """Let the server remove its expired keys; return the fields that this changes."""
-    visits = (command for database in counts for command in (f"SELECT {database}", VISIT_KEYS))
+    visits = (
+        command
+        for database in counts
+        for command in (("SELECT", database), ("EVAL", VISIT_KEYS, 0))
+    )
     if not (info := read_info(*PROMOTION, *visits)):
         return {}
     living = {**dict.fromkeys(counts, 0), **count_keys(info)}
@@ -201,7 +213,7 @@ def without_expired(counts: dict[str, int]) -> dict[str, Any]:
 
 def save(options: argparse.Namespace) -> bool:
     """Replace the files by a snapshot of what the server has; say whether it could write one."""
-    read_info("SAVE")
+    read_info(["SAVE"])
     if Path(DUMP).is_symlink() or not Path(DUMP).exists():
         return False
     for path in options.files:
@@ -216,18 +228,13 @@ def die_first() -> None:
         Path("/proc/self/oom_score_adj").write_text("1000")
 
 
-def main() -> None:
-    """Print the result, and leave no server and no folder."""
-    options = parse_options(sys.argv[1:])
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+def main(words: Sequence[str]) -> dict[str, Any]:
+    """Return the result for the words of a command line, and leave no server and no folder."""
+    options = parse_options(words)
     die_first()
     with ExitStack() as stack:
         result = load(options, stack)
         if "counts" in result:
             result.update(without_expired(result["counts"]))
             result["is_saved"] = bool(options.snapshot) and save(options)
-        json.dump(result, sys.stdout)
-
-
-if __name__ == "__main__":
-    main()
+        return result

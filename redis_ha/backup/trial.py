@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path, PurePosixPath
+from tempfile import TemporaryDirectory
 
 from pydantic import TypeAdapter
 
@@ -23,11 +24,10 @@ from redis_ha.roles.redis import ACCOUNT
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import last_line
 
-PROGRAM = Path(__file__).with_name("temporary_server.py")
-PACKAGE = PROGRAM.parents[1]
+PACKAGE = Path(__file__).parents[1]
 NODE_MODULES = (
     *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "history_files")),
-    *("backup/aof.py", "backup/transactions.py", f"backup/{PROGRAM.name}", "backup/merge/*.py"),
+    *("backup/aof.py", "backup/transactions.py", "backup/temporary_server.py", "backup/merge/*.py"),
     *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )
 """The files of `redis_ha` that `run_module` takes to nodes."""
@@ -68,8 +68,12 @@ def load_here(snapshot: Path, databases: int) -> Trial:
         options = (f"--server={locate_server()}", f"--databases={databases}", "--", str(snapshot))
     except ProviderError:
         return Trial(obstacle="this machine has no redis-server; install it to check backups")
-    command = (sys.executable, "-I", str(PROGRAM), *options)
-    return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S))
+    with TemporaryDirectory(prefix="redis-ha.") as folder:
+        for name, content in _program({"words": options}).items():
+            Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
+            Path(folder, name).write_bytes(content)
+        command = (sys.executable, "-I", "-B", folder, "temporary_server")
+        return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S))
 
 
 def load_on(
@@ -92,8 +96,7 @@ def load_on(
     options = [*server_options(node, databases, config), f"--manifest={manifest}"]
     if saves:
         options.append(f"--snapshot={PurePosixPath(files[0]).with_name(SNAPSHOT)}")
-    with node.upload({PROGRAM.name: PROGRAM.read_bytes()}) as folder:
-        return _read(run_python(node, f"{folder}/{PROGRAM.name}", *options, *files))
+    return _read(run_module(node, "temporary_server", {"words": [*options, *files]}))
 
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
@@ -116,22 +119,26 @@ def run_module(
     Args:
         request: its argument. It travels in a private file, so it may have passwords.
     """
-    sources = (path for pattern in NODE_MODULES for path in PACKAGE.glob(pattern))
-    files = {f"redis_ha/{path.relative_to(PACKAGE)}": path.read_bytes() for path in sources}
-    files |= {
-        "redis_ha/__init__.py": b"",
-        "redis_ha/backup/__init__.py": b"",
-        "redis_ha/guard/__init__.py": b"",
-        "__main__.py": PROGRAM.with_name("on_node.py").read_bytes(),
-        "request.json": json.dumps(request).encode(),
-    }
 
     def run(_: Node) -> Result:
         with interrupt.resumable():
             return run_python(node, "-B", folder, module, on_line=on_line)
 
-    with node.upload(files) as folder:
+    with node.upload(_program(request)) as folder:
         return for_each([node], run)[node.name]
+
+
+def _program(request: Mapping[str, object]) -> dict[str, bytes]:
+    """Return the files of a folder that Python can run, with the name of a module."""
+    sources = (path for pattern in NODE_MODULES for path in PACKAGE.glob(pattern))
+    files = {f"redis_ha/{path.relative_to(PACKAGE)}": path.read_bytes() for path in sources}
+    return files | {
+        "redis_ha/__init__.py": b"",
+        "redis_ha/backup/__init__.py": b"",
+        "redis_ha/guard/__init__.py": b"",
+        "__main__.py": (PACKAGE / "backup/on_node.py").read_bytes(),
+        "request.json": json.dumps(request).encode(),
+    }
 
 
 def _server_of(node: Node) -> str:

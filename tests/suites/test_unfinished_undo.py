@@ -2,6 +2,7 @@
 
 import os
 import pty
+import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -150,6 +151,7 @@ def test_only_commands_that_end_an_undo_warn_and_status_knows_the_end(nodes, und
     assert "finishes it" in note
     nodes.run(*undo, "--check")
     assert WARNING in nodes.run("restart", "--rolling").err  # without a terminal it goes on
+    shutil.rmtree(held(nodes)[0])
     assert "no node has all writes" in nodes.inv(*undo, "--yes").error
-    assert all("can no longer be finished" in note for note in nodes.status()["held"])
-    assert len(held(nodes)) == 3
+    assert ["can no longer be finished" in note for note in nodes.status()["held"]] == [True] * 2
+    assert len(held(nodes)) == 2

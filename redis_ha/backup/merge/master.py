@@ -67,10 +67,6 @@ class Master(Client):
             else:
                 return
 
-    def info(self, *sections: str) -> dict[str, str]:
-        text = self.call("INFO", *sections).decode(errors="replace")
-        return dict(re.findall(r"^(\w+):(.*)\r$", text, re.MULTILINE))
-
     def free_bytes(self) -> float:
         """Return the memory that an undo may take. Also note how many replicas answer."""
         info = self.info("memory", "replication")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import cached_property
@@ -107,16 +106,16 @@ class OldData:
     """
 
     def __init__(self, stack: ExitStack, spare: int | None = None) -> None:
-        self._server, self._spare = stack.enter_context(closing(_connect())), spare
+        self._server, self._spare = stack.enter_context(closing(temporary_server.connect())), spare
 
     def names(self, databases: Collection[int]) -> dict[int, set[bytes]]:
         """Return the keys of some databases, also those that have expired.
 
         No command lists an expired key. But the server names each one when it removes it.
         """
-        with closing(_connect()) as events:
+        with closing(temporary_server.connect()) as events:
             events.call("PSUBSCRIBE", "__keyevent@*__:expired")
-            self._server.pipeline([*map(str.split, temporary_server.PROMOTION)])
+            self._server.pipeline(temporary_server.PROMOTION)
             names = {self._place(database): {*self._scan(database)} for database in databases}
             self._server.call("PUBLISH", "__keyevent@-1__:expired", "")
             while (event := events.receive())[2] != b"__keyevent@-1__:expired":
@@ -151,9 +150,3 @@ class OldData:
             key.dump = dump
             if dump is None:
                 key.kind = b"none"
-
-
-def _connect() -> Client:
-    connection = socket.socket(socket.AF_UNIX)
-    connection.connect(temporary_server.SOCKET)
-    return Client(connection)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -50,6 +51,10 @@ class Client:
         if kind == b"*":
             return [self.receive() for _ in range(number)]
         return self._replies.read(number + 2)[:-2]
+
+    def info(self, *sections: str) -> dict[str, str]:
+        text = self.call("INFO", *sections).decode(errors="replace")
+        return dict(re.findall(r"^(\w+):(.*)\r$", text, re.MULTILINE))
 
     def close(self) -> None:
         self._replies.close()

@@ -2,16 +2,13 @@
 
 import bz2
 import gzip
-import json
 import lzma
 import os
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
 
-from redis_ha import proc
 from redis_ha.backup import source, temporary_server, trial
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError
@@ -184,8 +181,7 @@ def test_checker_judges_where_no_server_can_start(upload, write_snapshot, monkey
 def test_server_ends_before_the_machine_has_no_memory(tmp_path):
     (path := tmp_path / "dump.rdb").write_bytes(EMPTY)
     options = (f"--server={local.locate_server()}", "--databases=1", "--memory=1")
-    result = proc.run(sys.executable, "-I", str(trial.PROGRAM), *options, str(path))
-    assert "too little free memory" in json.loads(result.stdout)["obstacle"]
+    assert "too little free memory" in temporary_server.main([*options, str(path)])["obstacle"]
 
 
 @pytest.mark.parametrize("name", ["appendonlydir", "appendonly.aof"])
