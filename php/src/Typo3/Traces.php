@@ -38,8 +38,8 @@ final class Traces
             $database = Database::open($site->database());
             $traces['web_servers'] = (new WebServers(self::registry($database, WebServers::NAMESPACE)))->count();
             $traces['other_sites'] = OtherSites::present(self::registry($database, OtherSites::NAMESPACE))->find();
-        } catch (\RuntimeException) {
-            // Other findings name the server that does not answer.
+        } catch (\Throwable) {
+            // Other findings name the server that does not answer, or the missing driver.
         }
         return $traces;
     }

@@ -44,17 +44,18 @@ final class SocketTest extends TestCase
         }
     }
 
-    public function testTheTimeoutGrowsWithTheSizeOfACommand(): void
+    public function testALargeCommandAndTheNextOneHaveMoreTime(): void
     {
         $listener = stream_socket_server('tcp://127.0.0.1:0');
         $socket = new Socket(Address::parse(stream_socket_get_name($listener, false), 0), null, 5.0);
         $start = microtime(true);
         try {
-            $socket->write([['SET', 'key', str_repeat('x', 3_000_000)]], 0.005);
+            $socket->write([['SET', 'key', str_repeat('x', 1_000_000)]], 0.005);
+            $socket->write([['GET', 'key']], 0.005);
             $socket->read();
             self::fail('silence is taken for a reply');
         } catch (Unavailable) {
-            self::assertGreaterThan(0.25, microtime(true) - $start);
+            self::assertGreaterThan(0.08, microtime(true) - $start);
         }
     }
 

@@ -14,7 +14,8 @@ final class Fallbacks
     public static function lines(string $folder): array
     {
         $lines = [];
-        foreach (preg_grep('/^redis-fallback-/', @scandir($folder) ?: []) ?: [] as $name) {
+        $isNote = static fn (string $name): bool => str_starts_with($name, 'redis-fallback-');
+        foreach (array_filter(@scandir($folder) ?: [], $isNote) as $name) {
             $ageS = time() - (int) @filemtime("{$folder}/{$name}");
             if ($ageS < self::LIFETIME_S) {
                 $title = str_starts_with($name, 'redis-fallback-command') ? 'A command' : 'A web request';

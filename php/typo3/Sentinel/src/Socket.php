@@ -22,6 +22,8 @@ final class Socket
     private $stream;
     private readonly int|false $process;
     private float $timeoutS = 0.0;
+    /** The server still saves and replicates a large value after its reply, which delays the next commands. */
+    private float $busyUntil = 0.0;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
@@ -80,7 +82,9 @@ final class Socket
         if (!$this->isOpen()) {
             throw new Unavailable("{$this->address}: the connection is closed");
         }
-        $this->setTimeout($timeoutS + $largeBytes / self::BYTES_PER_S);
+        $now = microtime(true);
+        $this->busyUntil = max($this->busyUntil, $now + $largeBytes / self::BYTES_PER_S);
+        $this->setTimeout($timeoutS + $this->busyUntil - $now);
         foreach ($pieces as $piece) {
             if (@fwrite($this->stream, $piece) !== strlen($piece)) {
                 throw $this->interruption();
