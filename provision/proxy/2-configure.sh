@@ -19,12 +19,26 @@ check_config() {
 	quietly haproxy -c -f "$FILES/files$CONFIG"
 }
 
+# host_of ADDRESS:PORT - print the address without the brackets of IPv6
+host_of() { tr -d '[]' <<<"${1%:*}"; }
+
+# check_ports - refuse a new port of another program, such as the application's own Redis. The proxy
+# would keep restarting, and take that port as soon as the program restarts.
+check_ports() {
+	local place
+	while read -r place; do
+		! grep -qsxF "    bind $place" "$ROOT$CONFIG" || continue
+		if (: <>"/dev/tcp/$(host_of "$place")/${place##*:}") 2>/dev/null; then
+			die "another program listens on $place: stop it, or change \`proxy.port\` or \`proxy.status_port\`"
+		fi
+	done < <(sed -n 's/^ *bind \([^ ]*:[0-9]*\)$/\1/p' "$FILES/files$CONFIG")
+}
+
 # runs_its_file - whether the worker that serves has read the installed configuration
 runs_its_file() {
-	local place address state
+	local place state
 	place=$(sed -n '/^frontend status/,$ s/^ *bind //p' "$ROOT$CONFIG")
-	address=${place%:*}
-	state=$(timeout 10 bash "$ROOT$STATUS" "${address//[][]/}" "${place##*:}" "$ROOT$CONFIG" 2>/dev/null)
+	state=$(timeout 10 bash "$ROOT$STATUS" "$(host_of "$place")" "${place##*:}" "$ROOT$CONFIG" 2>/dev/null)
 	[[ $state == 'file current'* ]]
 }
 
@@ -42,6 +56,7 @@ main() {
 	require_files
 	require_processes
 	check_config
+	check_ports
 	install_files
 	reload_older_worker
 	run_processes

@@ -17,7 +17,7 @@ from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import Proxy
+from redis_ha.optional.proxy.role import CONFIG, Proxy
 from redis_ha.provision import apply
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
@@ -320,12 +320,28 @@ def proxy_findings(environment: Environment) -> list[str]:
     return [str(finding) for finding in findings if "proxy" in finding.problem]
 
 
-@pytest.mark.only_on("local", reason="the test occupies a port of the proxy's node")
+occupies_port = pytest.mark.only_on("local", reason="the test occupies a port of the proxy's node")
+
+
+@occupies_port
+def test_the_port_of_another_program_is_refused_before_any_change(
+    environment: Environment, proxy_node: Node
+) -> None:
+    before = proxy_node.read(CONFIG)
+    with socket.create_server((proxy_service.address(proxy_node), 0)) as occupant:
+        port = occupant.getsockname()[1]
+        with pytest.raises(RedisHaError, match=rf"another program listens on \S+:{port}: stop it"):
+            provision_proxy(with_proxy(environment, port=port))
+    assert proxy_node.read(CONFIG) == before
+
+
+@occupies_port
 def test_a_refused_reload_fails_until_its_cause_is_gone(
     environment: Environment, proxy_node: Node
 ) -> None:
     address = proxy_service.address(proxy_node)
-    with socket.create_server((address, 0)) as occupant:
+    with socket.socket() as occupant:
+        occupant.bind((address, 0))  # it does not listen, so only HAProxy notices it
         port = occupant.getsockname()[1]
         moved = with_proxy(environment, port=port)
         with pytest.raises(RedisHaError, match=rf"HAProxy says: .*cannot bind.*{port}.*free that"):

@@ -45,9 +45,13 @@ final class ProxyStatus
     public static function request(string $url, float $timeout): ?self
     {
         $context = stream_context_create(['http' => ['timeout' => $timeout, 'header' => 'Connection: close']]);
-        $csv = @file_get_contents($url, false, $context);
+        $page = @fopen($url, 'r', false, $context);
+        if ($page === false) {
+            return null;
+        }
+        $headers = implode("\n", stream_get_meta_data($page)['wrapper_data']);
 
-        return $csv === false ? null : self::parse($csv, implode("\n", $http_response_header));
+        return self::parse((string) stream_get_contents($page), $headers);
     }
 
     /** Parse the CSV and the headers of a status page; null if it is not from the proxy of redis-ha. */

@@ -24,8 +24,13 @@ LATE_MS = 200
 are then not closed with the others."""
 MIN_PATIENCE_MS = 1000
 """The shortest silence that closes connections, also with a smaller `down_after_ms`."""
-PAUSE_SLOTS = 250
-"""The waiting connections that retry at the same time. It limits their processor time."""
+CONNECT_MS, TLS_CONNECT_MS = 500, 15_000
+"""The connect timeout. Without TLS, a connection to a lost machine soon gives up, and waits for the
+next master. With TLS it includes the handshake: if a busy proxy abandoned and repeated many
+handshakes, none would finish."""
+PAUSE_SLOTS, TLS_PAUSE_SLOTS = 250, 25
+"""The waiting connections that retry at the same time. It limits their processor time, and the
+rate of handshakes after a failover."""
 OWN_SLOTS = 50
 """The connections to the status page, and those of the proxy's checks of itself."""
 MAX_IDLE_S = 24 * 24 * 3600
@@ -67,7 +72,7 @@ def variables(
         "takes_writes": takes_writes(topology.redis.min_replicas_to_write),
         "is_full": IS_FULL,
         "full_name": f"{FULL_PROXY}{node.name}",
-        "pause_slots": PAUSE_SLOTS,
+        "pause_slots": TLS_PAUSE_SLOTS if environment.tls.is_used else PAUSE_SLOTS,
         "own_slots": OWN_SLOTS,
         **times(topology, has_tls=environment.tls.is_used),
     }
@@ -87,9 +92,7 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
         "forget_ticks": ceil((check_ms + patience_ms) / TICK_MS),
         # A check whose packets were lost leaves time for another one.
         "reply_ms": patience_ms // 2,
-        # This includes the TLS handshake. A connection to a lost machine should give up, and wait
-        # for the next master, before the proxy closes it.
-        "connect_ms": patience_ms if has_tls else MIN_PATIENCE_MS // 2,
+        "connect_ms": TLS_CONNECT_MS if has_tls else CONNECT_MS,
         "start_ms": 1000 if has_tls else 500,
         "retry_ms": RETRY_MS,
         # Each second attempt may go to a master that has just crashed, and fail at once.

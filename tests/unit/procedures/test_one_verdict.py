@@ -10,6 +10,8 @@ from redis_ha import recover
 from redis_ha.backup import rdb
 from redis_ha.cluster.reading import query
 from redis_ha.doctor import run as doctor
+from redis_ha.cluster.judging.guards import FULL_PROXY
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.errors import CheckFailed
 from redis_ha.guard.disk import ALARM
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
@@ -70,6 +72,14 @@ def delete_user(fake):
     server.set_user("shop", ["on", "&*"])
     server.rewrite()
     server.answer(None, ["ACL", "DELUSER", "shop"])
+
+
+def full_proxy(fake):
+    with redis_client(fake.environment, fake.environment.node("redis1")) as client:
+        client.client_setname(f"{FULL_PROXY}web1")
+        server = fake.redis("redis1")
+        (own,) = (one for one in server.clients if one.name.startswith(FULL_PROXY))
+    server.clients.append(own)
 
 
 def alarm(fake):
@@ -133,6 +143,7 @@ STATES = {
         True,
     ),
     "the master is full": (report("redis1", maxmemory=1, used_memory=2), {"memory"}, True),
+    "a proxy is full": (full_proxy, {"proxy_full"}, True),
     "an alarm": (alarm, {"replaced_data"}, True),
     "a cut file": (cut_file, {"cut_files"}, True),
     "an unfinished rotation": (unfinished_rotation, {"old_passwords"}, True),

@@ -145,6 +145,12 @@ def test_replies_are_forgotten_about_down_after_their_next_check(
     assert times["late_ticks"] < times["forget_ticks"]
 
 
+def test_handshake_is_not_abandoned_while_its_connection_may_wait() -> None:
+    default = inventory.load("default")
+    times: Any = proxy_provision.times(default, has_tls=True)
+    assert times["connect_ms"] >= 1000 * grace_s(default)
+
+
 @pytest.mark.parametrize(("limit_s", "timeout"), [(None, "2073600s"), (600, "600s")])
 def test_idle_connections_stay_unless_the_inventory_sets_a_limit(
     limit_s: int | None, timeout: str
