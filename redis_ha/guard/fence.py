@@ -177,13 +177,13 @@ class Fence:
         self._replied_s[address] = self._system.monotonic()
 
     def _ask_sentinel(self, name: str, connection: Connection) -> None:
+        asked_s = self._system.monotonic()
         master = pairs(connection.call("SENTINEL", "MASTER", self._config.master_name))
-        now_s = self._system.monotonic()
         is_own = address_of(master["ip"]) == self._config.address
         self._opinions[name] = Opinion(
-            at_s=now_s,
+            at_s=self._system.monotonic(),
             names_it=is_own and "failover-state" not in master,
             is_down="s-down-time" in master,
-            reached_s=now_s - int(master["last-ping-sent"]) / 1000,
+            reached_s=asked_s - int(master["last-ping-sent"]) / 1000,
             quorum=int(master["quorum"]),
         )

@@ -4,6 +4,8 @@ The tests share three local nodes. Unless a test runs a command, the guards repa
 A failed test leaves the logs of its nodes in `reports/soak`.
 """
 
+import resource
+import socket
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import replace
@@ -16,7 +18,16 @@ from redis_ha.guard.server import OwnServer
 from redis_ha.guard.system import System
 from redis_ha.wait import now_s, pause_until, poll, wait_until
 from tests.soak.disk import Disk, read_only_configuration
-from tests.soak.nodes import DOWN_AFTER_S, GUARD, MACHINE, REDIS, SENTINEL, Setup, started
+from tests.soak.nodes import (
+    DOWN_AFTER_S,
+    GUARD,
+    MACHINE,
+    REDIS,
+    REDIS_PORT,
+    SENTINEL,
+    Setup,
+    started,
+)
 from tests.soak.writer import RETURNS_S, Writer
 from tests.suites.support.guard_case import HEAD_START_S, Case, TimeLimit
 from tests.suites.support.local_set import succeeded
@@ -25,6 +36,7 @@ pytestmark = pytest.mark.timeout(600)
 
 NOTICES_S = 2
 """The time in which a guard notices that its server is in sync."""
+CLIENTS, COPY_S = 5000, 4
 
 
 @pytest.fixture(scope="module")
@@ -272,3 +284,37 @@ def test_decision_from_before_a_promotion_has_no_effect(case: Case) -> None:
         own.connection.batch(("REPLICAOF", nodes.address(other), 6379))
     assert own.read().follows == nodes.address(case.master)
     own.connection.close()
+
+
+@pytest.mark.night
+def test_surveys_during_a_full_copy_spare_a_master_with_many_clients(
+    case: Case, time_limit: TimeLimit
+) -> None:
+    nodes, master, replica = case.nodes, case.master, case.replicas[0]
+
+    def listing_s() -> float:
+        return nodes.ask(master, "INFO", "commandstats")["cmdstat_client|list"]["usec"] / 1e6
+
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    delay_us = 2 * COPY_S * 10**6 // nodes.ask(master, "DBSIZE")
+    with ExitStack() as stack:
+        for name, value in {"rdb-key-save-delay": delay_us, "maxmemory-clients": 0}.items():
+            _, before = nodes.ask(master, "CONFIG", "GET", name)
+            assert nodes.ask(master, "CONFIG", "SET", name, str(value))
+            stack.callback(nodes.ask, master, "CONFIG", "SET", name, before)
+        for _ in range(CLIENTS):
+            stack.enter_context(socket.create_connection((nodes.address(master), REDIS_PORT)))
+        nodes.kill([replica], REDIS)
+        Disk(nodes, replica).replace_data({})
+        nodes.start([replica], REDIS)
+        wait_until(
+            lambda: nodes.info(master)["rdb_bgsave_in_progress"], what="a copy", timeout_s=RETURNS_S
+        )
+        before_s = listing_s()
+        pause_until(now_s() + COPY_S)
+        share, info = (listing_s() - before_s) / COPY_S, nodes.info(master)
+    assert info["rdb_bgsave_in_progress"]
+    assert info["connected_clients"] > CLIENTS
+    time_limit(share, 0.03)
+    case.assert_nothing_lost()

@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha.guard import fence, main
+from redis_ha.guard.connection import pairs
 from redis_ha.guard.fence import Ack, Opinion, is_supported, last_ack
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.node import Program
@@ -97,23 +98,15 @@ def test_without_the_hand_over_redis_alone_stops_the_master(start):
     assert not bench.sent(bench.nodes[0], DROP)
 
 
-def delay_sentinels(bench, monkeypatch, delay_s):
-    read = fence.Fence._ask_sentinel
-
-    def read_slowly(self, *arguments):
-        Program.sleep(delay_s)
-        read(self, *arguments)
-
-    monkeypatch.setattr(fence.Fence, "_ask_sentinel", read_slowly)
-    faults.restart_guard(bench.nodes[0])
-    bench.run(3)
+def delay_replies_of_sentinels(monkeypatch, delay_s):
+    monkeypatch.setattr(fence, "pairs", lambda reply: Program.sleep(delay_s) or pairs(reply))
 
 
 @pytest.mark.parametrize("reply_s", [0, 0.3, 0.6])
 def test_busy_replicas_stop_no_write(start, monkeypatch, reply_s):
     bench = start(hands_over=True)
     master, *replicas = bench.nodes
-    delay_sentinels(bench, monkeypatch, reply_s)
+    delay_replies_of_sentinels(monkeypatch, reply_s)
     faults.cut_one_link(master, replicas[0])
     faults.lag(replicas[1])
     bench.run(4)
@@ -130,8 +123,12 @@ def test_master_with_busy_replicas_stops_in_time_when_it_is_cut_off(start):
     assert 1.3 < stop_s(bench) < 2
 
 
-def test_master_stops_before_the_verdict_of_sentinels_that_answer_but_do_not_reach_it(start):
+@pytest.mark.parametrize("reply_s", [0, 0.4])
+def test_master_stops_before_the_verdict_of_sentinels_that_do_not_reach_it(
+    start, monkeypatch, reply_s
+):
     bench = start(hands_over=True)
+    delay_replies_of_sentinels(monkeypatch, reply_s)
     replicas = bench.nodes[1:]
     for node in replicas:
         faults.lag(node)
