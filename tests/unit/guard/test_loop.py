@@ -236,7 +236,7 @@ def test_slow_disk_does_not_delay_a_join(bench):
 
 def test_notes_reach_a_slow_disk_in_order(bench):
     node, notes = bench.nodes[1], []
-    for sync_s in (4, 0):  # a second writer would overtake the first one
+    for sync_s in (3.5, 0):  # a second writer would overtake the first one
         node.sync_s = sync_s
         for _ in range(30):
             bench.run(0.1)
