@@ -104,7 +104,7 @@ def _schema_keys(
 
 
 def documented_records() -> dict[str, list[str]]:
-    """Return the fields that docs/records.md promises, by command."""
+    """Return the fields that docs/reference/records.md promises, by command."""
     tables = ("status", "provision", "diff", "doctor")
     records = {name: record_fields.documented_fields(name) for name in tables}
     others = record_fields.PAGE.read_text("utf-8").partition("\n## Others\n")[2].partition("\n#")[0]

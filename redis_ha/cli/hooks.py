@@ -1,4 +1,4 @@
-"""What a role can offer in its module `cli`. docs/roles.md explains each hook."""
+"""What a role can offer in its module `cli`. docs/development/roles.md explains each hook."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a role can offer to `doctor`. docs/roles.md explains each hook."""
+"""What a role can offer to `doctor`. docs/development/roles.md explains each hook."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any

@@ -1,4 +1,4 @@
-"""The record of a drill; docs/records.md is generated from these descriptions."""
+"""The record of a drill; docs/reference/records.md is generated from these descriptions."""
 
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field

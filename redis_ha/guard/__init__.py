@@ -1,6 +1,7 @@
 """The guard: the service that decides whether the Redis of its node may copy or take over.
 
-docs/design.md explains the rules and the words: mark, term, tail, note, intact, backed, held.
+docs/development/design.md explains the rules and the words: mark, term, tail, note, intact, backed,
+held.
 
     loop                      look, decide, act
     fence                     beside the loop: stop a master that is cut off

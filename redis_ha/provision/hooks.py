@@ -1,4 +1,4 @@
-"""What a role can offer in its module `provision`. docs/roles.md explains each hook."""
+"""What a role can offer in its module `provision`. docs/development/roles.md explains each hook."""
 
 from collections.abc import Callable, Mapping
 from typing import Protocol

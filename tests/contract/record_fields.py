@@ -1,4 +1,4 @@
-"""Compares the fields of a JSON record with the tables in docs/records.md."""
+"""Compares the fields of a JSON record with the tables in docs/reference/records.md."""
 
 import re
 from collections.abc import Iterator
@@ -6,7 +6,7 @@ from typing import Any
 
 from redis_ha.templates import PROJECT
 
-PAGE = PROJECT / "docs" / "records.md"
+PAGE = PROJECT / "docs/reference/records.md"
 
 
 def documented_fields(section: str, text: str | None = None) -> set[str]:

@@ -1,4 +1,4 @@
-"""The commands of docs/typo3-production.md work, with containers as the Redis servers.
+"""The commands of docs/typo3.md work, with containers as the Redis servers.
 
 A folder of this machine stands for the web server, so the test needs no sudo and no SSH for it.
 """
@@ -45,7 +45,7 @@ class Walk:
     sections: dict[str, str] = field(default_factory=dict)
 
     def read(self, replacements: Mapping[str, str]) -> None:
-        text = page("docs/typo3-production.md").text
+        text = page("docs/typo3.md").text
         for old, new in replacements.items():
             assert old in text
             text = text.replace(old, new)

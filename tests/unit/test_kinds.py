@@ -9,7 +9,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Effect, Kind, Needs
 from redis_ha.templates import PROJECT
 
-PAGE = PROJECT / "docs" / "findings.md"
+PAGE = PROJECT / "docs/reference/findings.md"
 HEADER = "| kind | effect | meaning | `monitor` |\n|---|---|---|---|\n"
 LIMITS = {Needs.NOTHING: "yes", Needs.SSH: "needs SSH", Needs.SECRETS: "only without users"}
 

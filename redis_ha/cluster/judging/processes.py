@@ -42,7 +42,7 @@ class ProcessHealth:
 
 DETAIL = roles.Hook[Callable[[Environment, Node], str]]("services", "detail")
 TELL = roles.Hook[Callable[[Environment, Node, Snapshot], ProcessHealth]]("services", "tell")
-"""What a role can offer in its module `services`. docs/roles.md explains both."""
+"""What a role can offer in its module `services`. docs/development/roles.md explains both."""
 
 
 @dataclass(frozen=True)

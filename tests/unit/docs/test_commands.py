@@ -101,12 +101,12 @@ def test_commands_are_found_in_the_pages() -> None:
 
 
 def test_command_reference_lists_every_task() -> None:
-    named = " ".join(page("docs/commands.md").spans)
+    named = " ".join(page("docs/reference/commands.md").spans)
     assert [name for name in namespace().task_names if not _stands_in(name, named)] == []
 
 
 def test_command_reference_has_the_groups_of_the_task_list() -> None:
-    sections = re.split(r"^## ", page("docs/commands.md").text, flags=re.MULTILINE)
+    sections = re.split(r"^## ", page("docs/reference/commands.md").text, flags=re.MULTILINE)
     texts = {title: text for title, _, text in (item.partition("\n") for item in sections)}
     assert [title for title in texts if title.lower() in set(TaskGroup)] == [
         group.capitalize() for group in TaskGroup
@@ -124,7 +124,7 @@ def without_record(text: str) -> list[str]:
 
 
 def test_every_record_that_a_task_prints_is_described() -> None:
-    text = page("docs/records.md").text
+    text = page("docs/reference/records.md").text
     assert without_record(text) == []
     assert without_record(text.replace("`events`", "")) == ["events"]
 

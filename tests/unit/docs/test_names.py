@@ -208,6 +208,6 @@ def test_every_page_is_listed() -> None:
 
 def test_manual_has_every_metric_and_alert() -> None:
     document, rules = page("docs/monitoring.md"), (PROJECT / "files/monitor/alerts.yml").read_text()
-    assert page("docs/metrics.md").names("metric") == list(METRICS)
+    assert page("docs/reference/metrics.md").names("metric") == list(METRICS)
     alerts = re.findall(r"alert: (\w+).*?severity: (\w+)", rules, re.DOTALL)
     assert [(row[0].strip("`"), row[1]) for row in document.rows("alert")] == alerts

@@ -1,4 +1,4 @@
-"""docs/roles.md lists all fields and all optional functions of a role."""
+"""docs/development/roles.md lists all fields and all optional functions of a role."""
 
 import re
 from dataclasses import fields
@@ -15,7 +15,7 @@ from redis_ha.roles.role import Role
 from tests.released import capabilities
 from tests.unit.docs.pages import Page, page
 
-ROLES = page("docs/roles.md")
+ROLES = page("docs/development/roles.md")
 
 
 @pytest.mark.parametrize("kind", [Role, File, Process, Connection])

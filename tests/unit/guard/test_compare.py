@@ -30,7 +30,7 @@ def test_rewritten_file_that_is_behind_by_offsets_loses_a_tie(tail, is_covered):
 
 def example(step, name, master_id, *, is_complete):
     """Return a server as the table in Design shows it."""
-    cell = page("docs/design.md").rows("step")[step - 1][int(name[-1]) + 1]
+    cell = page("docs/development/design.md").rows("step")[step - 1][int(name[-1]) + 1]
     epoch, term, time_ms, tail = map(int, re.findall(r"\d+", cell))
     report = Report(tail=tail, is_exact=True, is_complete=is_complete)
     return Server(

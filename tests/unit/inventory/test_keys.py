@@ -5,7 +5,7 @@ import pytest
 from redis_ha.inventory.schema import InventoryKey, allowed_values, inventory_keys, keys_as_markdown
 from redis_ha.templates import PROJECT
 
-PAGE = PROJECT / "docs" / "configuration.md"
+PAGE = PROJECT / "docs/reference/keys.md"
 BEGIN, END = "<!-- keys: begin -->\n", "<!-- keys: end -->"
 
 

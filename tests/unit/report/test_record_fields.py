@@ -1,4 +1,4 @@
-"""docs/records.md has the fields of records; `GOLDEN=write pytest tests/unit/report` renews it."""
+"""docs/reference/records.md has the fields of records; `GOLDEN=write` renews them."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from redis_ha.drill.record import DRILL
 from redis_ha.templates import PROJECT
 
 Schema = dict[str, Any]
-PAGE = PROJECT / "docs/records.md"
+PAGE = PROJECT / "docs/reference/records.md"
 DRILL_SCHEMA, EVIDENCE_SCHEMA = DRILL.json_schema(), EVIDENCE.json_schema()
 
 

@@ -16,7 +16,7 @@ UP_S = 60
 WATCHDOG_S = 13
 """It waits 15 s, and hears from the guard every 2 s."""
 EXCUSES = ("chosen", "unwritten", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
-"""The limits of the guard in docs/design.md."""
+"""The limits of the guard in docs/development/design.md."""
 UNDECIDABLE = ("unwritten", "rewritten", "unmarked")
 """Those in which the alarm may be missing."""
 LIMITS = {
