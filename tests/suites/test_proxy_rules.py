@@ -135,6 +135,16 @@ def test_a_long_stall_of_the_proxy_itself_closes_nothing(tmp_path: Path) -> None
         assert bare.client().send("PING") == connection.send("PING") == "PONG"
 
 
+@pytest.mark.night
+def test_a_series_of_slow_commands_closes_nothing(tmp_path: Path) -> None:
+    """Each check then takes more than a second: Redis accepts it in one turn, and replies later."""
+    with BareProxy(tmp_path, down_after_ms=2000) as bare:
+        bare.start(redis1="enable-debug-command yes")
+        connection = bare.client()
+        for _ in range(8):
+            assert connection.send("DEBUG", "SLEEP", "0.6") == "OK"
+
+
 def test_the_proxy_listens_on_its_extra_address(tmp_path: Path) -> None:
     with BareProxy(tmp_path, extra_address="127.0.9.99") as bare:
         bare.start()

@@ -12,6 +12,11 @@ from redis_ha.optional.proxy.role import NAME, Proxy
 from redis_ha.provision import hooks
 from redis_ha.tool import locate
 
+CHECK_MS, TLS_CHECK_MS = 100, 400
+"""The interval at which the proxy asks each server. With TLS each check needs a handshake."""
+TLS_MASTER_MS = 1000
+"""The same for a master with TLS. HAProxy gives the handshake of a check no more time than this
+interval, and a busy master needs several turns of its event loop for it."""
 TICK_MS = 100
 """The unit in which the proxy measures the age of replies."""
 CHOICE_MS = 50
@@ -80,18 +85,20 @@ def variables(
 
 def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
     """Return the intervals and timeouts of checks and connections."""
-    check_ms = proxy_service.check_ms(has_tls=has_tls)
+    check_ms, master_ms = (TLS_CHECK_MS, TLS_MASTER_MS) if has_tls else (CHECK_MS, CHECK_MS)
     patience_ms = max(topology.sentinel.down_after_ms, MIN_PATIENCE_MS)
     grace_s = proxy_service.grace_s(topology)
     return {
         "check_ms": check_ms,
+        "master_ms": master_ms,
         "choice_ms": CHOICE_MS,
         "tick_ms": TICK_MS,
         # A reply is up to one interval old when the server falls silent.
-        "late_ticks": ceil((check_ms + LATE_MS) / TICK_MS),
-        "forget_ticks": ceil((check_ms + patience_ms) / TICK_MS),
-        # A check whose packets were lost leaves time for another one.
-        "reply_ms": patience_ms // 2,
+        "late_ticks": ceil((master_ms + LATE_MS) / TICK_MS),
+        "master_ticks": ceil((master_ms + patience_ms) / TICK_MS),
+        "sentinel_ticks": ceil((check_ms + patience_ms) / TICK_MS),
+        # With less, no check would finish while the master runs a series of slow commands.
+        "reply_ms": patience_ms,
         "connect_ms": TLS_CONNECT_MS if has_tls else CONNECT_MS,
         "start_ms": 1000 if has_tls else 500,
         "retry_ms": RETRY_MS,

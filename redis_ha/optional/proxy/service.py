@@ -29,9 +29,6 @@ MAX_HOLD_S = 15.0
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
 """The timeout for the status page on a busy machine."""
-CHECK_MS, TLS_CHECK_MS = 100, 400
-"""The interval at which the proxy asks each server. With TLS each check needs a handshake. HAProxy
-also gives up connecting after this time."""
 HOLD = ("hold", "hold_2")
 """The servers of the backend `redis` that keep connections waiting."""
 ALERT = re.compile(
@@ -53,11 +50,6 @@ def kinds(tls: Tls) -> list[dict[str, Any]]:
     if tls.is_changing:
         return [{"suffix": "", "tls": False}, {"suffix": TLS_SUFFIX, "tls": True}]
     return [{"suffix": "", "tls": tls.is_used}]
-
-
-def check_ms(*, has_tls: bool) -> int:
-    """Return the interval at which the proxy asks each Redis and each Sentinel."""
-    return TLS_CHECK_MS if has_tls else CHECK_MS
 
 
 @dataclass(frozen=True)

@@ -140,9 +140,9 @@ def test_replies_are_forgotten_about_down_after_their_next_check(
     default = inventory.load("default")
     topology = changed(default, sentinel=changed(default.sentinel, down_after_ms=down_after_ms))
     times: Any = proxy_provision.times(topology, has_tls=has_tls)
-    silence_ms = times["forget_ticks"] * times["tick_ms"] - times["check_ms"]
-    assert silence_ms == max(down_after_ms, 1000)
-    assert times["late_ticks"] < times["forget_ticks"]
+    for limit, interval in (("master_ticks", "master_ms"), ("sentinel_ticks", "check_ms")):
+        assert times[limit] * times["tick_ms"] - times[interval] == max(down_after_ms, 1000)
+    assert times["late_ticks"] < times["master_ticks"]
 
 
 def test_handshake_is_not_abandoned_while_its_connection_may_wait() -> None:
