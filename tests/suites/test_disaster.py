@@ -1,4 +1,4 @@
-"""The commands of docs/backup.md work as written, with containers as the servers."""
+"""The commands of docs/backup.md and docs/undo.md work as written, on containers as servers."""
 
 import itertools
 import json
@@ -98,8 +98,9 @@ def follow(reader: Reader, step: Step, **values: str) -> str:
 
 
 def mend_mistakes(reader: Reader, client: redis.Redis, page_steps: list[Step]) -> str:
-    """Follow the page up to the disaster; return the path of the backup."""
-    take, check, restore, list_ids, preview, undo, rewind, export = page_steps
+    """Follow the pages up to the disaster; return the path of the backup."""
+    take, check, restore, export = page_steps
+    list_ids, preview, undo, rewind = steps(page("docs/undo.md"))
     client.mset(SESSIONS)
     client.wait(2, 1000)
     follow(reader, take)

@@ -52,7 +52,7 @@ def messages() -> set[str]:
 
 
 def explained() -> set[str]:
-    rows = (row for title in TABLES for row in page("docs/troubleshooting.md").rows(title))
+    rows = (row for title in TABLES for row in page("docs/reference/guard-log.md").rows(title))
     return {text for row in rows for text in re.findall("`([^`]+)`", row[0])}
 
 

@@ -183,7 +183,7 @@ def judged(document: Page) -> str:
 
 
 def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
-    shown = judged(page("docs/monitoring.md"))
+    shown = judged(page("docs/reference/doctor.md"))
     patterns = ("doctor/*rules.py", "optional/*/doctor.py")
     files = (file for pattern in patterns for file in (PROJECT / "redis_ha").glob(pattern))
     text = "\n".join(file.read_text() for file in files)
@@ -207,7 +207,8 @@ def test_every_page_is_listed() -> None:
 
 
 def test_manual_has_every_metric_and_alert() -> None:
-    document, rules = page("docs/monitoring.md"), (PROJECT / "files/monitor/alerts.yml").read_text()
-    assert page("docs/reference/metrics.md").names("metric") == list(METRICS)
+    document = page("docs/reference/metrics.md")
+    rules = (PROJECT / "files/monitor/alerts.yml").read_text()
+    assert document.names("metric") == list(METRICS)
     alerts = re.findall(r"alert: (\w+).*?severity: (\w+)", rules, re.DOTALL)
     assert [(row[0].strip("`"), row[1]) for row in document.rows("alert")] == alerts

@@ -1,4 +1,4 @@
-"""Random commands around a deletion, and the result that the table of docs/backup.md asks for.
+"""Random commands around a deletion, and the result that docs/reference/undo.md asks for.
 
 The expected result follows from what the clients have sent, and from the values that they see. It
 uses nothing of the append-only file.
