@@ -83,7 +83,7 @@ def _answers(node):
 
 
 def longest_outage_s(world):
-    """By Guarantees, the guards wait for `failover-timeout` while a quorum is absent."""
+    """As Design says, the guards wait for `failover-timeout` while a quorum is absent."""
     absent = sum(not _answers(node) for node in world.sentinel_nodes)
     return OUTAGE_S + (FAILOVER_TIMEOUT_S if 0 < world.setup.quorum <= absent else 0)
 
