@@ -11,6 +11,7 @@ from redis_ha.finding import Severity
 from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3.check import php
 from redis_ha.optional.typo3.check.site_rules import check_typo3
+from redis_ha.wait import wait_until
 from tests.extension.installation import HERE, Site, install
 from tests.php.servers import ADDRESS, TIMEOUT_S, Server
 from tests.php.typo3 import printed_settings
@@ -138,7 +139,8 @@ def test_an_import_without_the_password_leaves_no_stale_page(
         password.write_text(caches.password)
 
         assert ("caches in Redis are not flushed" in output) is (mode == "proxy")
-        assert "Second title" in user.load("")
+        # A web server reads the generations once a second.
+        wait_until(lambda: "Second title" in user.load(""), what="the new title", timeout_s=10)
 
 
 def test_a_flush_of_typo3s_own_backend_fails_without_redis(

@@ -69,6 +69,8 @@ def test_example_of_the_extension_passes_both_checks(
     extension.build(tmp_path / "packages")
     site = install(tmp_path / "site", "13.4", tmp_path / "packages", is_classic=is_classic)
     code = example(extension.SOURCE / "README.md")
+    if is_classic:  # the other site has the same set
+        code = code.replace("oneWebServer:", "prefix: 'classic_', oneWebServer:")
     (site.folder / site.settings / "additional.php").write_text(f"<?php {code}")
 
     def wrong(**changes: str) -> list[str]:
