@@ -1,4 +1,4 @@
-"""The queue worker of docs/web.md, during a restart of Redis."""
+"""The queue worker of docs/frameworks.md, during a restart of Redis."""
 
 import os
 import re
@@ -16,7 +16,7 @@ WORK = "function work(string $job): void { file_put_contents(getenv('DONE'), $jo
 
 
 def test_the_worker_continues_after_a_restart_of_redis(pair: Pair, tmp_path: Path) -> None:
-    match = EXAMPLE.search((PROJECT / "docs/web.md").read_text())
+    match = EXAMPLE.search((PROJECT / "docs/frameworks.md").read_text())
     assert match
     worker, output = tmp_path / "worker.php", tmp_path / "done"
     worker.write_text(f"<?php\n{WORK}\n{match[1]}")

@@ -160,7 +160,8 @@ def test_url_leads_through_the_proxy(nodes: LocalSet) -> None:
 
 
 def test_worker_of_the_manual_logs_in(nodes: LocalSet) -> None:
-    examples = re.findall(r"```php\n(.*?)```", (PROJECT / "docs/web.md").read_text(), re.DOTALL)
+    text = (PROJECT / "docs/frameworks.md").read_text()
+    examples = re.findall(r"```php\n(.*?)```", text, re.DOTALL)
     (worker,) = (code for code in examples if "brPop" in code)
     nodes.run("connect", "--", "LPUSH", "jobs", "a job")
     command = ("php", "-r", f"function work($job) {{ exit($job); }} {worker}")

@@ -90,7 +90,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a folder for each way, with the programs, their packages and the manual's settings."""
     path = tmp_path_factory.mktemp("applications")
     source = FILES / "frameworks"
-    blocks = SETTINGS_FILE.findall((PROJECT / "docs/clients.md").read_text())
+    blocks = SETTINGS_FILE.findall((PROJECT / "docs/frameworks.md").read_text())
     # Each section of the manual has the file for the proxy first.
     for way, files in {PROXY: reversed(blocks), DIRECT: blocks, OLD: blocks}.items():
         shutil.copytree(source, path / way)

@@ -21,7 +21,7 @@ def figures(name: str, first: str) -> list[float]:
 
 
 def test_timeouts_of_the_web_node() -> None:
-    assert figures("docs/web.md", "who waits") == [
+    assert figures("docs/reference/web.md", "who waits") == [
         *(WAITS.hold_s, WAITS.read_s, WAITS.lock_s, 240, WAITS.terminate_s, WAITS.fastcgi_s),
     ]
 
@@ -41,7 +41,7 @@ def test_predictions_of_the_shipped_settings() -> None:
         ).first_write_s
         for is_silent, handover in ((True, True), (True, False), (False, False))
     ]
-    assert figures("docs/drills.md", "failure") == pytest.approx(predicted, abs=0.005)
+    assert figures("docs/reference/drills.md", "failure") == pytest.approx(predicted, abs=0.005)
 
 
 def test_oldest_supported_servers() -> None:

@@ -145,7 +145,7 @@ def faults_in(document: Page) -> dict[str, tuple[str, str]]:
 
 def test_table_of_faults_matches_the_code() -> None:
     everywhere = (None, planned.planned_obstacle, processes.cold_obstacle)
-    assert faults_in(page("docs/drills.md")) == {
+    assert faults_in(page("docs/reference/drills.md")) == {
         name: (fault.target, "yes" if fault.obstacle in everywhere else "no")
         for name, fault in FAULTS.items()
     }
