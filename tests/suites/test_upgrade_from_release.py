@@ -5,6 +5,7 @@ import signal
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from redis_ha import report, state
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.judging import guards
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.client import connect, redis_client
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.run import run_drill
 from redis_ha.guard.heir import YOUNG_S
@@ -59,6 +60,7 @@ name = "redis1"
 roles = ["redis"]
 """
 KEYS, COUNTERS = 20_000, 100_000
+INCREMENT = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end"
 TIMEOUT_S = 1200
 """The first `up` builds an image."""
 
@@ -203,13 +205,15 @@ def test_unfinished_undo_of_a_release_is_finished_after_the_upgrade(
 ) -> None:
     """Counters show a key that is added twice. The records of the nodes must ask nothing."""
     keep_history(environment, checkout, options)
+    patient = environment.with_connect(partial(connect, timeout_s=60))  # for large commands
     counters = [f"counter:{number}" for number in range(COUNTERS)]
-    with undo.master(environment) as client:
+    with undo.master(patient) as client:
         client.mset(dict.fromkeys(counters, 5))
         for start in range(0, COUNTERS, 1000):
+            client.wait(2, 0)  # this release refuses writes once its replicas are a second late
             client.unlink(*counters[start : start + 1000])
-        for counter in counters[::100]:
-            client.incr(counter)
+        client.wait(2, 0)
+        client.eval(INCREMENT, len(counters[::100]), *counters[::100])
         undo.rewrite(environment)  # now only the history has the keys
         (run,) = checkout("history", "--json", *options).record["deletions"]
         restore, count = ("restore", "--without", run["id"], "--yes", *options), client.dbsize()
@@ -224,7 +228,7 @@ def test_unfinished_undo_of_a_release_is_finished_after_the_upgrade(
 
     writes = under_load(environment, upgrade_and_finish, "release-undo")
     assert (writes.lost, writes.verdict) == (0, "valid")
-    with undo.master(environment) as client:
+    with undo.master(patient) as client:
         assert client.mget(counters) == ["5" if number % 100 else "6" for number in range(COUNTERS)]
     assert checkout("status", "--json", *options).record["held"] == []
     succeed(checkout, "diff", *options)
