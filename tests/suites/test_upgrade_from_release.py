@@ -187,7 +187,9 @@ def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
 def interrupt(checkout: Checkout, words: Sequence[str], has_begun: Callable[[], object]) -> None:
     """Run a command, and press Ctrl-C as soon as its work shows."""
     with subprocess.Popen(
-        [checkout.root / "inv", *words], env=inv.environment(), stdin=subprocess.DEVNULL
+        ["env", "--default-signal=INT", checkout.root / "inv", *words],
+        env=inv.environment(),
+        stdin=subprocess.DEVNULL,
     ) as process:
         wait_until(
             lambda: has_begun() or process.poll() is not None,
