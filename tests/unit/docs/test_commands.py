@@ -112,8 +112,7 @@ def test_command_reference_has_the_groups_of_the_task_list() -> None:
         group.capitalize() for group in TaskGroup
     ]
     for name, task in program.by_name(namespace()).items():
-        if f"| `./inv {name} " in " ".join(texts.values()):
-            assert f"| `./inv {name} " in texts[task.group.capitalize()]
+        assert _stands_in(name, texts[task.group.capitalize()]), name
 
 
 def without_record(text: str) -> list[str]:

@@ -173,7 +173,7 @@ def test_the_inventories_that_ship_are_described() -> None:
 
 
 def test_every_environment_variable_is_documented() -> None:
-    described = set(page("docs/configuration.md").names("variable"))
+    described = set(page("docs/reference/commands.md").names("variable"))
     assert set(OURS.findall(sources())) - INTERNAL <= described
 
 
