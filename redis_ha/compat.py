@@ -78,6 +78,7 @@ RENAMED: dict[str, dict[str, str | Callable[..., Any]]] = {
         "WantedEnvironment": "EnvironmentOptions",
         "wanting_task": "lazy_environment_task",
     },
+    "cluster.judging.processes": {"TELL": "HEALTH"},
     "cluster.state": {
         "RedisState.ails": "has_error",
         "RedisState.runs": "server_version",
@@ -101,6 +102,7 @@ RENAMED: dict[str, dict[str, str | Callable[..., Any]]] = {
         "obstacle": "package_obstacle",
     },
     "provision.hashes": {"kept": "reuse_hash"},
+    "provision.hooks": {"TOLD": "INITIAL_CONFIG"},
     "roles.process": {"Trouble": _trouble, "Processes.of_folders": "on_local_node"},
     "roles.role": {"in_list": _in_list, "nothing": "no_processes"},
     "services.commander": {"reached": "tunnel", "wait_answering": "wait_ready"},

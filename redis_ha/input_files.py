@@ -20,7 +20,7 @@ from redis_ha.text import KIB, MIB
 
 
 @dataclass(frozen=True)
-class Kind:
+class FileKind:
     """A kind of file.
 
     Args:
@@ -39,16 +39,16 @@ class Kind:
         return f"{self.limit // MIB} MiB" if self.limit >= MIB else f"{self.limit // KIB} KiB"
 
 
-INVENTORY = Kind("an inventory", 256 * KIB)
-PASSWORDS = Kind("a password file", 64 * KIB, is_private=True)
-KEY = Kind("a key", MIB)
-CERTIFICATES = Kind("a file with certificates", 4 * MIB)
-SCRIPT = Kind("a script", 4 * MIB)
-PLAN = Kind("a plan", 16 * MIB)
-EXPORT = Kind("an export of secrets", 16 * MIB)
-SETTINGS = Kind("a file of settings", 16 * MIB)
-RECORD = Kind("a record", 128 * MIB)
-HISTORY = Kind("the history or evidence of a round", 128 * MIB)
+INVENTORY = FileKind("an inventory", 256 * KIB)
+PASSWORDS = FileKind("a password file", 64 * KIB, is_private=True)
+KEY = FileKind("a key", MIB)
+CERTIFICATES = FileKind("a file with certificates", 4 * MIB)
+SCRIPT = FileKind("a script", 4 * MIB)
+PLAN = FileKind("a plan", 16 * MIB)
+EXPORT = FileKind("an export of secrets", 16 * MIB)
+SETTINGS = FileKind("a file of settings", 16 * MIB)
+RECORD = FileKind("a record", 128 * MIB)
+HISTORY = FileKind("the history or evidence of a round", 128 * MIB)
 
 
 class Unreadable(RedisHaError):
@@ -77,7 +77,7 @@ def decompressor(start: bytes) -> Callable[[Any], Any] | None:
     return next((open_ for magic, open_ in DECOMPRESSORS.items() if start.startswith(magic)), None)
 
 
-def read_bytes(path: Path, kind: Kind, *, unpack: bool = False) -> bytes:
+def read_bytes(path: Path, kind: FileKind, *, unpack: bool = False) -> bytes:
     """Return the content of a file, which may be a pipe.
 
     Args:
@@ -106,7 +106,7 @@ def read_bytes(path: Path, kind: Kind, *, unpack: bool = False) -> bytes:
     return content
 
 
-def read_text(path: Path, kind: Kind) -> str:
+def read_text(path: Path, kind: FileKind) -> str:
     """Return the text of a file, with all line ends as line feeds.
 
     Raises:

@@ -22,8 +22,10 @@ from typing import Protocol, TypeVar
 from redis_ha.errors import RedisHaError
 
 FOLDER = "intents"
+KEPT_DOWN = "held"
+"""The kind of change for a killed process that may not start again."""
 SURVIVES_RESTART = {
-    "held": False,
+    KEPT_DOWN: False,
     "stopped": False,
     "cut": False,
     "disk": False,

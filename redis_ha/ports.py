@@ -30,7 +30,7 @@ ANY_ADDRESS = "any"
 JUMP_HOST = "jump host"
 
 
-class Result(StrEnum):
+class Reachability(StrEnum):
     """The result of an attempt to connect."""
 
     OPEN = "open"
@@ -53,7 +53,7 @@ class Route:
     target_address: str
     port: int
     reason: str
-    result: Result | None = None
+    result: Reachability | None = None
 
     @property
     def endpoint(self) -> str:
@@ -152,7 +152,7 @@ def require_direct_access(environment: Environment) -> None:
         return
     own = [route for route in _role_routes(environment) if route.source == Outside.OPERATOR]
     for route in try_routes(environment, own):
-        if route.result is not Result.OPEN:
+        if route.result is not Reachability.OPEN:
             raise RedisHaError(
                 f"a drill connects to {route.endpoint} without SSH, which is {route.result}: "
                 f"if `{CMD} status` is healthy, let this machine through `access.allow_from` and "
@@ -206,29 +206,29 @@ def try_routes(environment: Environment, selected: Iterable[Route]) -> list[Rout
     ]
 
 
-def _try_from(node: Node, selected: Sequence[Route]) -> Mapping[str, Result]:
+def _try_from(node: Node, selected: Sequence[Route]) -> Mapping[str, Reachability]:
     """Return the results of connections from a node by their endpoint."""
     with uploaded(node, SCRIPT) as script:
         output = script.run("try", *dict.fromkeys(route.endpoint for route in selected)).stdout
     steps = [line.split() for line in output.splitlines()]
-    return {step[1]: Result(step[2]) for step in steps if step[:1] == ["::"]}
+    return {step[1]: Reachability(step[2]) for step in steps if step[:1] == ["::"]}
 
 
-def _try_from_here(selected: Sequence[Route]) -> Mapping[str, Result]:
+def _try_from_here(selected: Sequence[Route]) -> Mapping[str, Reachability]:
     with ThreadPoolExecutor(max(1, len(selected))) as pool:
         results = pool.map(lambda route: connect(route.target_address, route.port), selected)
         return dict(zip((route.endpoint for route in selected), results, strict=True))
 
 
-def connect(address: str, port: int) -> Result:
+def connect(address: str, port: int) -> Reachability:
     """Try a connection from this machine."""
     try:
         socket.create_connection((address, port), ATTEMPT_S).close()
     except ConnectionRefusedError:
-        return Result.REFUSED
+        return Reachability.REFUSED
     except OSError:
-        return Result.FILTERED
-    return Result.OPEN
+        return Reachability.FILTERED
+    return Reachability.OPEN
 
 
 @contextmanager

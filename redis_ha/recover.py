@@ -21,7 +21,7 @@ from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
 from redis_ha.faults import disk, loading, network
 from redis_ha.faults.target import REDIS
-from redis_ha.journal import SURVIVES_RESTART, Change
+from redis_ha.journal import KEPT_DOWN, SURVIVES_RESTART, Change
 from redis_ha.nodes import Node, NodeMarks
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -146,7 +146,7 @@ KINDS: Mapping[str, UnfinishedKind] = {
         lambda place: place.node.units.resume(place.detail),
         brings_back=True,
     ),
-    "held": UnfinishedKind("{detail} was killed and is kept down", _is_stopped, _start, True),
+    KEPT_DOWN: UnfinishedKind("{detail} was killed and is kept down", _is_stopped, _start, True),
     "disk": UnfinishedKind(
         "a small file system is mounted over its append-only folder",
         lambda place: disk.is_mounted(place.node),

@@ -108,10 +108,10 @@ class Problem:
     message: str
 
     def __str__(self) -> str:
-        return f"{key_problem(self.loc)}: {self.message}"
+        return f"{key_path(self.loc)}: {self.message}"
 
 
-def key_problem(loc: Loc) -> str:
+def key_path(loc: Loc) -> str:
     """Return a place as text: `nodes[1].host`."""
     names = [shorten(str(part)) if len(str(part)) > LONGEST else part for part in loc]
     parts = [f"[{part}]" if isinstance(part, int) else f".{part}" for part in names]

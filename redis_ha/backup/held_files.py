@@ -16,7 +16,7 @@ from pathlib import Path
 from redis_ha.backup import history_files
 from redis_ha.backup.history_files import Files
 from redis_ha.guard import disk
-from redis_ha.guard.history import HELD, link
+from redis_ha.guard.history import UNDO_FOLDER, link
 
 IDS = "deletions"
 """The file in that folder with the ids whose undo is not finished, with commas between."""
@@ -35,7 +35,7 @@ class Source:
         self, history: Path, manifest: Path, chain: str, is_unbroken: Callable[[], bool]
     ) -> None:
         self._paths, self._chain, self._is_unbroken = (history, manifest), chain, is_unbroken
-        self._folder = history.with_name(HELD) / chain
+        self._folder = history.with_name(UNDO_FOLDER) / chain
         files = history_files.files_of(history, manifest, chain)
         self._last = max(files) if history_files.is_current(files, manifest) else ""
 
@@ -69,7 +69,7 @@ class Source:
 
 def hold(history: Path, manifest: Path) -> None:
     """Hold the newest chain of the history, or else the present files."""
-    folder = history.with_name(HELD)
+    folder = history.with_name(UNDO_FOLDER)
     for chain in sorted(history.glob("*"))[-1:]:
         link(history_files.files_of(history, manifest, chain.name), _made(folder / chain.name))
     if not has_current_chain(history, manifest):
@@ -78,7 +78,7 @@ def hold(history: Path, manifest: Path) -> None:
 
 def has_current_chain(history: Path, manifest: Path) -> bool:
     """Say whether Redis still appends to a held chain."""
-    names = (chain.name for chain in history.with_name(HELD).glob("[0-9]*"))
+    names = (chain.name for chain in history.with_name(UNDO_FOLDER).glob("[0-9]*"))
     chains = (history_files.files_of(history, manifest, name) for name in names)
     return any(history_files.is_current(files, manifest) for files in chains)
 
@@ -99,7 +99,7 @@ def main(
 
     A repeated undo holds no further chain: one that began after a full copy is of no use to it.
     """
-    folder, paths = Path(history).with_name(HELD), (Path(history), Path(manifest))
+    folder, paths = Path(history).with_name(UNDO_FOLDER), (Path(history), Path(manifest))
     before = {*filter(None, (disk.read(folder / IDS) or "").split(","))}
     ids = {*before, *begins} - {*ends}
     if ends and not ids:

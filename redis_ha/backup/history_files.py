@@ -21,7 +21,7 @@ from redis_ha.backup import aof, deletions, transactions
 from redis_ha.backup.clock import Clock
 from redis_ha.backup.deletions import DELETIONS, RUN_PAUSE_S, Command, Deletion, Part
 from redis_ha.guard import disk
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.guard.mark import CODE, Mark
 
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
@@ -72,7 +72,7 @@ def files_of(history: Path, manifest: Path, chain: str) -> Files:
     if chain == PRESENT:
         files = present_files(manifest)
     else:
-        folders = history / chain, history.with_name(HELD) / chain
+        folders = history / chain, history.with_name(UNDO_FOLDER) / chain
         files = {file.name: file for folder in folders for file in folder.glob("*")}
     bases = [name for name in files if name.endswith(".base") and commands_from(files, name)]
     return {name: file for name, file in files.items() if bases and name >= min(bases)}
@@ -371,7 +371,7 @@ def list_chains(
 
     Without that folder, the present files are one too.
     """
-    folders = history, history.with_name(HELD)
+    folders = history, history.with_name(UNDO_FOLDER)
     names = sorted({chain.name for folder in folders for chain in folder.glob("[0-9]*")})
     chains = {name: files_of(history, manifest, name) for name in names}
     if not (history.exists() or any(is_current(files, manifest) for files in chains.values())):

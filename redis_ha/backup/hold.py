@@ -9,7 +9,7 @@ from redis_ha.backup import history, trial
 from redis_ha.backup.held_files import IDS
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -85,7 +85,7 @@ def holding(environment: Environment, ids: Collection[str], log: Log) -> Iterato
 
 
 def _folder(node: Node) -> str:
-    return f"{node.path(DATA)}/{HELD}"
+    return f"{node.path(DATA)}/{UNDO_FOLDER}"
 
 
 def _ids_by_node(environment: Environment) -> dict[str, str]:

@@ -302,7 +302,7 @@ def _start(node: Node, names: Iterable[str]) -> bool:
 def require_room(node: Node, size: int) -> None:
     """Check that a node has room for the new data, and that `save_data` keeps the old."""
     folder = node.path(DATA)
-    others = FOLDER, history.FOLDER, history.HELD, "*.replaced-*", "vendor-*"
+    others = FOLDER, history.FOLDER, history.UNDO_FOLDER, "*.replaced-*", "vendor-*"
     unused = (f"--exclude={name}" for name in others)
     # `du` fails if Redis removes a file meanwhile, and still prints the sum.
     used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()

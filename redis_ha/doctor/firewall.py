@@ -12,7 +12,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.ports import Result, Route
+from redis_ha.ports import Reachability, Route
 from redis_ha.providers import ExistingMachines
 from redis_ha.roles.connection import Outside
 
@@ -88,7 +88,7 @@ def _port_check(
     for node, who in rules.items():
         names[who].append(node)
     by_rules = "; ".join(f"{who} (rules of {', '.join(nodes)})" for who, nodes in names.items())
-    closed = [route for route in routes if route.result is not Result.OPEN]
+    closed = [route for route in routes if route.result is not Reachability.OPEN]
     attempts = [f"{route.result} from {route.source} to {route.target}" for route in closed]
     sources = ", ".join(dict.fromkeys(route.source for route in routes))
     tried = ", ".join(attempts) or f"open from {sources}"

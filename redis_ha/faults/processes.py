@@ -9,6 +9,7 @@ from typing import TypeVar
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable
 from redis_ha.faults.target import WHOLE_NODE, Target, TargetNode
+from redis_ha.journal import KEPT_DOWN
 from redis_ha.nodes import Node
 from redis_ha.providers import PowerControl
 from redis_ha.wait import now_s, pause_until
@@ -22,7 +23,7 @@ UnitAction = Callable[[Node, str], None]
 @contextmanager
 def kill_process(target: Target) -> Iterator[float]:
     """Kill the services of the target (SIGKILL) and keep them down."""
-    with reverting(target, start_unit, "held"):
+    with reverting(target, start_unit, KEPT_DOWN):
         on_processes(target, mask)
         yield target.apply(kill_units)
 
@@ -147,7 +148,7 @@ def _restart_processes(target: Target, order: Sequence[TargetNode]) -> Iterator[
         for item in reversed(order):
             for unit in reversed(item.units):
                 undo = partial(item.node.units.start, unit)
-                held = target.environment.journal.reverting(undo, "held", (item.name, unit))
+                held = target.environment.journal.reverting(undo, KEPT_DOWN, (item.name, unit))
                 cleanup.enter_context(held)
         on_processes(target, mask)
         yield target.apply(kill_units)

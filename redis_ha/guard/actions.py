@@ -24,7 +24,7 @@ from .server import (
 from .stream import Refused
 from .survey import Survey
 from .system import System
-from .view import Server, View
+from .view import ServerView, View
 
 FULL_S = 1.0
 """The time between two attempts to mark a full master. Redis logs a warning for each."""
@@ -57,7 +57,7 @@ class Actions:
         self._handshake_s = HANDSHAKE_S
         self._ignored_until_s = self._refused_until_s = 0.0
         self._kept_data: object = None
-        self._steps: dict[Step, Callable[[Action, View, Server], None]] = {
+        self._steps: dict[Step, Callable[[Action, View, ServerView], None]] = {
             Step.LEAD: self._lead,
             Step.JOIN: self._join,
             Step.COPY: self._join,
@@ -77,12 +77,12 @@ class Actions:
     def may_announce(self) -> bool:
         return self._system.monotonic() >= self._ignored_until_s
 
-    def run(self, action: Action, view: View, own: Server) -> None:
+    def run(self, action: Action, view: View, own: ServerView) -> None:
         """Do what the guard has decided on this view."""
         if step := self._steps.get(action.step):
             step(action, view, own)
 
-    def _lead(self, action: Action, _: View, own: Server) -> None:
+    def _lead(self, action: Action, _: View, own: ServerView) -> None:
         now_s = self._system.monotonic()
         if action.mark is None or now_s < self._refused_until_s:
             return
@@ -90,7 +90,7 @@ class Actions:
         if terms.is_due(action.mark, own.stored_mark) or (self._own.has_changed and may_repeat):
             self._write_mark(action.mark, own)
 
-    def _write_mark(self, mark: Mark, own: Server) -> None:
+    def _write_mark(self, mark: Mark, own: ServerView) -> None:
         try:
             self._own.write_mark(mark)
         except Refused:
@@ -101,7 +101,7 @@ class Actions:
             self.marked_s = self._system.monotonic()
             self._reporter.observe(own._replace(stored_mark=mark), self.marked_s)
 
-    def _join(self, action: Action, _: View, own: Server) -> None:
+    def _join(self, action: Action, _: View, own: ServerView) -> None:
         self._system.history.interrupt()
         self._keep_data(action.risk, own)
         master = self._survey.connection(action.target)
@@ -116,7 +116,7 @@ class Actions:
             if action.mark:
                 self._finish_first_mark(action.target, action.mark, attach_s)
 
-    def _shake_hands(self, master: str, own: Server, slowness_s: float) -> None:
+    def _shake_hands(self, master: str, own: ServerView, slowness_s: float) -> None:
         self._reporter.memory.join()
         try:
             self._try_handshake(master, own, slowness_s)
@@ -125,7 +125,7 @@ class Actions:
             self._own.read()  # connects again
             self._try_handshake(master, own, slowness_s)
 
-    def _try_handshake(self, master: str, own: Server, slowness_s: float) -> None:
+    def _try_handshake(self, master: str, own: ServerView, slowness_s: float) -> None:
         self._own.publish(own.details._replace(state="joining", tail=-1, is_exact=False))
         if self._own.join(master, own, self._handshake_s + slowness_s):
             self._handshake_s = HANDSHAKE_S
@@ -140,7 +140,7 @@ class Actions:
         if has_replicas and is_out_of_memory(reply):
             write_mark_when_full(connection, mark)
 
-    def _keep_data(self, risk: Risk, own: Server) -> None:
+    def _keep_data(self, risk: Risk, own: ServerView) -> None:
         data = own.run_id, own.stored_mark, own.details.tail
         if risk is Risk.NOTHING or data == self._kept_data:  # a join may need several attempts
             return
@@ -164,17 +164,17 @@ class Actions:
     def _promote(self, *_: object) -> None:
         self._own.connection.batch(PROMOTE)
 
-    def _take_over(self, action: Action, view: View, own: Server) -> None:
+    def _take_over(self, action: Action, view: View, own: ServerView) -> None:
         self._promote()
         self._announce(action, view, own)
 
-    def _announce(self, _: Action, view: View, own: Server) -> None:
+    def _announce(self, _: Action, view: View, own: ServerView) -> None:
         self._name_master(own.address, view)
 
-    def _correct(self, action: Action, view: View, _: Server) -> None:
+    def _correct(self, action: Action, view: View, _: ServerView) -> None:
         self._name_master(action.target, view)
 
-    def _end_failover(self, _: Action, view: View, own: Server) -> None:
+    def _end_failover(self, _: Action, view: View, own: ServerView) -> None:
         """The leader stops at the announcement. So wake the other guards, whose servers join."""
         self._name_master(own.address, view)
         if self.may_announce:
@@ -190,9 +190,7 @@ class Actions:
         # A leader that replaces this server ignores its address, and would take the new epoch for
         # its own failover. The address of its promoted replica ends that failover first.
         leaders = [
-            connection
-            for connection in connections
-            if connection.replaces == master != connection.master
+            sentinel for sentinel in connections if sentinel.replaces == master != sentinel.master
         ]
         for leader in leaders:
             announcer.announce(leader.master, epoch, only=connections[leader])
@@ -208,9 +206,9 @@ class Actions:
             self._own.forget_downtime()
         self._own.connection.wait_closed(ASKED_S)
 
-    def _step_down(self, _: Action, __: View, own: Server) -> None:
+    def _step_down(self, _: Action, __: View, own: ServerView) -> None:
         self._own.step_down(own)
 
-    def _wait(self, _: Action, __: View, own: Server) -> None:
+    def _wait(self, _: Action, __: View, own: ServerView) -> None:
         if own.replicas and not own.is_master:
             self._own.connection.batch(DROP_REPLICAS)  # their guards see only a link that is up

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 
 from .mark import Mark, reaches
-from .view import Server, View
+from .view import ServerView, View
 
 
 class Offsets(Enum):
@@ -16,7 +16,7 @@ class Offsets(Enum):
     UNKNOWN = auto()  # as after a restart
 
 
-def covers(one: Server, other: Server) -> bool:
+def covers(one: ServerView, other: ServerView) -> bool:
     """Say whether a server has all writes of another one, or is of a later term."""
     if one.address == other.address or other.is_replica_of(one):
         return True
@@ -33,12 +33,12 @@ def covers(one: Server, other: Server) -> bool:
     return _covers_tail(one, other)
 
 
-def _has_stored_mark(server: Server) -> bool:
+def _has_stored_mark(server: ServerView) -> bool:
     """Say whether its data have their mark: no client has removed or replaced it."""
     return server.mark is not None and server.mark == server.stored_mark
 
 
-def by_offsets(one: Server, other: Server) -> Offsets:
+def by_offsets(one: ServerView, other: ServerView) -> Offsets:
     """Compare a server with another one within a replication history."""
     offsets = dict(one.offsets)
     for history, offset in other.offsets:
@@ -51,7 +51,7 @@ def by_offsets(one: Server, other: Server) -> Offsets:
     return Offsets.UNKNOWN
 
 
-def _covers_tail(one: Server, other: Server) -> bool:
+def _covers_tail(one: ServerView, other: ServerView) -> bool:
     """Compare the writes after the same mark. Offsets also count pings, and tails do not.
 
     A file that was rewritten since the mark may hide writes. The file that shows more wins, and
@@ -84,7 +84,7 @@ def enough(size: int, min_replicas: int) -> int:
     return min(size - min_replicas, size // 2 + 1) if min_replicas else size
 
 
-def is_backed(view: View, server: Server) -> bool:
+def is_backed(view: View, server: ServerView) -> bool:
     """Say whether a server has every confirmed write that still exists."""
     if server.is_loading:
         return False
@@ -99,18 +99,18 @@ def is_backed(view: View, server: Server) -> bool:
     return not (view.is_durable and server.is_empty and any(other.lost_mark for other in covered))
 
 
-def is_proven(view: View, server: Server) -> bool:
+def is_proven(view: View, server: ServerView) -> bool:
     """Say whether a server is backed by servers from which no power cut has taken writes."""
     if server.is_chosen or (server.is_master and not server.is_complete):
         return False
     return _has_witnesses(view, server)
 
 
-def _has_witnesses(view: View, server: Server) -> bool:
+def _has_witnesses(view: View, server: ServerView) -> bool:
     return len(witnesses(view, server)) >= enough(view.size, view.min_replicas)
 
 
-def witnesses(view: View, server: Server) -> frozenset[str]:
+def witnesses(view: View, server: ServerView) -> frozenset[str]:
     """Return the addresses of the complete servers that back a server.
 
     A full copy replaces the data of a witness, often before the master can write its first mark.
@@ -122,7 +122,7 @@ def witnesses(view: View, server: Server) -> frozenset[str]:
     return present | view.last_witnesses.intersection(server.attached)
 
 
-def _is_witness(other: Server, server: Server) -> bool:
+def _is_witness(other: ServerView, server: ServerView) -> bool:
     """Say whether a server shows for certain that another one has all that it has confirmed."""
     if not (other.is_intact and other.is_complete and covers(server, other)):
         return False
@@ -131,7 +131,7 @@ def _is_witness(other: Server, server: Server) -> bool:
     return not is_copy and not _may_hide_writes(server, other)
 
 
-def _may_hide_writes(one: Server, other: Server) -> bool:
+def _may_hide_writes(one: ServerView, other: ServerView) -> bool:
     """Say whether the other server may have writes that no mark, offset or file shows."""
     if one.mark is None or one.mark != other.mark or other.details.is_exact:
         return False
@@ -139,7 +139,7 @@ def _may_hide_writes(one: Server, other: Server) -> bool:
     return bool(others) and histories.isdisjoint(others)
 
 
-def has_newer(view: View, server: Server) -> bool:
+def has_newer(view: View, server: ServerView) -> bool:
     """Say whether another server has a newer mark, or has had one."""
     mark = server.mark
     others = [other for other in view.servers if not other.is_replica_of(server)]
@@ -148,12 +148,12 @@ def has_newer(view: View, server: Server) -> bool:
     )
 
 
-def marks_of(servers: list[Server]) -> list[Mark]:
+def marks_of(servers: list[ServerView]) -> list[Mark]:
     """Return the marks that servers have, or have lost."""
     return [mark for server in servers for mark in (server.mark, server.lost_mark) if mark]
 
 
-def successor(view: View) -> Server | None:
+def successor(view: View) -> ServerView | None:
     """Return the server that takes over if there is no master; None if the set has to wait."""
     backed = _backed(view)
     candidates = [server for server in backed if _may_take_over(view, server)]
@@ -166,7 +166,7 @@ def successor(view: View) -> Server | None:
     return None if best and any(_shows_more(view, other, best) for other in others) else best
 
 
-def may_stand_in(view: View, server: Server) -> bool:
+def may_stand_in(view: View, server: ServerView) -> bool:
     """Say whether a server may take over in place of a successor that does not act."""
     backed = _backed(view)
     if view.expects_restart or server not in backed or not _may_take_over(view, server):
@@ -174,7 +174,7 @@ def may_stand_in(view: View, server: Server) -> bool:
     return not any(_shows_more(view, other, server) for other in backed)
 
 
-def source(view: View) -> Server | None:
+def source(view: View) -> ServerView | None:
     """Return the server that passes its data on, because only it has them and may not take over."""
     has_taker = any(
         _may_take_over(view, server) and not server.is_loading for server in view.servers
@@ -182,24 +182,24 @@ def source(view: View) -> Server | None:
     return _best(view, _backed(view)) if has_taker and not successor(view) else None
 
 
-def has_better_successor(view: View, master: Server) -> bool:
+def has_better_successor(view: View, master: ServerView) -> bool:
     """Say whether a master should make way for a server with more data."""
     best = successor(view) or source(view)
     return best is not None and _shows_more(view, best, master)
 
 
-def _shows_more(view: View, other: Server, server: Server) -> bool:
+def _shows_more(view: View, other: ServerView, server: ServerView) -> bool:
     """Say whether another server shows more data than one that is not proven."""
     if covers(server, other) or is_proven(view, server):
         return False
     return other.mark != server.mark or other.details.tail > 0
 
 
-def _backed(view: View) -> list[Server]:
+def _backed(view: View) -> list[ServerView]:
     return [server for server in view.servers if server.report and is_backed(view, server)]
 
 
-def _may_take_over(view: View, server: Server) -> bool:
+def _may_take_over(view: View, server: ServerView) -> bool:
     if server.is_chosen:
         return True
     # A server with a full disk answers guards, but the Sentinels get an error for their PING.
@@ -210,10 +210,10 @@ def _may_take_over(view: View, server: Server) -> bool:
     return server.is_eligible and not is_unreachable
 
 
-def _best(view: View, candidates: list[Server]) -> Server | None:
+def _best(view: View, candidates: list[ServerView]) -> ServerView | None:
     named = view.named
 
-    def rank(server: Server) -> tuple[object, ...]:
+    def rank(server: ServerView) -> tuple[object, ...]:
         covered = sum(covers(server, other) for other in view.servers if not other.is_loading)
         # While a tail is not measured yet, neither of two servers covers the other.
         data = covered, _has_witnesses(view, server)

@@ -37,7 +37,7 @@ UNPAUSE = ("CLIENT", "UNPAUSE")
 """The next master gets it too. By its count, `monitor` tells a planned change from a failover."""
 
 
-class Result(NamedTuple):
+class HandoverResult(NamedTuple):
     """The new master, the time of day at which writes were paused, and for how long."""
 
     master: str
@@ -72,7 +72,7 @@ class Handover:
         self._announce(master, election)
         return master
 
-    def before_stop(self, wanted: str) -> Result:
+    def before_stop(self, wanted: str) -> HandoverResult:
         """Replace a master that runs. It loses no acknowledged write."""
         own, system = self._own, self._system
         if not self._config.hands_over:
@@ -89,7 +89,7 @@ class Handover:
                 master, election = self._replace(wanted)
             self._announce(master, election)
             self._release_clients()
-        result = Result(master, at_s, system.monotonic() - start_s)
+        result = HandoverResult(master, at_s, system.monotonic() - start_s)
         with suppress(NotYet):
             self._soon(lambda: self._joined(master, server.replicas), JOIN_S)
         return result

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from . import compare
-from .view import Server, View
+from .view import ServerView, View
 
 YOUNG_S = 3.0
 """A master that crashes so soon is left to Sentinel: the cause may hit the next master too."""
@@ -43,7 +43,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
     return _complete(view, replicas, max(map(_offset, replicas)))
 
 
-def before_stop(view: View, own: Server, wanted: str = "") -> str:
+def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
     """Return a replica that has all writes of a master that runs: `wanted`, or the preferred one.
 
     Raises:
@@ -78,7 +78,7 @@ def _check_sentinels(view: View) -> None:
         raise Declined("the master restarts in place")
 
 
-def _replicas(view: View, history: str) -> list[Server]:
+def _replicas(view: View, history: str) -> list[ServerView]:
     """Return those that have followed this master without a restart, and would join another one."""
     others = [server for server in view.servers if server.address != view.address]
     if any(server.is_master for server in others):
@@ -93,7 +93,7 @@ def _replicas(view: View, history: str) -> list[Server]:
     ]
 
 
-def _complete(view: View, replicas: list[Server], offset: int) -> str:
+def _complete(view: View, replicas: list[ServerView], offset: int) -> str:
     """Return the first one that may become master and has all data up to an offset."""
     eligible = [server for server in replicas if server.is_eligible]
     if not eligible:
@@ -108,5 +108,5 @@ def _complete(view: View, replicas: list[Server], offset: int) -> str:
     return min(complete, key=lambda heir: (heir.version, view.failures(heir.address))).address
 
 
-def _offset(server: Server) -> int:
+def _offset(server: ServerView) -> int:
     return server.offsets[0][1]

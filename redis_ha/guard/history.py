@@ -16,13 +16,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from . import disk
-from .view import Server, is_rewriting
+from .view import ServerView, is_rewriting
 
 FOLDER = "redis-ha-history"
 """Its name in the data folder."""
 FREE_PERCENT = 10
 """A disk with less free space keeps no history."""
-HELD = "redis-ha-undo"
+UNDO_FOLDER = "redis-ha-undo"
 """The folder of an undo in the data folder."""
 HELD_FREE_PERCENT = 5
 """A disk with less free space releases it."""
@@ -41,7 +41,7 @@ class History:
         """Note that the next files may be those of a full copy."""
         self._may_have_copied = True
 
-    def follow(self, server: Server, info: dict[str, str], settings: disk.Settings) -> None:
+    def follow(self, server: ServerView, info: dict[str, str], settings: disk.Settings) -> None:
         """Give new files their second name."""
         source = server.run_id, info.get("master_replid")
         appends = info["aof_enabled"] == "1"
@@ -69,9 +69,9 @@ class History:
         link(files, last.parent)
 
     def _continue_held(self, settings: disk.Settings) -> None:
-        """A chain that has missed a look may have missed a full copy, so it ends."""
+        """Stop extending a chain that the last tick skipped: a full sync may have left a gap."""
         followed, self._held = self._held, []
-        for chain in Path(settings["dir"], HELD).glob("[0-9]*"):
+        for chain in Path(settings["dir"], UNDO_FOLDER).glob("[0-9]*"):
             files, last = _loaded_files(settings), max(chain.glob("*.incr"), default=None)
             if not (files and last and (last.name in files or chain in followed)):
                 continue
@@ -86,7 +86,7 @@ class History:
 
     def holds_undo_files(self, settings: disk.Settings) -> bool:
         """Say whether the folder of an undo exists."""
-        return Path(settings["dir"], HELD).exists()
+        return Path(settings["dir"], UNDO_FOLDER).exists()
 
     def prune(self, settings: disk.Settings) -> bool:
         """Remove old files; say whether the disk was too full for those of an undo."""
@@ -123,7 +123,7 @@ def link(files: dict[str, Path], chain: Path) -> None:
 
 def _release_held(settings: disk.Settings) -> bool:
     """Remove the folder of an undo from a nearly full disk, if that makes room."""
-    folder = Path(settings["dir"], HELD)
+    folder = Path(settings["dir"], UNDO_FOLDER)
     if not (folder.exists() and 0 <= disk.free_percent(str(folder)) < HELD_FREE_PERCENT):
         return False
     present = {file.stat().st_ino for file in _loaded_files(settings).values()}

@@ -19,7 +19,7 @@ from .server import OwnServer
 from .stream import Refused
 from .survey import Survey
 from .system import System
-from .view import HELLO_S, PASSING, Server, View
+from .view import HELLO_S, PASSING, ServerView, View
 
 TICK_S = 0.1
 """The time between two looks at the own server, and between two marks."""
@@ -70,7 +70,7 @@ class Guard:
         self._actions = Actions(config, system, self._own, self._survey, self._reporter)
         self.action = Action(Step.WAIT, target="it starts")
         self._error = ""
-        self._server: Server | None = None
+        self._server: ServerView | None = None
         """The own server at the last look; None after its process has ended."""
         self._is_agreed = False
         self._has_stray_clients = False
@@ -110,7 +110,7 @@ class Guard:
                 self._own.release()
                 self._system.log("ends, and has released its server")
 
-    def _after_crash(self, server: Server) -> None:
+    def _after_crash(self, server: ServerView) -> None:
         self._server = None
         is_recent = self._system.monotonic() - self._looked_s < STALE_S
         if self._config.hands_over and server.is_master and self.action.step is Step.LEAD:
@@ -137,7 +137,7 @@ class Guard:
         if self._is_still_right(action, view, own, start_s):
             self._actions.run(action, view, own)
 
-    def _observe(self, server: Server) -> None:
+    def _observe(self, server: ServerView) -> None:
         now_s, last = self._system.monotonic(), self._server
         if last is None or not server.has_role_of(last) or server.is_loading != last.is_loading:
             self._new_role_s = self._new_links_s = now_s
@@ -150,10 +150,10 @@ class Guard:
         self._priority.observe(server)
         self._reporter.observe(server, now_s)
 
-    def _links(self, server: Server) -> tuple[bool, bool]:
+    def _links(self, server: ServerView) -> tuple[bool, bool]:
         return server.is_linked, server.replicas >= max(1, self._own.min_replicas)
 
-    def _keep_house(self, server: Server) -> None:
+    def _keep_house(self, server: ServerView) -> None:
         """Look after the files. A full disk must not stop the guard."""
         system = self._system
         with suppress(OSError):
@@ -170,7 +170,7 @@ class Guard:
         with suppress(OSError):
             self._reporter.save()
 
-    def _with_report(self, server: Server) -> Server:
+    def _with_report(self, server: ServerView) -> ServerView:
         report = self._reporter.report(server, STATES.get(self.action.step, "waiting"))._replace(
             is_eligible=self._config.is_eligible and self._priority.is_eligible,
             maintenance=self._priority.maintenance,
@@ -178,7 +178,7 @@ class Guard:
         self._own.publish(report)
         return server._replace(report=report)
 
-    def _decide(self, own: Server) -> tuple[View, Action]:
+    def _decide(self, own: ServerView) -> tuple[View, Action]:
         """Ask the others only if the own server alone does not tell that all is well."""
         now_s = self._system.monotonic()
         view = self._survey.empty_view(self._own.min_replicas)._replace(
@@ -198,7 +198,7 @@ class Guard:
         is_same_wait = self.action.step is action.step is Step.WAIT and not own.is_loading
         return view, self.action if is_same_wait else action
 
-    def _survey_interval_s(self, action: Action, view: View, own: Server) -> float:
+    def _survey_interval_s(self, action: Action, view: View, own: ServerView) -> float:
         if action.step is Step.FOLLOW:
             return self._replica_interval_s(view, own)
         if action.step is Step.LEAD and self._is_agreed:
@@ -206,7 +206,7 @@ class Guard:
         is_lasting = view.waited_s > LASTING_S and action.step is self.action.step
         return SLOW_S if is_lasting or own.is_loading else 0
 
-    def _replica_interval_s(self, view: View, own: Server) -> float:
+    def _replica_interval_s(self, view: View, own: ServerView) -> float:
         """An early survey finds out which servers hang, so that later ones do not wait for them."""
         if own.silence_s > max(HELLO_S, view.down_after_s) or self._has_stray_clients:
             return 0
@@ -219,14 +219,14 @@ class Guard:
             else math.inf
         )
 
-    def _ask_sentinels(self, view: View, own: Server) -> None:
+    def _ask_sentinels(self, view: View, own: ServerView) -> None:
         """Spare a healthy master the surveys."""
         interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
         if self._looked_s - self._asked_s >= interval_s:
             self._asked_s = self._looked_s
             self._survey.ask_sentinels()
 
-    def _decide_by_survey(self, view: View, own: Server) -> tuple[View, Action]:
+    def _decide_by_survey(self, view: View, own: ServerView) -> tuple[View, Action]:
         """Wait for more answers in three stages, until there is something to do."""
         self._survey.begin()
         view, action = self._collect(view, own, QUICK_S)
@@ -241,7 +241,7 @@ class Guard:
         self._actions.round_trip_s = self._system.monotonic() - self._surveyed_s
         return view, action
 
-    def _collect(self, view: View, own: Server, timeout_s: float) -> tuple[View, Action]:
+    def _collect(self, view: View, own: ServerView, timeout_s: float) -> tuple[View, Action]:
         servers, sentinels = self._survey.collect(timeout_s)
         now_s, order = self._system.monotonic(), self._config.servers.index
         opinions = {sentinel.opinion for sentinel in sentinels}
@@ -261,7 +261,7 @@ class Guard:
             message = separator.join(filter(None, (action.step.value, action.target)))
             self._system.log(message, EVENTS.get(action.step, ""))
 
-    def _close_stray_clients(self, view: View, own: Server) -> None:
+    def _close_stray_clients(self, view: View, own: ServerView) -> None:
         """Some clients look for the master only when their connection closes.
 
         A server that has started or stepped down may have such clients. They would come back as
@@ -274,7 +274,7 @@ class Guard:
             self._own.drop_applications()
             self._has_stray_clients = False
 
-    def _is_still_right(self, action: Action, view: View, own: Server, start_s: float) -> bool:
+    def _is_still_right(self, action: Action, view: View, own: ServerView, start_s: float) -> bool:
         """A slow machine needs more time. Then the servers must still have the same roles."""
         age_s = self._system.monotonic() - start_s
         if age_s < STALE_S:

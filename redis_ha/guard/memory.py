@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 
 from .mark import Mark, reaches
-from .view import Server
+from .view import ServerView
 
 NOTE_LAG_S = 3.0
 """The age of the mark in the note. A power cut may take newer ones, and the server is intact."""
@@ -32,7 +32,7 @@ class Memory:
         """Expect that a copy replaces the data."""
         self._has_joined = True
 
-    def observe(self, server: Server, now_s: float, *, is_rewriting: bool = False) -> None:
+    def observe(self, server: ServerView, now_s: float, *, is_rewriting: bool = False) -> None:
         """Follow the marks of the server.
 
         Args:
@@ -48,11 +48,11 @@ class Memory:
         self._record_mark(server, now_s)
         self._advance_note(now_s)
 
-    def _has_lost_its_memory(self, server: Server) -> bool:
+    def _has_lost_its_memory(self, server: ServerView) -> bool:
         """Say whether it is a new process, or has dropped its data for a full copy."""
         return server.run_id != self._run_id or not (server.has_replicated or server.is_master)
 
-    def _keep_latest_as_note(self, server: Server) -> None:
+    def _keep_latest_as_note(self, server: ServerView) -> None:
         """This guard has outlived the data in memory, so the power was not cut."""
         self.note = self.latest or self.note
         self._run_id, self.latest = server.run_id, None
@@ -63,7 +63,7 @@ class Memory:
         self._has_joined, self._is_copy_unsaved, self.latest = False, True, None
         self._recent.clear()
 
-    def _record_mark(self, server: Server, now_s: float) -> None:
+    def _record_mark(self, server: ServerView, now_s: float) -> None:
         if server.stored_mark and self._is_new(server, server.stored_mark):
             self.latest = server.stored_mark
             self._recent.append((now_s, server.stored_mark))
@@ -75,7 +75,7 @@ class Memory:
         while self._recent and self._recent[0][0] <= now_s - lag_s:
             self.note = self._recent.popleft()[1]
 
-    def _is_new(self, server: Server, mark: Mark) -> bool:
+    def _is_new(self, server: ServerView, mark: Mark) -> bool:
         if self.latest is None:
             is_own = server.is_master and mark.master_id == server.run_id
             return server.is_linked or (is_own and (not self.note or reaches(mark, self.note)))
@@ -85,12 +85,12 @@ class Memory:
         previous = self._stored
         return previous is not None and previous != mark and reaches(mark, previous)
 
-    def lost_mark(self, server: Server) -> Mark | None:
+    def lost_mark(self, server: ServerView) -> Mark | None:
         """Return the note if the server has lost data since."""
         if self.latest or server.is_linked or self.note is None:
             return None
         return None if reaches(server.mark, self.note) else self.note
 
-    def last_mark(self, server: Server) -> Mark | None:
+    def last_mark(self, server: ServerView) -> Mark | None:
         """Return the latest mark if a client has removed or replaced it."""
         return None if self.latest and reaches(server.stored_mark, self.latest) else self.latest

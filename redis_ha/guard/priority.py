@@ -8,7 +8,7 @@ from contextlib import suppress
 from .disk import EXCLUDED, MAINTENANCE, Disk
 from .rules import NEVER
 from .server import OwnServer
-from .view import ALL, Server
+from .view import ALL, ServerView
 
 ENTRY = re.compile(rf"{ALL}|[0-9a-f.:]+")
 UNKNOWN = -1
@@ -33,7 +33,7 @@ class Priority:
         """Say whether no operator keeps the server from becoming master."""
         return not (self._is_excluded or self._is_in_maintenance)
 
-    def observe(self, server: Server) -> None:
+    def observe(self, server: ServerView) -> None:
         """Notice maintenance, and a change by hand."""
         entries = sorted(filter(ENTRY.fullmatch, self._disk.names(MAINTENANCE)))
         self.maintenance = "+".join(entries)

@@ -11,7 +11,7 @@ from .mark import Mark, Tail, reaches, tail_after
 from .memory import Memory
 from .server import OwnServer
 from .system import System
-from .view import CHANGES, LOADING, Report, Server
+from .view import CHANGES, LOADING, Report, ServerView
 
 UNKNOWN = Tail()
 
@@ -35,13 +35,13 @@ class AppendOnlyFile:
         """Say whether it may still have the data from before a full copy."""
         return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
-    def follow(self, server: Server, mark: Mark | None) -> None:
+    def follow(self, server: ServerView, mark: Mark | None) -> None:
         """Forget a result that is about other data."""
         data = server.run_id, mark
         if server.is_linked or data != self._data:
             self.tail, self._data, self._size = UNKNOWN, data, None
 
-    def measure(self, server: Server, mark: Mark | None) -> Tail:
+    def measure(self, server: ServerView, mark: Mark | None) -> Tail:
         """Return the tail of a server that takes no writes."""
         info, is_rewriting = self._own.info, self._own.is_rewriting
         if int(info.get("aof_buffer_length", 0)):
@@ -56,7 +56,7 @@ class AppendOnlyFile:
         # The file that follows a full copy is not in the manifest before its rewrite has ended.
         return UNKNOWN if is_rewriting and not self.tail.is_exact else self.tail
 
-    def _read_for(self, server: Server, mark: Mark | None) -> Tail:
+    def _read_for(self, server: ServerView, mark: Mark | None) -> Tail:
         if not (server.has_replicated and self.is_behind):
             # Its data are those of the file, which still has a mark that a client has removed.
             last = self.read(None)
@@ -89,7 +89,7 @@ class Reporter:
         self._final_tail = UNKNOWN
         """What the file had when the last process that took part in the set ended."""
 
-    def observe(self, server: Server, now_s: float) -> None:
+    def observe(self, server: ServerView, now_s: float) -> None:
         """Follow the marks of the server."""
         if not server.is_loading:
             self.memory.observe(server, now_s, is_rewriting=self._file.is_behind)
@@ -116,7 +116,7 @@ class Reporter:
             self._disk.write(disk.NOTE, f"{note}\n")
             self._saved_note = note
 
-    def report(self, server: Server, state: str) -> Report:
+    def report(self, server: ServerView, state: str) -> Report:
         """Return the report. While writes arrive, it stays the same."""
         takes_writes = server.is_master and server.replicas >= self._own.min_replicas
         is_changing = server.is_linked or server.is_loading or takes_writes
@@ -149,7 +149,7 @@ class Reporter:
         has_loaded_all = self._final_tail.is_exact and self._file.tail == self._final_tail
         return self.memory.latest is not None or has_loaded_all
 
-    def _changes(self, server: Server, *, is_changing: bool) -> int:
+    def _changes(self, server: ServerView, *, is_changing: bool) -> int:
         if server.is_loading:
             return LOADING
         return 0 if is_changing else int(self._own.info[CHANGES])

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from .compare import Offsets, by_offsets
 from .mark import NOWHERE, Mark
 from .terms import next_mark
-from .view import Server, View
+from .view import ServerView, View
 
 
 class Risk(Enum):
@@ -18,7 +18,7 @@ class Risk(Enum):
     CONFIRMED = auto()  # it also raises the alarm
 
 
-def risk_of_copy(view: View, master: Server, server: Server) -> Risk:
+def risk_of_copy(view: View, master: ServerView, server: ServerView) -> Risk:
     """Return the worst that a server can lose if it copies the master."""
     if server.is_empty or by_offsets(master, server) is Offsets.COVERS:
         return Risk.NOTHING
@@ -33,7 +33,7 @@ def risk_of_copy(view: View, master: Server, server: Server) -> Risk:
     return _risk_in_term(view, server, term)
 
 
-def _risk_in_term(view: View, server: Server, term: Mark) -> Risk:
+def _risk_in_term(view: View, server: ServerView, term: Mark) -> Risk:
     """Compare a server with the position at which the master's term began."""
     own = server.mark
     # If the term is proven, it began with all confirmed writes. So other writes are not confirmed.
@@ -53,21 +53,21 @@ def _is_parent_mark(own: Mark, term: Mark) -> bool:
     return (own.term, own.time_ms) == (term.parent_term, term.parent_ms)
 
 
-def _is_outside_the_proof(own: Mark, server: Server, term: Mark) -> bool:
+def _is_outside_the_proof(own: Mark, server: ServerView, term: Mark) -> bool:
     """A proof covers only the term before it. An earlier term may have begun without one."""
     is_of_parent = (own.term, own.master_id) == (term.parent_term, term.parent_master_id)
     position = own.term, own.time_ms, server.details.tail
     return not is_of_parent and NOWHERE < term.unproven < position
 
 
-def _is_ahead(own: Mark, server: Server, term: Mark) -> bool:
+def _is_ahead(own: Mark, server: ServerView, term: Mark) -> bool:
     """Say whether the server has writes from after the start of the term, or of a rival."""
     # A power cut may take all marks of a term. Then the next master uses its number again.
     is_rival = own.term == term.parent_term and own.master_id != term.parent_master_id
     return is_rival or (own.term, own.time_ms, server.details.tail) > term.start
 
 
-def _is_probably_ahead(view: View, own: Mark, server: Server, term: Mark) -> bool:
+def _is_probably_ahead(view: View, own: Mark, server: ServerView, term: Mark) -> bool:
     """Say whether a rewrite of the server's file is likely to hide such writes."""
     file = server.details
     if file.is_exact:

@@ -9,7 +9,7 @@ from . import compare, terms
 from .compare import covers, is_backed, successor
 from .mark import Mark
 from .risk import Risk, risk_of_copy
-from .view import PASSING, Server, View
+from .view import PASSING, ServerView, View
 
 NEVER, PREFERRED, CANDIDATE = 0, 1, 100
 """Values of `replica-priority`. Among candidates, Sentinel selects the highest offset."""
@@ -76,7 +76,7 @@ def decide(view: View) -> Action:
     return action
 
 
-def may_lead(view: View, master: Server) -> bool:
+def may_lead(view: View, master: ServerView) -> bool:
     """Say whether replicas may copy a master: enough servers back it, or have done so before."""
     if is_backed(view, master) and not compare.has_better_successor(view, master):
         return True
@@ -86,12 +86,12 @@ def may_lead(view: View, master: Server) -> bool:
     return is_named and (has_replicas(view, master) or terms.has_term(view, master))
 
 
-def has_replicas(view: View, master: Server) -> bool:
+def has_replicas(view: View, master: ServerView) -> bool:
     """Say whether a master has the replicas that confirm a write."""
     return master.replicas >= max(1, view.min_replicas)
 
 
-def is_agreed(view: View, master: Server) -> bool:
+def is_agreed(view: View, master: ServerView) -> bool:
     """Say whether a master needs no further look at the Sentinels."""
     names = {sentinel.master for sentinel in view.sentinels}
     has_rival = any(server.is_master and server is not master for server in view.servers)
@@ -101,7 +101,7 @@ def is_agreed(view: View, master: Server) -> bool:
     return names == {master.address} and terms.has_term(view, master) and not is_contested
 
 
-def is_takeover_due(view: View, own: Server) -> bool:
+def is_takeover_due(view: View, own: ServerView) -> bool:
     """Say whether the set has no master, and nothing keeps its successor from acting."""
     if _has_master(view) or not view.has_majority:
         return False
@@ -111,7 +111,7 @@ def is_takeover_due(view: View, own: Server) -> bool:
 # A master
 
 
-def _as_master(view: View, own: Server) -> Action:
+def _as_master(view: View, own: ServerView) -> Action:
     if own.details.state == PASSING:
         return _as_source(view, own)
     is_named = view.named == own.address
@@ -130,7 +130,7 @@ def _as_master(view: View, own: Server) -> Action:
     return Action(Step.WAIT, CANDIDATE, "this master has too few replicas")
 
 
-def _may_end_failover(view: View, own: Server) -> bool:
+def _may_end_failover(view: View, own: ServerView) -> bool:
     """The leader learns of its promotion only from its next INFO, up to a second later."""
     is_promoted = any(
         sentinel.is_promoting and sentinel.promoted == own.address and sentinel.master == view.named
@@ -142,14 +142,14 @@ def _may_end_failover(view: View, own: Server) -> bool:
     return has_guards and may_lead(view, own) and _is_reachable(view, own.address)
 
 
-def _as_source(view: View, own: Server) -> Action:
+def _as_source(view: View, own: ServerView) -> Action:
     """A replica sends no data without a master. So this server is one, but no Sentinel names it."""
     if compare.source(view) is own:
         return Action(Step.SHARE_DATA, NEVER)
     return Action(Step.STEP_DOWN, NEVER, "another server can take over")
 
 
-def _with_replicas(view: View, own: Server) -> Action:
+def _with_replicas(view: View, own: ServerView) -> Action:
     """A master with its replicas stays, because they may have confirmed its writes.
 
     A Sentinel may still name another one: a failover has stopped halfway, or two have overlapped.
@@ -164,12 +164,12 @@ def _with_replicas(view: View, own: Server) -> Action:
     return _lead(view, own)
 
 
-def _has_followers(view: View, own: Server) -> bool:
+def _has_followers(view: View, own: ServerView) -> bool:
     """Ask the replicas themselves: a master lists one that hangs or is cut off for a minute."""
     return sum(server.is_replica_of(own) for server in view.servers) >= max(1, view.min_replicas)
 
 
-def _has_no_rival(view: View, own: Server) -> bool:
+def _has_no_rival(view: View, own: ServerView) -> bool:
     """Say whether no other master can take writes."""
     if not _has_followers(view, own):
         return False
@@ -180,7 +180,7 @@ def _has_no_rival(view: View, own: Server) -> bool:
     return _is_down(view, 0) and not compare.has_newer(view, own)
 
 
-def _without_name(view: View, own: Server) -> Action:
+def _without_name(view: View, own: ServerView) -> Action:
     """The Sentinels name another master. This one stays only if that one cannot have the role."""
     named = view.server(view.named)
     is_vacant = not may_lead(view, named) if named and named.is_master else _is_gone(view, own)
@@ -190,12 +190,12 @@ def _without_name(view: View, own: Server) -> Action:
     return Action(Step.STEP_DOWN, NEVER, "the Sentinels name another master")
 
 
-def _lacks_data(view: View, own: Server) -> bool:
+def _lacks_data(view: View, own: ServerView) -> bool:
     loaded = (server for server in view.servers if not server.is_loading)
     return any(other.is_chosen or not covers(own, other) for other in loaded)
 
 
-def _lead(view: View, own: Server) -> Action:
+def _lead(view: View, own: ServerView) -> Action:
     mark = terms.next_mark(view, own)
     return Action(Step.LEAD, mark=mark._replace(time_ms=max(mark.time_ms, view.now_ms)))
 
@@ -203,7 +203,7 @@ def _lead(view: View, own: Server) -> Action:
 # A replica
 
 
-def _as_replica(view: View, own: Server) -> Action:
+def _as_replica(view: View, own: ServerView) -> Action:
     """A link to a master that hangs stays up for a minute, unless a Sentinel's failover ends it."""
     if not view.has_majority:
         return Action(Step.FOLLOW)
@@ -217,7 +217,7 @@ def _as_replica(view: View, own: Server) -> Action:
     return Action(Step.FOLLOW)
 
 
-def _without_link(view: View, own: Server) -> Action:
+def _without_link(view: View, own: ServerView) -> Action:
     if not _has_master(view):
         return _without_master(view, own)
     if master := _master_to_join(view):
@@ -250,7 +250,7 @@ def _master_to_announce(view: View) -> str:
     return address if has_no_rival and (is_tie or _is_reachable(view, address)) else ""
 
 
-def _master_to_join(view: View) -> Server | None:
+def _master_to_join(view: View) -> ServerView | None:
     """Return the master that the Sentinels name, or else one that is there only for the replicas.
 
     Any other master has to be named first. So each term with writes gets a later epoch.
@@ -261,7 +261,7 @@ def _master_to_join(view: View) -> Server | None:
     return next((master for master in named or unnamed if may_lead(view, master)), None)
 
 
-def _join(view: View, own: Server, master: Server) -> Action:
+def _join(view: View, own: ServerView, master: ServerView) -> Action:
     is_copying = own.is_copying or any(own.address in server.syncing for server in view.servers)
     if is_copying and own.follows not in ("", master.address):
         # That copy may end at any moment, and confirm writes that this view does not show.
@@ -273,7 +273,7 @@ def _join(view: View, own: Server, master: Server) -> Action:
     return Action(Step.JOIN, _priority(view, own), master.address, mark, risk)
 
 
-def _needs_first_mark(view: View, master: Server) -> bool:
+def _needs_first_mark(view: View, master: ServerView) -> bool:
     """The replica begins the master's term: its first confirmation must not precede the mark."""
     if master.details.state == PASSING and compare.is_proven(view, master):
         return False  # it takes no writes, and there is no doubt that a mark would have to record
@@ -283,7 +283,7 @@ def _needs_first_mark(view: View, master: Server) -> bool:
 # No master
 
 
-def _without_master(view: View, own: Server) -> Action:
+def _without_master(view: View, own: ServerView) -> Action:
     if best := successor(view):
         if best is own:
             return _take_over(view, own)
@@ -293,7 +293,7 @@ def _without_master(view: View, own: Server) -> Action:
     return _wait(view, own, "too few intact servers answer")
 
 
-def _stand_in(view: View, own: Server) -> Action | None:
+def _stand_in(view: View, own: ServerView) -> Action | None:
     """Take over if the successor does not: its guard may hang, or reach too few others.
 
     All waits begin again when it is this server's turn.
@@ -305,7 +305,7 @@ def _stand_in(view: View, own: Server) -> Action | None:
     return action if action.step in (Step.RESUME, Step.TAKE_OVER) else None
 
 
-def _take_over(view: View, own: Server) -> Action:
+def _take_over(view: View, own: ServerView) -> Action:
     if view.size == 1:
         return Action(Step.RESUME)
     if obstacle := _obstacle(view, own):
@@ -320,7 +320,7 @@ def _take_over(view: View, own: Server) -> Action:
     return Action(Step.WAIT, PREFERRED, "it is the next master")
 
 
-def _obstacle(view: View, own: Server) -> str:
+def _obstacle(view: View, own: ServerView) -> str:
     """Return why the server with the newest data does not become master yet."""
     if not view.has_majority:
         return "too few Sentinels answer"
@@ -333,7 +333,7 @@ def _obstacle(view: View, own: Server) -> str:
     return ""
 
 
-def _sentinel_to_ask(view: View, own: Server) -> str:
+def _sentinel_to_ask(view: View, own: ServerView) -> str:
     """Return a Sentinel that would promote this server."""
     if any(
         sentinel.replaces == own.address and not sentinel.is_down for sentinel in view.sentinels
@@ -349,11 +349,11 @@ def _sentinel_to_ask(view: View, own: Server) -> str:
     return next(ready, "")
 
 
-def _wait(view: View, own: Server, reason: str) -> Action:
+def _wait(view: View, own: ServerView, reason: str) -> Action:
     return Action(Step.WAIT, _priority(view, own), reason)
 
 
-def _priority(view: View, own: Server) -> int:
+def _priority(view: View, own: ServerView) -> int:
     """A replica that has lost its link remains a candidate, unless others would not join it."""
     if not own.has_replicated or not own.is_intact or own.is_copying:
         return NEVER
@@ -398,7 +398,7 @@ def _is_reachable(view: View, address: str) -> bool:
     return reaching >= view.majority and view.sentinel_count - reaching < view.veto
 
 
-def _is_given_up(view: View, master: Server) -> bool:
+def _is_given_up(view: View, master: ServerView) -> bool:
     """Say whether a master answers this guard in vain, and another server can take over.
 
     Its disk may be full, or its links to the Sentinels or to the other replicas may be cut.
@@ -424,7 +424,7 @@ def _is_down(view: View, duration_s: float) -> bool:
     return view.has_majority and votes >= view.sentinels[0].quorum
 
 
-def _is_gone(view: View, own: Server) -> bool:
+def _is_gone(view: View, own: ServerView) -> bool:
     """Say whether the named master will not resume soon."""
     named = view.server(view.named)
     if own.is_chosen or (named and named.report and not named.is_loading):

@@ -10,7 +10,16 @@ from .connection import Connection, checked, pairs
 from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
 from .system import System
-from .view import CHANGES, HELD, NAME, NO_MASTER, Report, Server, is_rewriting, released_user
+from .view import (
+    BLOCKED_USER,
+    CHANGES,
+    NAME,
+    NO_MASTER,
+    Report,
+    ServerView,
+    is_rewriting,
+    released_user,
+)
 
 SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
 POLL_S = 0.005
@@ -40,7 +49,7 @@ class OwnServer:
         self._config, self._system = config, system
         self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
 
-    def read(self) -> Server:
+    def read(self) -> ServerView:
         """Read its state and settings."""
         self._system.beat()
         commands = (INFO, ("CONFIG", "GET", *SETTINGS), mark.READ)
@@ -75,10 +84,10 @@ class OwnServer:
     def hold(self) -> None:
         """Let its logins to a master fail. A link that is up continues."""
         user, password = self.settings["masteruser"], self.settings["masterauth"]
-        if user.partition(":")[0] != HELD:
-            self.connection.call("CONFIG", "SET", "masteruser", f"{HELD}:{user}")
+        if user.partition(":")[0] != BLOCKED_USER:
+            self.connection.call("CONFIG", "SET", "masteruser", f"{BLOCKED_USER}:{user}")
         if not password:  # without one it would not log in at all
-            self.connection.call("CONFIG", "SET", "masterauth", HELD)
+            self.connection.call("CONFIG", "SET", "masterauth", BLOCKED_USER)
 
     def release(self) -> None:
         """Let it log in to a master."""
@@ -86,10 +95,10 @@ class OwnServer:
 
     def _release_command(self) -> Command:
         user = released_user(self.settings["masteruser"], self._config.replica_user)
-        password = ("masterauth", "") if self.settings["masterauth"] == HELD else ()
+        password = ("masterauth", "") if self.settings["masterauth"] == BLOCKED_USER else ()
         return "CONFIG", "SET", "masteruser", user, *password
 
-    def join(self, address: str, compared: Server, timeout_s: float) -> bool:
+    def join(self, address: str, compared: ServerView, timeout_s: float) -> bool:
         """Release it for one handshake with a master, unless it has changed since the comparison.
 
         Returns false if the handshake has not ended in time.
@@ -115,7 +124,7 @@ class OwnServer:
                 return True
         return False
 
-    def step_down(self, compared: Server) -> None:
+    def step_down(self, compared: ServerView) -> None:
         """Make it a replica without a master, unless it has got more replicas meanwhile."""
         server = self.read()
         if server.has_role_of(compared) and server.replicas <= compared.replicas:

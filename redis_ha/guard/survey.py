@@ -16,7 +16,7 @@ from .config import Config, Login
 from .connection import Connection, checked, pairs
 from .rules import PREFERRED
 from .system import System
-from .view import ELECTED, NAME, Sentinel, Server, View
+from .view import ELECTED, NAME, Sentinel, ServerView, View
 
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
 REPORTS = re.compile(rf" name=({NAME}:\S+)")
@@ -31,7 +31,9 @@ def parse_info(text: str) -> dict[str, str]:
     return dict(line.split(":", 1) for line in text.split("\r\n") if ":" in line)
 
 
-def parse_server(address: str, info: dict[str, str], reply: object, clients: str = "") -> Server:
+def parse_server(
+    address: str, info: dict[str, str], reply: object, clients: str = ""
+) -> ServerView:
     """Return a server by its INFO, its reply to `mark.READ`, and its list of clients.
 
     Raises:
@@ -40,7 +42,7 @@ def parse_server(address: str, info: dict[str, str], reply: object, clients: str
     if isinstance(reply, OSError) and not re.match("LOADING|ERR Function not found", str(reply)):
         raise reply
     text = reply if isinstance(reply, str) else None
-    server = Server.of(address, info, text, REPORTS.findall(clients))
+    server = ServerView.of(address, info, text, REPORTS.findall(clients))
     return server._replace(
         follows=address_of(server.follows),
         syncing=tuple(map(address_of, server.syncing)),
@@ -152,7 +154,7 @@ class Survey:
         """Return the answers of the Sentinels to the last question that have arrived."""
         return [answer for peer in self._sentinels.values() for answer in peer.arrived]
 
-    def collect(self, timeout_s: float) -> tuple[list[Server], list[Sentinel]]:
+    def collect(self, timeout_s: float) -> tuple[list[ServerView], list[Sentinel]]:
         """Return the answers that arrive within a time."""
         deadline_s = self._system.monotonic() + timeout_s
         return (
@@ -164,7 +166,7 @@ class Survey:
         """Return the connection of a server or Sentinel that has answered."""
         return self._peers[name].connection
 
-    def read_server(self, address: str) -> Server:
+    def read_server(self, address: str) -> ServerView:
         """Ask one server. Listing thousands of clients is slow, so list only its guard if possible.
 
         A promotion closes all connections, so the list is complete again after each one.

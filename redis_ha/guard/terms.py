@@ -5,16 +5,16 @@ from __future__ import annotations
 from . import compare
 from .compare import Offsets
 from .mark import NOWHERE, Mark
-from .view import Server, View
+from .view import ServerView, View
 
 
-def has_term(view: View, master: Server) -> bool:
+def has_term(view: View, master: ServerView) -> bool:
     """Say whether a master has written a mark since the Sentinels named it."""
     mark = master.mark
     return mark is not None and mark.master_id == master.run_id and mark.epoch >= view.epoch
 
 
-def next_mark(view: View, master: Server) -> Mark:
+def next_mark(view: View, master: ServerView) -> Mark:
     """Return the mark that follows a master's, without a new time."""
     old = master.mark
     if old is None or not _continues_term(view, master, old):
@@ -29,11 +29,11 @@ def is_due(mark: Mark, stored: Mark | None) -> bool:
     return stored is None or stored._replace(time_ms=mark.time_ms) != mark
 
 
-def _epoch(view: View, master: Server) -> int:
+def _epoch(view: View, master: ServerView) -> int:
     return view.epoch if view.named == master.address else 0
 
 
-def _continues_term(view: View, master: Server, mark: Mark) -> bool:
+def _continues_term(view: View, master: ServerView, mark: Mark) -> bool:
     if mark.master_id != master.run_id or master.lost_mark:
         return False
     epoch = _epoch(view, master)
@@ -43,7 +43,7 @@ def _continues_term(view: View, master: Server, mark: Mark) -> bool:
     return not (epoch and compare.has_newer(view, master))
 
 
-def _first_mark(view: View, master: Server) -> Mark:
+def _first_mark(view: View, master: ServerView) -> Mark:
     remembered, parent = _remembered_mark(view, master), master.mark
     if parent and remembered and parent.set_id != remembered.set_id:
         parent = None  # a client has restored the functions of another set
@@ -67,7 +67,7 @@ def _first_mark(view: View, master: Server) -> Mark:
     return mark.with_unproven(mark.start)
 
 
-def _remembered_mark(view: View, master: Server) -> Mark | None:
+def _remembered_mark(view: View, master: ServerView) -> Mark | None:
     """Return a mark that the data have had, and that only a guard knows.
 
     A promotion closes the connection of the master's guard, so another guard may report it first.
@@ -76,7 +76,7 @@ def _remembered_mark(view: View, master: Server) -> Mark | None:
     return master.lost_mark or next(filter(None, last_marks), None)
 
 
-def _first_epoch(view: View, master: Server, base: Mark) -> int:
+def _first_epoch(view: View, master: ServerView, base: Mark) -> int:
     if view.named != master.address:
         # It may never be named. Then a later master of this epoch must get the newer marks.
         return view.epoch
@@ -85,7 +85,7 @@ def _first_epoch(view: View, master: Server, base: Mark) -> int:
     return view.epoch
 
 
-def _tail(view: View, master: Server) -> int:
+def _tail(view: View, master: ServerView) -> int:
     """Return a lower limit for the master's tail. Its own guard may not have measured it yet.
 
     No guard measures a linked replica. A tail in its report is that of the data before its copy.

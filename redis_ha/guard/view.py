@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from .mark import Mark, reaches
 
-HELD = "held"
+BLOCKED_USER = "held"
 """As `masteruser`, this unknown user keeps a server from copying. `held:USER` has the real one."""
 NO_MASTER = ("127.0.0.1", "0")
 """The master with which a server starts. No program can listen on this port."""
@@ -31,7 +31,7 @@ ALL = "all"
 
 def released_user(masteruser: str, default: str = "") -> str:
     """Return the user with which a server logs in to its master when it is not held."""
-    return default if masteruser == HELD else masteruser.removeprefix(f"{HELD}:")
+    return default if masteruser == BLOCKED_USER else masteruser.removeprefix(f"{BLOCKED_USER}:")
 
 
 FLAG = {"True": True, "False": False}.get
@@ -130,7 +130,7 @@ class Report(NamedTuple):
 NO_REPORT = Report(is_eligible=False)
 
 
-class Server(NamedTuple):
+class ServerView(NamedTuple):
     """A Redis that answers.
 
     Args:
@@ -174,7 +174,7 @@ class Server(NamedTuple):
     @classmethod
     def of(
         cls, address: str, info: Mapping[str, Any], mark: str | None, names: Iterable[str] = ()
-    ) -> Server:
+    ) -> ServerView:
         """Return a server by its replies to INFO and `mark.READ`, and the names of its clients."""
         replicas = replicas_in(info)
         offsets = (
@@ -252,12 +252,12 @@ class Server(NamedTuple):
     def hears_master(self) -> bool:
         return self.is_linked and self.silence_s < 2 * HELLO_S
 
-    def is_replica_of(self, master: Server) -> bool:
+    def is_replica_of(self, master: ServerView) -> bool:
         """Say whether it has a link to this master. After a power cut, an old link still shows."""
         has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
         return self.is_linked and self.follows == master.address and has_history
 
-    def has_role_of(self, earlier: Server) -> bool:
+    def has_role_of(self, earlier: ServerView) -> bool:
         """Say whether it is the same process as at an earlier look, with the same role."""
         return (self.run_id, self.is_master) == (earlier.run_id, earlier.is_master)
 
@@ -353,7 +353,7 @@ class View(NamedTuple):
         hands_over: `sentinel.handover`.
     """
 
-    servers: tuple[Server, ...]
+    servers: tuple[ServerView, ...]
     size: int
     min_replicas: int
     sentinels: tuple[Sentinel, ...] = ()
@@ -369,7 +369,7 @@ class View(NamedTuple):
     overdue_s: float = 0
     hands_over: bool = False
 
-    def server(self, address: str) -> Server | None:
+    def server(self, address: str) -> ServerView | None:
         """Return a server if it answers."""
         for server in self.servers:
             if server.address == address:
@@ -416,7 +416,7 @@ class View(NamedTuple):
         """Return how many Sentinels say that they do not reach a server."""
         return sum(address in sentinel.unreachable for sentinel in self.sentinels)
 
-    def is_stranded(self, master: Server) -> bool:
+    def is_stranded(self, master: ServerView) -> bool:
         """Say whether a master cannot get its replicas, because too few nodes reach it.
 
         The Sentinel of a node shows that, unless the node's guard or replica hears the master.

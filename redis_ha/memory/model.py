@@ -20,7 +20,7 @@ NOT_KEYS = 0.1
 
 
 @dataclass(frozen=True)
-class Server:
+class ServerMemory:
     """Memory of one Redis from INFO, in bytes.
 
     Args:
@@ -66,13 +66,13 @@ class Server:
         return self.resident / max(self.counted, 1)
 
 
-def server_memory(node: str, info: Mapping[str, Any], free: int | None = None) -> Server:
+def server_memory(node: str, info: Mapping[str, Any], free: int | None = None) -> ServerMemory:
     """Return the memory of a Redis from its INFO reply."""
 
     def number(key: str) -> int:
         return int(info.get(key, 0) or 0)
 
-    return Server(
+    return ServerMemory(
         node=node,
         counted=redis_replies.memory_counted(info),
         resident=number("used_memory_rss"),
@@ -122,7 +122,7 @@ class Memory:
     inventory: str | None = None
     seen_on: str
     role: str
-    server: Server
+    server: ServerMemory
     growth: Growth
     purposes: tuple[PurposeMemory, ...]
     largest: tuple[Key, ...]

@@ -14,7 +14,7 @@ from redis_ha.doctor.host import MEMORY, available_mb
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.memory import model
 from redis_ha.memory.key_patterns import NamedPattern, as_text, naming_for
-from redis_ha.memory.model import Growth, Memory, Server
+from redis_ha.memory.model import Growth, Memory, ServerMemory
 from redis_ha.memory.scan import PurposeMemory, ScannedKeys, ThrottledConnection, scan_keys
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -109,7 +109,7 @@ def _scan(environment: Environment, node: Node, *, every: bool) -> tuple[Scanned
     return keys, server.busy_s
 
 
-def _server_memory(environment: Environment, node: Node) -> Server:
+def _server_memory(environment: Environment, node: Node) -> ServerMemory:
     with redis_client(environment, node) as client:
         info = client.info("everything")
     try:

@@ -353,7 +353,7 @@ def _role_variables(
 
 def _initial_config(environment: Environment, node: Node, target: TargetFile, master: str) -> str:
     role = target.role.name
-    directives = initial_sentinel_config if role == SENTINEL else hooks.TOLD.of(role)
+    directives = initial_sentinel_config if role == SENTINEL else hooks.INITIAL_CONFIG.of(role)
     if not directives or not target.process:
         return ""
     return str(directives(environment, node, target.process, master))

@@ -31,4 +31,4 @@ VARIABLES = Hook[Callable[[Environment, Node, Facts], Mapping[str, object]]](
     "provision", "variables"
 )
 SETTLE = Hook[Callable[[Environment, Node], None]]("provision", "settle")
-TOLD = Hook[Callable[[Environment, Node, Process, str], str]]("provision", "told")
+INITIAL_CONFIG = Hook[Callable[[Environment, Node, Process, str], str]]("provision", "told")

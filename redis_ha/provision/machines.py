@@ -261,7 +261,7 @@ def _purge(environment: Environment, node: Node, how: Down, log: Log) -> None:
 def _data_names(environment: Environment, node: Node) -> list[str]:
     """Return names and patterns for all that this set has written to the data folder."""
     names = stored_data.own_names(environment, node)
-    names += [stored_data.UPLOAD_FOLDER, history.FOLDER, history.HELD]
+    names += [stored_data.UPLOAD_FOLDER, history.FOLDER, history.UNDO_FOLDER]
     # The name of a temporary file does not tell which Redis has written it.
     return names if other_instances.used_names(environment, node) else [*names, "temp-*"]
 

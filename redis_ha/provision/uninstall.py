@@ -131,4 +131,4 @@ def _remove_history(environment: Environment, node: Node, log: Log, *, is_check:
 
 def _histories(environment: Environment, node: Node) -> list[str]:
     """Return the folders with the history of a node, and with the files of an unfinished undo."""
-    return sorted({history.FOLDER, history.HELD} & {*_data_files(environment, node)})
+    return sorted({history.FOLDER, history.UNDO_FOLDER} & {*_data_files(environment, node)})

@@ -5,7 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
-from redis_ha.guard.view import HELD, NO_MASTER
+from redis_ha.guard.view import BLOCKED_USER, NO_MASTER
 from redis_ha.places import CMD
 from redis_ha.roles import aof_repair
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
@@ -129,7 +129,7 @@ ACCOUNT = "redis"
 """The account of Redis and Sentinel."""
 FOLDER = "/etc/redis"
 CONFIG = f"{FOLDER}/{{process}}.conf"
-STARTS_HELD = ("--replica-priority", "0", "--masteruser", HELD, "--replicaof", *NO_MASTER)
+STARTS_HELD = ("--replica-priority", "0", "--masteruser", BLOCKED_USER, "--replicaof", *NO_MASTER)
 """With these options a server is no master and no candidate, and cannot copy."""
 DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
 UNITS = ("redis.service", "redis-server.service")

@@ -15,7 +15,7 @@ from redis_ha.optional.typo3 import settings as typo3_settings
 from redis_ha.optional.typo3.check import php, site_rules
 from redis_ha.optional.typo3.check.php import Php
 from redis_ha.optional.typo3.check.site import Site
-from redis_ha.optional.typo3.check.site_rules import missing_files
+from redis_ha.optional.typo3.check.site_rules import missing_variables
 from tests.php.servers import ADDRESS, Pair
 from tests.php.typo3 import printed_settings
 from tests.unit.builders import program
@@ -236,7 +236,7 @@ $caches['pages'] = ['backend' => $cache,
 """)
     secret = Php(variables={"REDIS_PASSWORD": None, "REDIS_HOST": ADDRESS})
     site = php.local_php(folder, secret)
-    assert missing_files(site) == ("REDIS_PASSWORD",)
+    assert missing_variables(site) == ("REDIS_PASSWORD",)
     assert not [finding for finding in site_rules.check_typo3(site) if finding.is_wrong]
     unset = php.local_php(folder, Php(variables={"REDIS_HOST": ADDRESS}))
     assert [finding.setting for finding in site_rules.check_typo3(unset) if finding.is_wrong] == [
@@ -262,7 +262,7 @@ if ($env('WITH_REDIS') === 'yes' || ($_SERVER['CACHE_KIND'] ?? '') === 'redis') 
     $caches['pages']['backend'] = $cache;
 }
 """)
-    assert set(missing_files(read(folder))) == {"WITH_REDIS", "CACHE_KIND"}
+    assert set(missing_variables(read(folder))) == {"WITH_REDIS", "CACHE_KIND"}
 
 
 def test_switch_of_the_printed_settings_is_no_missing_variable(write: Write) -> None:

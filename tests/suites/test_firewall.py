@@ -111,7 +111,9 @@ def test_nodes_and_this_machine_reach_every_port(protected: Environment) -> None
     assert len(closed_ports(protected)) == 7  # also that of the console
     with ports.listening(protected, ports.routes(protected)):
         tried = ports.try_routes(protected, ports.routes(protected))
-    assert {route.result for route in tried if route.source != "clients"} == {ports.Result.OPEN}
+    assert {route.result for route in tried if route.source != "clients"} == {
+        ports.Reachability.OPEN
+    }
 
 
 def test_ssh_is_open_for_everybody(

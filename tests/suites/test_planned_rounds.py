@@ -49,7 +49,7 @@ def run_rounds(
 def without_waiting() -> Iterator[None]:
     """Start switchovers at once, without waiting for the right moment."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(switching, "_is_moment", lambda *_: True)
+        patch.setattr(switching, "_is_just_before_next_info", lambda *_: True)
         yield
 
 

@@ -13,7 +13,7 @@ import redis
 
 from redis_ha.backup import history
 from redis_ha.backup.merge.protocol import encode
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.guard.mark import READ, Mark
 from redis_ha.nodes.environment import opened
 from redis_ha.wait import wait_until
@@ -104,7 +104,7 @@ def test_new_set_starts_with_a_backup_and_undoes_a_flush_without_a_history(tmp_p
             (flush,) = succeeded(inv("history", "--json")).record["deletions"]
             assert "history is off" in inv("restore", "--without", flush["id"], "--yes").err
             assert client.dbsize() == len(OLD)
-            assert not [*inv.folder.rglob(HELD)]
+            assert not [*inv.folder.rglob(UNDO_FOLDER)]
     finally:
         inv("down", "--purge")
 

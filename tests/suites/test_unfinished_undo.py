@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.wait import wait_until
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.undo import NETWORK, master, run_ids
@@ -46,7 +46,7 @@ def undo(nodes: LocalSet) -> tuple[str, ...]:
 
 
 def held(nodes: LocalSet) -> list[Path]:
-    return [*nodes.inv.folder.rglob(HELD)]
+    return [*nodes.inv.folder.rglob(UNDO_FOLDER)]
 
 
 def leave_room(nodes: LocalSet, size: int) -> None:

@@ -18,7 +18,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.faults.target import Target, make_target
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
-from redis_ha.memory.model import Server
+from redis_ha.memory.model import ServerMemory
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import HOSTS, Choice, Host, LocalHost, Log, Ssh, no_log
 from redis_ha.secrets import Secrets, names
@@ -280,9 +280,9 @@ def drill(*rounds: Round, applicable: bool = True, **changes: Any) -> Drill:
     return replace(done, **changes)
 
 
-def memory_server(**changes: Any) -> Server:
+def memory_server(**changes: Any) -> ServerMemory:
     """Return a server of which 100 of 256 MiB are in use."""
-    made = Server(
+    made = ServerMemory(
         node="redis1",
         counted=100 * MIB,
         resident=110 * MIB,

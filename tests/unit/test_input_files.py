@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import serialization
 
 from redis_ha import archive, input_files, inventory
 from redis_ha.errors import InventoryError, RedisHaError
-from redis_ha.input_files import Kind, TooLarge, Unreadable, read_pem, read_text
+from redis_ha.input_files import FileKind, TooLarge, Unreadable, read_pem, read_text
 from redis_ha.nodes.own_certificates import read_own, strict_warning
 from redis_ha.report.load import read_drills
 from redis_ha.text import KIB
@@ -26,7 +26,7 @@ SAVED = {
     "UTF-16 without a mark": lambda text: text.encode("utf-16-le"),
     "big-endian": lambda text: text.encode("utf-16-be"),
 }
-SMALL = Kind("a note", KIB)
+SMALL = FileKind("a note", KIB)
 
 
 @pytest.mark.parametrize("save", SAVED.values(), ids=SAVED)

@@ -12,7 +12,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.commander.role import Commander
-from redis_ha.ports import Result, Route
+from redis_ha.ports import Reachability, Route
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role
 from redis_ha.templates import PROJECT
@@ -93,7 +93,7 @@ def test_connection_to_an_unknown_role_is_an_error(
 
 
 def test_record_of_a_connection() -> None:
-    route = Route("web1", "10.0.0.2", "redis1", "10.0.0.1", 6379, "proxy", Result.OPEN)
+    route = Route("web1", "10.0.0.2", "redis1", "10.0.0.1", 6379, "proxy", Reachability.OPEN)
     assert route.as_json() == {
         "source": "web1",
         "source_address": "10.0.0.2",

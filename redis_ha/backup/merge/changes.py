@@ -16,7 +16,7 @@ NUMBER = re.compile(rb"-?\d+(\.\d+)?")
 ZADD_OPTIONS = frozenset({b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"})
 
 
-class Change:
+class KeyWrites:
     """The writes to one key. Members are also the fields of a hash.
 
     Attributes:
@@ -42,7 +42,7 @@ class Change:
         self.counted[member] = self.counted.get(member, 0) + float(increment)
 
 
-REPLACEMENT = Change(REPLACED)
+REPLACEMENT = KeyWrites(REPLACED)
 """The change of all replaced keys. No later write matters for them."""
 
 
@@ -57,10 +57,10 @@ class Changes:
         self.database = 0
         """The database of the next command."""
         self._keys = keys
-        self._changes: dict[tuple[int, bytes], Change] = {}
+        self._changes: dict[tuple[int, bytes], KeyWrites] = {}
         self._replaced_databases: set[int] = set()
 
-    def of(self, database: int, key: bytes) -> Change | None:
+    def of(self, database: int, key: bytes) -> KeyWrites | None:
         """Return the change of a key, None if it was not written."""
         if database in self._replaced_databases:
             return REPLACEMENT
@@ -85,14 +85,14 @@ class Changes:
         """Note that some databases have other keys now; by default all."""
         self._replaced_databases.update(self._keys if databases is None else databases)
 
-    def write(self, key: bytes, kind: bytes) -> Change:
+    def write(self, key: bytes, kind: bytes) -> KeyWrites:
         """Note a write for a type; return the record for its details."""
         place = self.database, key
         change = self._changes.get(place)
         if change is REPLACEMENT or key not in self._keys.get(self.database, ()):
-            return Change(kind)  # nothing reads it
+            return KeyWrites(kind)  # nothing reads it
         if change is None:
-            change = self._changes[place] = Change(kind)
+            change = self._changes[place] = KeyWrites(kind)
         elif change.kind != kind:
             change.kind = UNKNOWN
         return change

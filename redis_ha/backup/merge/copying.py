@@ -14,7 +14,7 @@ from typing import NamedTuple
 from redis_ha.backup.history_files import RECORD
 
 from . import later_writes, rules
-from .changes import Change, Changes
+from .changes import Changes, KeyWrites
 from .later_writes import BARRIER, FINISHED, LaterWrites
 from .master import Master
 from .old_data import OldData, OldKey
@@ -214,7 +214,7 @@ class Undo:
             commands.append(("PEXPIREAT", key.name, key.expires_ms))
         return KeyChange(outcome, commands, position)
 
-    def _refill(self, key: OldKey, change: Change) -> KeyChange:
+    def _refill(self, key: OldKey, change: KeyWrites) -> KeyChange:
         """Replace an empty stream by the old one. Groups that both have go on where they were."""
         draft = self._draft_of(key)
         for group in change.groups:

@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
 
-from .changes import REPLACED, Change
+from .changes import REPLACED, KeyWrites
 from .later_writes import FINISHED
 from .old_data import Item, OldKey
 from .protocol import Client, Command, Refused
@@ -32,7 +32,9 @@ class Outcome(Enum):
     EARLIER = "earlier"
 
 
-def outcome(key: OldKey, change: Change | None, position: bytes | None, master: Client) -> Outcome:
+def outcome(
+    key: OldKey, change: KeyWrites | None, position: bytes | None, master: Client
+) -> Outcome:
     """Return the result for a key.
 
     Args:
@@ -50,7 +52,7 @@ def outcome(key: OldKey, change: Change | None, position: bytes | None, master: 
     return Outcome.MERGED if can_merge else Outcome.CONFLICT
 
 
-def _agree(key: OldKey, change: Change, master: Client) -> bool:
+def _agree(key: OldKey, change: KeyWrites, master: Client) -> bool:
     """Say whether all counters were counters, no field has two values, and a stream is empty."""
     if key.kind == b"string":
         return bool(key.items and INTEGER.fullmatch(key.items[0].value))
@@ -96,7 +98,7 @@ def next_piece(items: Sequence[Item], position: bytes | None) -> tuple[Sequence[
 
 
 def merge(
-    key: OldKey, change: Change, position: bytes | None, master: Client
+    key: OldKey, change: KeyWrites, position: bytes | None, master: Client
 ) -> tuple[list[Command], bytes]:
     """Return the commands that add the next piece of an old key, and the position after it."""
     if key.kind == b"string":
@@ -117,7 +119,9 @@ def merge(
     return [*additions(key, key.name, missing), *_sums(key, change, counters, master)], position
 
 
-def _sums(key: OldKey, change: Change, counters: list[Item], master: Client) -> Iterator[Command]:
+def _sums(
+    key: OldKey, change: KeyWrites, counters: list[Item], master: Client
+) -> Iterator[Command]:
     if key.kind == b"hash":
         yield from (("HINCRBY", key.name, *item) for item in counters)
         return

@@ -9,7 +9,7 @@ from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.guard.disk import STAY
-from redis_ha.guard.handover import Result
+from redis_ha.guard.handover import HandoverResult
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.handover_switch import is_configured
@@ -32,7 +32,7 @@ def is_drilled(version: Version) -> bool:
     return numbers in DRILLED.get(product, ())
 
 
-def request(environment: Environment, master: Node, successor: str) -> Result:
+def request(environment: Environment, master: Node, successor: str) -> HandoverResult:
     """Let a master pass its role to the replica with this address.
 
     Raises:
@@ -47,7 +47,7 @@ def request(environment: Environment, master: Node, successor: str) -> Result:
     reply = json.loads(master.run(*program, *files, "hand-over", successor, sudo=True).stdout)
     if "declined" in reply:
         raise NotApplicable(reply["declined"])
-    return Result(**reply)
+    return HandoverResult(**reply)
 
 
 def _require_installed(node: Node) -> None:

@@ -253,7 +253,11 @@ def _switch_once(
     ):
         # No effect. By its count on the new master `monitor` tells this from a failover.
         send(new_client, "CLIENT", "UNPAUSE")
-        poll(lambda: _is_moment(leader, new), timeout_s=MOMENT_WITHIN_S, interval_s=POLL_S)
+        poll(
+            lambda: _is_just_before_next_info(leader, new),
+            timeout_s=MOMENT_WITHIN_S,
+            interval_s=POLL_S,
+        )
         start_s = now_s()
         with _writes_paused(old_client, new_client, new.name):
             request_s = now_s()
@@ -268,7 +272,7 @@ def _switch_once(
         return Timing(start_s, paused_s, named_s and named_s - start_s, was_asked_early)
 
 
-def _is_moment(leader: SentinelClient, new: RedisState) -> bool:
+def _is_just_before_next_info(leader: SentinelClient, new: RedisState) -> bool:
     """Say whether a failover that begins now promotes the replica just before the next INFO."""
     start_s = now_s()
     age_ms = leader.last_info_ms(new.address, new.port)

@@ -18,7 +18,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.guard import compare, mark, rules
 from redis_ha.guard.disk import ALARM
 from redis_ha.guard.survey import REPORTS
-from redis_ha.guard.view import Report, Sentinel, Server, View
+from redis_ha.guard.view import Report, Sentinel, ServerView, View
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -72,7 +72,7 @@ class GuardedSet:
         return [name for name in self.unguarded if name not in released]
 
     @property
-    def servers(self) -> dict[str, Server]:
+    def servers(self) -> dict[str, ServerView]:
         """Return the servers that answer, by name."""
         found = ((state.name, self.view.server(state.address)) for state in self.snapshot.nodes)
         return {name: server for name, server in found if server}
@@ -170,7 +170,7 @@ def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
 
 def _read_server(
     environment: Environment, state: RedisState
-) -> tuple[Server, list[int], list[str]]:
+) -> tuple[ServerView, list[int], list[str]]:
     """Return a server, the idle seconds of its guard's connections, and the full proxies."""
     with redis_client(environment, environment.node(state.name)) as client:
         pipeline = client.pipeline(transaction=False)
@@ -180,7 +180,7 @@ def _read_server(
         clients, *marks = pipeline.execute(raise_on_error=False)
     text = next((reply for reply in marks if isinstance(reply, str)), None)
     own = map(client_fields, filter(REPORTS.search, str(clients).splitlines()))
-    server = Server.of(state.address, state.info, text, REPORTS.findall(str(clients)))
+    server = ServerView.of(state.address, state.info, text, REPORTS.findall(str(clients)))
     full = re.findall(rf" name={FULL_PROXY}([\w.-]+) ", str(clients))
     return server, [int(fields.get("idle", 0)) for fields in own], full
 

@@ -41,7 +41,7 @@ class ProcessHealth:
 
 
 DETAIL = roles.Hook[Callable[[Environment, Node], str]]("services", "detail")
-TELL = roles.Hook[Callable[[Environment, Node, Snapshot], ProcessHealth]]("services", "tell")
+HEALTH = roles.Hook[Callable[[Environment, Node, Snapshot], ProcessHealth]]("services", "tell")
 """What a role can offer in its module `services`. docs/development/roles.md explains both."""
 
 
@@ -155,7 +155,7 @@ def _role_states(
     snapshot: Snapshot | None,
 ) -> Iterator[ProcessState]:
     """Yield the states of a role's processes on a node. The role reports its health once."""
-    read_health = TELL.of(role) if snapshot else None
+    read_health = HEALTH.of(role) if snapshot else None
     health: ProcessHealth | None = None
     has_ports = any(process.port for process in node.processes.of(role))
     for process in node.processes.of(role):

@@ -12,7 +12,7 @@ from redis_ha.cluster.reading.client import SENTINELS, send
 from redis_ha.cluster.reading.config_file import DEFAULT_USER
 from redis_ha.cluster.state import NO_FAILOVER, MissingPermission
 from redis_ha.guard.connection import pairs
-from redis_ha.guard.view import HELD
+from redis_ha.guard.view import BLOCKED_USER
 from redis_ha.nodes.accounts import hashed
 
 CHANNELS = frozenset({"&*", "resetchannels"})
@@ -204,7 +204,7 @@ def refused_login_s(log: Any) -> float | None:
     ages = [
         float(entry["age-seconds"])
         for entry in log_entries(log)
-        if entry["reason"] == "auth" and entry["username"].partition(":")[0] != HELD
+        if entry["reason"] == "auth" and entry["username"].partition(":")[0] != BLOCKED_USER
     ]
     return min(ages, default=None)
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache, reduce
 from itertools import chain
 
-from redis_ha.guard.view import HELD
+from redis_ha.guard.view import BLOCKED_USER
 from redis_ha.nodes.accounts import hashed
 from redis_ha.secrets import MASK
 
@@ -384,7 +384,7 @@ def _parse_line(line: str) -> Sequence[tuple[Key, tuple[str, ...]]]:
     words = _split_words(stripped)
     name = words[0].lower()
     key: Key = (NAMES.get(name, name),)
-    if key == ("masterauth",) and words[1:] == [HELD]:  # a held server that has no password
+    if key == ("masterauth",) and words[1:] == [BLOCKED_USER]:  # a held server that has no password
         return []
     if key == LIMITS and len(words) > 1:
         return [_buffer_limit(words[at : at + 4]) for at in range(1, len(words), 4)]

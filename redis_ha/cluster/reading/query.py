@@ -19,7 +19,7 @@ from redis_ha.cluster.reading.sentinel import own_user, sentinel_client
 from redis_ha.cluster.state import SHARED_SETTINGS, RedisState, SentinelState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import Diagnosis, ServerRefused, SeveralFailed, Unreachable, WrongPassword
-from redis_ha.guard.view import HELD
+from redis_ha.guard.view import BLOCKED_USER
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -168,7 +168,7 @@ def _running_state(environment: Environment, down: RedisState, replies: RedisRep
 
 
 def _is_held(settings: Mapping[str, str]) -> bool:
-    return settings.get("masteruser", "").partition(":")[0] == HELD
+    return settings.get("masteruser", "").partition(":")[0] == BLOCKED_USER
 
 
 def _released(environment: Environment, replies: RedisReplies) -> Mapping[str, str]:
@@ -180,7 +180,7 @@ def _released(environment: Environment, replies: RedisReplies) -> Mapping[str, s
         user = REPLICA if REPLICA in acl.parse_users(replies.users) else ""
     elif not has_user:
         user = environment.accounts.of("redis", REPLICA).user
-    password = "" if settings["masterauth"] == HELD else settings["masterauth"]
+    password = "" if settings["masterauth"] == BLOCKED_USER else settings["masterauth"]
     login = {"masteruser": user, "masterauth": password}
     return {name: login.get(NAMES.get(name, name), value) for name, value in settings.items()}
 

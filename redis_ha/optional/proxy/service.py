@@ -9,7 +9,7 @@ from math import ceil
 from typing import Any
 
 from redis_ha.cluster.judging import failover_time
-from redis_ha.cluster.judging.processes import DETAIL, TELL, ProcessHealth
+from redis_ha.cluster.judging.processes import DETAIL, HEALTH, ProcessHealth
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis, NotStarted, RedisHaError, TimedOut
 from redis_ha.inventory import Inventory
@@ -85,7 +85,7 @@ class ProxyStatus:
         return f"to {target} for {self.since_s} s, {self.connections} connections"
 
 
-@TELL.offer
+@HEALTH.offer
 def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHealth:
     """Return the state of a node's proxy, and the problem if it does not forward to the master."""
     address = detail(environment, node)

@@ -183,7 +183,7 @@ def check(
     """
     from redis_ha.cli.doctor import settings_table
     from redis_ha.finding import Severity, failures
-    from redis_ha.optional.typo3.check.site_rules import check_typo3, missing_files
+    from redis_ha.optional.typo3.check.site_rules import check_typo3, missing_variables
 
     checked = read_site(environment_options, site, find_php(php, env))
     findings = check_typo3(checked)
@@ -197,7 +197,7 @@ def check(
             for severity in (Severity.WRONG, Severity.RISKY)
         )
         result = f"{wrong or 'nothing'} wrong, {risky or 'nothing'} risky"
-        if names := missing_files(checked):
+        if names := missing_variables(checked):
             result += f"; {', '.join(names)} not set here (`--env`)"
         verdict(f"TYPO3 {checked.typo3 or 'of an unknown version'}: {result}", good=not problems)
         if findings:

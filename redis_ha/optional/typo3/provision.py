@@ -241,15 +241,13 @@ def obstacle(environment: Environment) -> str | None:
 
 
 require_sources = hooks.REQUIRE_SOURCES.offer(project_install.require_sources)
+"""Checks what the inventory names on this machine, before the first nodes are created."""
 
 
 @hooks.IS_ESSENTIAL.offer
 def is_essential(environment: Environment) -> bool:
     """Say whether `up` fails without the site: an inventory with a project exists for it."""
     return bool(environment.topology.table(Typo3).project)
-
-
-"""Checks what the inventory names on this machine, before the first nodes are created."""
 
 
 @hooks.CONSENT.offer

@@ -3,7 +3,7 @@
 from http import HTTPStatus
 from urllib.parse import urlsplit
 
-from redis_ha.cluster.judging.processes import DETAIL, TELL, ProcessHealth
+from redis_ha.cluster.judging.processes import DETAIL, HEALTH, ProcessHealth
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import LOOPBACK, Node, loopback
@@ -52,7 +52,7 @@ def is_site_url(environment: Environment, node: Node, address: str) -> bool:
     return parts.scheme == "http" and parts.hostname in hosts and port == site_port
 
 
-@TELL.offer
+@HEALTH.offer
 def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHealth:
     """Return version and address of the site, and a problem if it does not serve its first page."""
     del snapshot

@@ -314,7 +314,11 @@ def _replace(node: Node, script: Script, rules: Rules) -> None:
 
 
 def _open_ports(node: Node, rules: Rules) -> set[int]:
-    return {port for port in rules.closed if ports.connect(node.address, port) is ports.Result.OPEN}
+    return {
+        port
+        for port in rules.closed
+        if ports.connect(node.address, port) is ports.Reachability.OPEN
+    }
 
 
 def _answers(node: Node) -> bool:

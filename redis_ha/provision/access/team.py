@@ -25,7 +25,7 @@ from redis_ha.text import printable
 
 
 @dataclass(frozen=True)
-class Change:
+class ForeignChange:
     """A difference from the work of another operator.
 
     Args:
@@ -64,7 +64,7 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
         )
 
 
-def _changes_of_others(environment: Environment, recorded: Records) -> list[Change]:
+def _changes_of_others(environment: Environment, recorded: Records) -> list[ForeignChange]:
     operator, wanted = records.operator(environment), tables_of(environment.topology)
     if recorded.pending and _has_begun(environment, recorded.pending[-1], wanted):
         return []
@@ -94,12 +94,16 @@ def _differences(environment: Environment, record: Record, wanted: Tables) -> It
             yield difference
 
 
-def _change(topology: Inventory, record: Record, difference: Difference, author: str) -> Change:
+def _change(
+    topology: Inventory, record: Record, difference: Difference, author: str
+) -> ForeignChange:
     name, text = difference.table, difference.text
     key = rule(name, difference.key)
     if key.asks and key.asks(_with_table(topology, name, record), topology):
-        return Change(author, name, f"{text}, which {key.effect}" if key.effect else text, True)
-    return Change(author, name, text, bool(difference.removed))
+        return ForeignChange(
+            author, name, f"{text}, which {key.effect}" if key.effect else text, True
+        )
+    return ForeignChange(author, name, text, bool(difference.removed))
 
 
 def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
@@ -108,7 +112,7 @@ def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
     return topology.with_tables(read_table(record.inventory[name], kind, ()).value or kind())
 
 
-def _impact(changes: list[Change]) -> str:
+def _impact(changes: list[ForeignChange]) -> str:
     """Return a sentence for each author."""
     by_author = defaultdict(list)
     for change in changes:

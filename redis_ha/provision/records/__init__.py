@@ -133,7 +133,7 @@ def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
         leaving: machines that are no longer in it. An old inventory may name only such ones.
     """
     records = read(environment)
-    old, new = records.applied.inventory, _begun(environment)
+    old, new = records.applied.inventory, _wanted_without_pending_tls(environment)
     if _is_shared(environment):
         is_new = _merged(old, new) != old
     else:  # with one operator, only the machines matter
@@ -146,14 +146,17 @@ def begin_firewall(environment: Environment) -> None:
     """Record other networks as pending. The firewall changes before the rest has been checked."""
     if not _is_shared(environment):
         return
-    records, networks = read(environment), _begun(environment)[ACCESS]["allow_from"]
+    records, networks = (
+        read(environment),
+        _wanted_without_pending_tls(environment)[ACCESS]["allow_from"],
+    )
     if networks != records.applied.access.get("allow_from"):
         _add_pending(environment, records, {ACCESS: {"allow_from": networks}})
 
 
 def finish(environment: Environment) -> None:
     """Record the inventory as applied. A change of users or TLS stays pending until its end."""
-    records, new, pending = read(environment), _begun(environment), []
+    records, new, pending = read(environment), _wanted_without_pending_tls(environment), []
     if environment.tls.is_changing or environment.phase in CHANGING:
         record = Record(operator(environment), new)
         pending = [] if record.access.items() <= records.applied.access.items() else [record]
@@ -174,11 +177,15 @@ def finish_tables(environment: Environment, names: Collection[str]) -> None:
         return
     if servers(applied).keys() == servers(topology).keys():
         names = [*names, NODES]
-    new = {name: table for name, table in _begun(environment).items() if name in names}
+    new = {
+        name: table
+        for name, table in _wanted_without_pending_tls(environment).items()
+        if name in names
+    }
     _write(environment, records, _applying(records, new, operator(environment)))
 
 
-def _begun(environment: Environment) -> Tables:
+def _wanted_without_pending_tls(environment: Environment) -> Tables:
     """Return the inventory without a change of TLS that has not begun: it may still be refused."""
     inventory = tables_of(environment.topology)
     if not _is_shared(environment):  # `ACCESS_FILE` only serves teams

@@ -14,7 +14,7 @@ from redis_ha.backup import result
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.guard.disk import ALARM
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.nodes import Node, certificates
 from redis_ha.nodes.certificates import join_authorities
 from redis_ha.provision.files import DATA
@@ -202,7 +202,7 @@ def data_replaced(watched: Watched) -> Iterator[None]:
 @contextmanager
 def undo_unfinished(watched: Watched) -> Iterator[None]:
     """Leave the folder in which an undo holds its files."""
-    folder = Path(watched.replicas[0].path(DATA), HELD)
+    folder = Path(watched.replicas[0].path(DATA), UNDO_FOLDER)
     folder.mkdir()
     yield
     folder.rmdir()

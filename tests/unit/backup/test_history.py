@@ -15,7 +15,7 @@ from redis_ha.backup import held_files, history, history_files, rewind
 from redis_ha.cli import backup
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
-from redis_ha.guard.history import FOLDER, HELD, History
+from redis_ha.guard.history import FOLDER, UNDO_FOLDER, History
 from redis_ha.guard.mark import Mark
 
 
@@ -280,13 +280,13 @@ def test_held_files_stay_until_the_last_undo_is_finished(held):
     held_files.main(*held.paths, ends=["def"])
     assert can_undo(held)
     held_files.main(*held.paths, ends=["abc"])
-    assert (can_undo(held), (held.folder / HELD).exists()) == (False, False)
+    assert (can_undo(held), (held.folder / UNDO_FOLDER).exists()) == (False, False)
 
 
 def test_nearly_full_disk_releases_held_files(held, monkeypatch):
     monkeypatch.setattr(disk, "free_percent", lambda _: 4)
     assert held.kept.prune(held.settings)
-    assert not (held.folder / HELD).exists()
+    assert not (held.folder / UNDO_FOLDER).exists()
 
 
 def test_full_disk_leaves_held_files_that_take_no_room(data, monkeypatch):

@@ -17,7 +17,7 @@ from redis_ha.finding import Finding, Requirement, Severity
 from redis_ha.memory.model import Growth, Memory
 from redis_ha.memory.scan import Key, PurposeMemory
 from redis_ha.operations import benchmark, checks
-from redis_ha.ports import Result, Route
+from redis_ha.ports import Reachability, Route
 from redis_ha.report import compare
 from tests.unit.builders import (
     WRITES,
@@ -126,7 +126,7 @@ def shown() -> Iterator[tuple[str, Table]]:
     yield "limits", memory.limit_table(filled())
     yield "settings", doctor.settings_table([risky])
     places = ("this machine", "192.168.100.100", "redis1", "192.168.100.101")
-    yield "ports", ports.routes_table([Route(*places, 26379, "votes, " * 9, Result.FILTERED)])
+    yield "ports", ports.routes_table([Route(*places, 26379, "votes, " * 9, Reachability.FILTERED)])
 
 
 TABLES = dict(shown())

@@ -11,7 +11,7 @@ from redis_ha.doctor import firewall
 from redis_ha.finding import Requirement
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.ssh import SshNode
-from redis_ha.ports import Result, Route
+from redis_ha.ports import Reachability, Route
 from redis_ha.proc import Result as Output
 from tests.unit import builders
 
@@ -54,7 +54,7 @@ def checks(
     def try_routes(_: object, routes: list[Route]) -> list[Route]:
         return [
             builders.changed(
-                route, result=Result.REFUSED if route.target == refused else Result.OPEN
+                route, result=Reachability.REFUSED if route.target == refused else Reachability.OPEN
             )
             for route in routes
         ]

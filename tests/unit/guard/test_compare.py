@@ -8,7 +8,7 @@ from redis_ha.guard import compare
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk, risk_of_copy
 from redis_ha.guard.terms import next_mark
-from redis_ha.guard.view import Report, Sentinel, Server, View
+from redis_ha.guard.view import Report, Sentinel, ServerView, View
 from tests.unit.docs.pages import page
 
 MARK = Mark("set", 1, 2, 500, "master")
@@ -20,7 +20,9 @@ def test_rewritten_file_that_is_behind_by_offsets_loses_a_tie(tail, is_covered):
 
     def server(name, offset, report):
         offsets = (name, 200), ("shared", offset)
-        return Server(name, stored_mark=MARK, offsets=offsets, has_replicated=True, report=report)
+        return ServerView(
+            name, stored_mark=MARK, offsets=offsets, has_replicated=True, report=report
+        )
 
     ahead = server("ahead", 200, Report(tail=60, is_exact=True))
     behind = server("behind", 100, Report(tail=tail))
@@ -33,7 +35,7 @@ def example(step, name, master_id, *, is_complete):
     cell = page("docs/development/design.md").rows("step")[step - 1][int(name[-1]) + 1]
     epoch, term, time_ms, tail = map(int, re.findall(r"\d+", cell))
     report = Report(tail=tail, is_exact=True, is_complete=is_complete)
-    return Server(
+    return ServerView(
         name, name, stored_mark=Mark("set", epoch, term, time_ms, master_id), report=report
     )
 

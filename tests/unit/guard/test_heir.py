@@ -4,16 +4,16 @@ import pytest
 
 from redis_ha.guard import heir
 from redis_ha.guard.heir import Declined, NotYet
-from redis_ha.guard.view import Report, Sentinel, Server, View
+from redis_ha.guard.view import Report, Sentinel, ServerView, View
 
 HISTORY, MASTER_S = "history", 60
 SENTINELS = tuple(Sentinel(name, "a", 4) for name in "xyz")
-MASTER = Server("a", is_master=True, offsets=((HISTORY, 100),))
+MASTER = ServerView("a", is_master=True, offsets=((HISTORY, 100),))
 
 
 def replica(address, offset=100, **changes):
     offsets = ((HISTORY, offset),)
-    server = Server(address, follows="a", offsets=offsets, has_replicated=True, report=Report())
+    server = ServerView(address, follows="a", offsets=offsets, has_replicated=True, report=Report())
     return server._replace(**changes)
 
 

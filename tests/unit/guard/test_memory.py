@@ -2,7 +2,7 @@
 
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.memory import NOTE_LAG_S, Memory
-from redis_ha.guard.view import Report, Server
+from redis_ha.guard.view import Report, ServerView
 
 
 def mark(second):
@@ -10,11 +10,11 @@ def mark(second):
 
 
 def linked(loaded):
-    return Server("a", "first", stored_mark=loaded, is_linked=True, has_replicated=True)
+    return ServerView("a", "first", stored_mark=loaded, is_linked=True, has_replicated=True)
 
 
 def restarted(loaded):
-    return Server("a", "second", stored_mark=loaded)
+    return ServerView("a", "second", stored_mark=loaded)
 
 
 def watched(seconds):

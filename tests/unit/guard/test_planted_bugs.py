@@ -7,7 +7,7 @@ from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
 from redis_ha.guard.server import OwnServer
-from redis_ha.guard.view import Server
+from redis_ha.guard.view import ServerView
 from tests.unit.guard.simulation.sequences import play_saved
 from tests.unit.guard.simulation.world import Violation
 
@@ -50,7 +50,7 @@ def note_lags_by_300_s(patch):
 
 
 def every_server_counts_as_intact(patch):
-    patch(Server, "is_intact", property(lambda server: not server.is_loading))
+    patch(ServerView, "is_intact", property(lambda server: not server.is_loading))
 
 
 def may_lead_ignores_newer_marks(patch):
@@ -93,7 +93,9 @@ def clients_stay_connected(patch):
 
 
 def every_link_counts(patch):
-    patch(Server, "is_replica_of", lambda one, two: one.is_linked and one.follows == two.address)
+    patch(
+        ServerView, "is_replica_of", lambda one, two: one.is_linked and one.follows == two.address
+    )
 
 
 def data_are_not_passed_on(patch):

@@ -5,19 +5,19 @@ import pytest
 from redis_ha.guard.mark import NOWHERE, Mark
 from redis_ha.guard.risk import Risk, risk_of_copy
 from redis_ha.guard.terms import next_mark
-from redis_ha.guard.view import Report, Server, View
+from redis_ha.guard.view import Report, ServerView, View
 
 LAST = Mark("set", 0, 1, 1000, "first")
 
 
 def restarted(address, mark, tail):
-    return Server(address, address, stored_mark=mark, report=Report(tail=tail, is_exact=True))
+    return ServerView(address, address, stored_mark=mark, report=Report(tail=tail, is_exact=True))
 
 
 def resumed(run_id, mark, tail, replicas=1):
     """Return a master that has its replicas, and no mark of its own yet."""
     report = Report(tail=tail, is_exact=True, min_tail=tail).at(changes=5)
-    return Server(
+    return ServerView(
         "a", run_id, True, stored_mark=mark, replicas=replicas, has_replicated=True, report=report
     )
 
@@ -61,7 +61,7 @@ def in_term(**fields):
     """Return a master whose unproven term began 500 bytes after the mark (5, 1000) of `first`."""
     start = {"parent_term": 5, "parent_ms": 1000, "parent_tail": 500, "parent_master_id": "first"}
     mark = Mark("set", 0, 6, 2000, "second", is_proven=0, **start)._replace(**fields)
-    return Server("a", "second", True, stored_mark=mark, replicas=1, has_replicated=True)
+    return ServerView("a", "second", True, stored_mark=mark, replicas=1, has_replicated=True)
 
 
 PARENT = Mark("set", 0, 5, 1000, "first")
@@ -97,7 +97,7 @@ FIRST_OF_PARENT = PARENT._replace(time_ms=901, parent_ms=900)
     ],
 )
 def test_each_rule_decides_a_case(mark, report, has_replicated, expected):
-    server = Server("c", stored_mark=mark, report=report, has_replicated=has_replicated)
+    server = ServerView("c", stored_mark=mark, report=report, has_replicated=has_replicated)
     assert risk(in_term(), server) is expected
 
 
@@ -111,7 +111,7 @@ def test_extra_writes_are_unconfirmed_if_the_term_is_proven():
 def test_copy_proves_a_term_only_if_its_server_was_a_witness(witness, replica, expected):
     master = resumed("second", LAST, 500)._replace(attached=(replica,))
     master = master._replace(report=master.report._replace(is_complete=True))
-    servers = master, Server(replica, is_loading=True)
+    servers = master, ServerView(replica, is_loading=True)
     view = View(servers, 3, 1, address="a", last_witnesses=frozenset({witness}))
     assert next_mark(view, master).is_proven == expected
 

@@ -5,7 +5,7 @@ import pytest
 from redis_ha.guard import rules
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.rules import CANDIDATE, NEVER, PREFERRED, Step
-from redis_ha.guard.view import PASSING, Report, Sentinel, Server, View
+from redis_ha.guard.view import PASSING, Report, Sentinel, ServerView, View
 
 EPOCH = 4
 OLD, MARK, NEW = (Mark("set", EPOCH, 2, time_ms, "a") for time_ms in (900, 1000, 1100))
@@ -15,7 +15,7 @@ LONG_S = 5
 def replica(address, mark=MARK, *, report=None, **changes):
     """Return one that has lost its link. `report` has the changes to its guard's report."""
     details = Report(tail=0, is_exact=True, is_complete=True)._replace(**report or {})
-    server = Server(address, address, stored_mark=mark, has_replicated=True, report=details)
+    server = ServerView(address, address, stored_mark=mark, has_replicated=True, report=details)
     return server._replace(**{"has_keys": True, "follows": "a"} | changes)
 
 
@@ -34,7 +34,7 @@ def started(address, mark=MARK, **report):
 
 
 def loading(address):
-    return Server(address, is_loading=True, report=Report())
+    return ServerView(address, is_loading=True, report=Report())
 
 
 def unguarded(server):

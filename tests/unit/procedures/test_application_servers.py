@@ -72,7 +72,7 @@ def installed(fake):
 @pytest.fixture(autouse=True)
 def _machines(monkeypatch):
     monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Result.OPEN)
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
 
 
 @pytest.fixture

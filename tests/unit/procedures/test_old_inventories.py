@@ -125,7 +125,7 @@ def installed(fake):
 def team(empty, monkeypatch):
     """Anna has installed three nodes, and Ben has a copy of her folder."""
     monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Result.OPEN)
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
     monkeypatch.setattr(
         Environment,
         "with_inventory",

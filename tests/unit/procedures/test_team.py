@@ -83,7 +83,7 @@ class Operator:
 def team_on(empty, monkeypatch):
     """Return a function that installs a set, and returns its first and its second operator."""
     monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Result.OPEN)
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
     for name in ("encrypt", "decrypt"):
         monkeypatch.setattr(encryption, name, lambda source, target, _: shutil.copy(source, target))
 

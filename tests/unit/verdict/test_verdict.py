@@ -12,7 +12,7 @@ from redis_ha.cluster.judging.processes import ProcessState
 from redis_ha.cluster.reading import acl, redis_replies
 from redis_ha.cluster.reading.redis_replies import RedisReplies
 from redis_ha.cluster.state import KnownServer
-from redis_ha.guard.view import Report, Server, View
+from redis_ha.guard.view import Report, ServerView, View
 from redis_ha.verdict import model
 from redis_ha.verdict import read as verdict
 from tests.unit.builders import NAMES, folders, kinds, redis_view, sentinel_view, snapshot
@@ -26,7 +26,7 @@ def judged(nodes=(MASTER, TWO, THREE), idle_s=0, **report) -> model.Verdict:
     """Return the verdict with another guard on redis3; without one for `idle_s=None`."""
     reports = [Report(), Report(), None if idle_s is None else Report(**report)]
     servers = tuple(
-        Server(node.address, is_master=node is MASTER, replicas=2, report=one)
+        ServerView(node.address, is_master=node is MASTER, replicas=2, report=one)
         for node, one in zip(nodes, reports, strict=True)
     )
     times_s = {"redis1": 0, "redis2": 0} | ({} if idle_s is None else {"redis3": idle_s})

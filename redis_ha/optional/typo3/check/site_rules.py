@@ -29,10 +29,10 @@ def site_version(site: Site) -> Iterator[Finding]:
         yield Finding("TYPO3", Severity.NOTE, str(site.typo3), "13.4 or 14.3", why)
 
 
-def missing_variables(site: Site) -> Iterator[Finding]:
+def required_variables(site: Site) -> Iterator[Finding]:
     """Check that the environment variables are set that configure Redis."""
     parts = [part for part in site.parts if part.depends_on(*part.options)]
-    if names := missing_files(site):
+    if names := missing_variables(site):
         affected = ", ".join(part.name for part in parts)
         need = f"{affected} need" if parts else "Redis may need"
         better = "`--env FILE`, or the site as docker://CONTAINER"
@@ -42,7 +42,7 @@ def missing_variables(site: Site) -> Iterator[Finding]:
         )
 
 
-def missing_files(site: Site) -> tuple[str, ...]:
+def missing_variables(site: Site) -> tuple[str, ...]:
     """Return the environment variables that configure Redis but are not set here."""
     values = (value for part in site.parts for value in part.options.values())
     used = tuple(dict.fromkeys(name for value in values for name in value.variables))
@@ -134,7 +134,7 @@ def unread_files(site: Site) -> Iterator[Finding]:
 
 def uses_redis(site: Site) -> Iterator[Finding]:
     """Check that the site uses Redis. That is wrong only if it has the printed settings."""
-    if any(site.parts) or missing_files(site):
+    if any(site.parts) or missing_variables(site):
         return
     if site.variables.has_printed_settings:
         better = "password files that this account can read; with Sentinels also the extension"
@@ -290,7 +290,7 @@ RULES: tuple[Rule, ...] = (
     server_rules.address_of_one_node,
     server_rules.unreachable_server,
     site_version,
-    missing_variables,
+    required_variables,
     unknown_backends,
     socket_timeout,
     garbage_task,

@@ -35,7 +35,7 @@ FIRST_TABLE = b"pages"
 """Every TYPO3 database has this table."""
 
 
-class Kind(Enum):
+class StatementKind(Enum):
     """What a statement does."""
 
     DATA = auto()
@@ -52,12 +52,12 @@ START = r"(?:/\*!\d*\s*)?"
 KINDS = {
     re.compile(pattern.encode(), re.IGNORECASE): kind
     for pattern, kind in (
-        (r"(?:INSERT|REPLACE)\b", Kind.DATA),
-        (rf"{START}(?:CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\b", Kind.SKIPPED),
-        (r"USE\b", Kind.SKIPPED),
-        (r"SET\s+(?:@@)?(?:GLOBAL\b|SESSION\.SQL_LOG_BIN)", Kind.SKIPPED),
-        (r"/\*M!999999", Kind.NOISE),
-        (r"mysqldump: ", Kind.NOISE),
+        (r"(?:INSERT|REPLACE)\b", StatementKind.DATA),
+        (rf"{START}(?:CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\b", StatementKind.SKIPPED),
+        (r"USE\b", StatementKind.SKIPPED),
+        (r"SET\s+(?:@@)?(?:GLOBAL\b|SESSION\.SQL_LOG_BIN)", StatementKind.SKIPPED),
+        (r"/\*M!999999", StatementKind.NOISE),
+        (r"mysqldump: ", StatementKind.NOISE),
     )
 }
 DATABASE = re.compile(rb"USE\s+`?([^`;\s]+)", re.IGNORECASE)
@@ -88,7 +88,7 @@ class Conversion:
     databases: set[str] = field(default_factory=set)
     has_pages: bool = False
     is_complete: bool = True
-    _kind: Kind | None = None
+    _kind: StatementKind | None = None
     """The kind of the present statement; None between two."""
     _is_in_text: bool = False
 
@@ -101,8 +101,14 @@ class Conversion:
                 yield line
                 continue
             kind = self._kind = self._kind or self._kind_of(text)
-            is_definition = kind is Kind.DEFINITION and not self._is_in_text
-            yield self._definition(line) if is_definition else line if kind is Kind.DATA else b"\n"
+            is_definition = kind is StatementKind.DEFINITION and not self._is_in_text
+            yield (
+                self._definition(line)
+                if is_definition
+                else line
+                if kind is StatementKind.DATA
+                else b"\n"
+            )
             self._follow(text)
 
     def _read_comment(self, text: bytes) -> None:
@@ -111,17 +117,19 @@ class Conversion:
         elif text.startswith(LAST_LINE):
             self.is_complete = True
 
-    def _kind_of(self, text: bytes) -> Kind:
+    def _kind_of(self, text: bytes) -> StatementKind:
         if database := DATABASE.match(text):
             self.databases.add(database[1].decode(errors="replace"))
-        return next((kind for start, kind in KINDS.items() if start.match(text)), Kind.DEFINITION)
+        return next(
+            (kind for start, kind in KINDS.items() if start.match(text)), StatementKind.DEFINITION
+        )
 
     def _follow(self, text: bytes) -> None:
         """Find out whether the statement, and a text in it, ends in this line."""
         if not text.startswith(b"--") or self._is_in_text:
             quotes = text.replace(rb"\\", b"").replace(rb"\'", b"").count(b"'")
             self._is_in_text ^= quotes % 2 == 1
-        if self._kind is Kind.NOISE or (text.endswith(b";") and not self._is_in_text):
+        if self._kind is StatementKind.NOISE or (text.endswith(b";") and not self._is_in_text):
             self._kind = None
 
     def _definition(self, line: bytes) -> bytes:

@@ -13,7 +13,7 @@ from redis_ha import proc
 from redis_ha.backup import held_files, history_files
 from redis_ha.backup.aof import read_commands
 from redis_ha.backup.merge import main
-from redis_ha.guard.history import HELD
+from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.guard.mark import Mark
 from redis_ha.providers import local
 from redis_ha.wait import wait_until
@@ -74,7 +74,7 @@ class Bench:
 
     def reset(self) -> None:
         """Begin with no keys, and with files that have no commands."""
-        shutil.rmtree(self.folder / HELD, ignore_errors=True)
+        shutil.rmtree(self.folder / UNDO_FOLDER, ignore_errors=True)
         self.saved_file.unlink(missing_ok=True)
         self.run("FLUSHALL", "SELECT 0", "CONFIG SET maxmemory 0")
         self.rewrite()

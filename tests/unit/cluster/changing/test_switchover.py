@@ -137,4 +137,7 @@ def test_slow_sentinel_gets_the_request_earlier(
     age_ms: int, took_s: float, is_moment: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(switchover, "now_s", iter((0, took_s)).__next__)
-    assert switchover._is_moment(SimpleNamespace(last_info_ms=lambda *_: age_ms), TWO) is is_moment
+    assert (
+        switchover._is_just_before_next_info(SimpleNamespace(last_info_ms=lambda *_: age_ms), TWO)
+        is is_moment
+    )

@@ -275,12 +275,12 @@ REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
     "removed cache": (option_rules.old_caches, with_cache(name="imagesizes"), NOTE),
     "version without security fixes": (site_rules.site_version, site("12.4.45"), NOTE),
     "hostname from a missing variable": (
-        site_rules.missing_variables,
+        site_rules.required_variables,
         with_cache(hostname=Value("string", variables=("REDIS_HOST",))),
         RISKY,
     ),
     "Redis depends on a missing variable": (
-        site_rules.missing_variables,
+        site_rules.required_variables,
         site(caches=(), sessions=(), locks=(), variables=Variables(("DB", "WITH_CACHE"), True)),
         RISKY,
     ),
@@ -439,7 +439,7 @@ ACCEPTED: dict[str, tuple[Rule, Site]] = {
     ),
     "version with security fixes": (site_rules.site_version, GOOD),
     "missing variable without Redis": (
-        site_rules.missing_variables,
+        site_rules.required_variables,
         site(variables=Variables(("DB_HOST",), True)),
     ),
     "known class": (site_rules.unknown_backends, GOOD),

@@ -13,7 +13,7 @@ from redis_ha import inventory, ports
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
-from redis_ha.ports import Result
+from redis_ha.ports import Reachability
 from redis_ha.proc import Result as Output
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import StepResult
@@ -81,10 +81,12 @@ def machines(
 
 
 @pytest.fixture(autouse=True)
-def answers(monkeypatch: pytest.MonkeyPatch) -> dict[str, Result]:
+def answers(monkeypatch: pytest.MonkeyPatch) -> dict[str, Reachability]:
     """Return the results of connections from this machine by address; by default all are open."""
-    results: dict[str, Result] = {}
-    monkeypatch.setattr(ports, "connect", lambda address, port: results.get(address, Result.OPEN))
+    results: dict[str, Reachability] = {}
+    monkeypatch.setattr(
+        ports, "connect", lambda address, port: results.get(address, Reachability.OPEN)
+    )
     return results
 
 
@@ -191,8 +193,8 @@ def test_lost_port_ends_the_change(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     log: list[str] = []
     built, _ = machines(tmp_path, log, "192.0.2.0/24")
 
-    def connect(address: str, port: int) -> Result:
-        return Result.REFUSED if log and port == 26379 else Result.OPEN
+    def connect(address: str, port: int) -> Reachability:
+        return Reachability.REFUSED if log and port == 26379 else Reachability.OPEN
 
     monkeypatch.setattr(ports, "connect", connect)
     with pytest.raises(RedisHaError, match="does not reach the ports 26379; the previous state"):
