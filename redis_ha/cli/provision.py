@@ -57,7 +57,7 @@ def provision(
     confirm: str = "",
     verbose: bool = False,
 ) -> None:
-    """Apply the inventory to ROLE only."""
+    """Apply the inventory to ROLE, and to the roles that are installed with it."""
     from redis_ha import providers
     from redis_ha.monitor import credentials
     from redis_ha.nodes.release import downgrading

@@ -288,7 +288,7 @@ def lazy_environment_task(
             typed = {
                 f"--{name}": value
                 for name, value in asdict(chosen).items()
-                if value != config[name]
+                if value != config.get(name)
             }
             with suggestions.selecting(typed), errors_as_exit():
                 body(chosen, **_convert(values, options))
