@@ -1,4 +1,4 @@
-"""What README and docs/results.md show of the recorded run, made from its records."""
+"""What the two READMEs show of the recorded run, made from its records."""
 
 from collections.abc import Iterable
 

@@ -14,8 +14,8 @@ RUN = reference_run.drills()
 KILL = next(drill for drill in RUN if drill.fault == "kill" and reference_run.is_usual(drill))
 SHOWN = {
     ("README.md", "reference run"): reference_run.caption(KILL),
-    ("docs/results.md", "reference run"): reference_run.results(RUN),
-    ("docs/results.md", "client libraries"): reference_run.libraries(RUN),
+    ("docs/evidence/README.md", "reference run"): reference_run.results(RUN),
+    ("docs/evidence/README.md", "client libraries"): reference_run.libraries(RUN),
     ("docs/results.md", "comparison"): comparison.summary(comparison.MEASURED.read_text("utf-8")),
 }
 
