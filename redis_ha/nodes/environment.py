@@ -84,6 +84,13 @@ class Environment:
         topology = handover_switch.with_value(self.topology, is_on=is_on)
         return self._copy(topology=topology, assumes_handover=False)
 
+    def with_handover_of_nodes(self) -> "Environment":
+        """Return this environment with the hand-over of its nodes in place of an assumed one."""
+        if not self.assumes_handover:
+            return self
+        is_on = handover_switch.read(self.topology, self.folder, self.redis_nodes)
+        return self.with_handover(is_on=is_on)
+
     def with_inventory(self, topology: inventory.Inventory) -> "Environment":
         """Return this environment with another inventory, and with the nodes of that one."""
         provider = providers.make_provider(self.choice.name, topology)
@@ -279,6 +286,18 @@ class Environment:
         if isinstance(self.provider, providers.ExistingMachines):
             identity.require_own(self, is_reading=not is_current)
 
+    def require_not_newer(self) -> None:
+        """Check that this release may change the nodes that run.
+
+        Raises:
+            NotApplicable: a newer one has installed one of them.
+        """
+        release.require_not_newer(self._running_redis_nodes())
+
+    def _running_redis_nodes(self) -> Iterator[Node]:
+        if running := self.provider.running():  # or else the provider may have no nodes yet
+            yield from (node for node in self.redis_nodes if node.name in running)
+
     @contextmanager
     def changing(self, *, only_here: bool = False, is_owner: bool = True) -> Iterator[None]:
         """Lock the environment for a command that changes it.
@@ -297,7 +316,7 @@ class Environment:
                 if is_owner:
                     identity.require_own(self)
             if not only_here:
-                release.require_not_newer(self)
+                self.require_not_newer()
             yield
 
     def close(self) -> None:

@@ -4,22 +4,17 @@ An environment keeps what its guards have, and new nodes get the hand-over. A co
 nodes asks them once. The others go by the inventory that the state folder has applied last.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from redis_ha import secrets, state
 from redis_ha.concurrency import run_each
 from redis_ha.inventory import Inventory
-from redis_ha.nodes import identity
+from redis_ha.nodes import Node, identity
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import is_own
-
-if TYPE_CHECKING:
-    from redis_ha.nodes.environment import Environment
 
 
 def is_configured(guard_config: str | None) -> bool:
@@ -41,17 +36,13 @@ def assume(topology: Inventory, folder: Path) -> Inventory:
     return with_value(topology, is_on=_applied(folder, default=is_new))
 
 
-def decide(environment: Environment) -> Environment:
-    """Return the environment with the value of its nodes in place of an assumed one."""
-    if not environment.assumes_handover:
-        return environment
-    results = run_each(environment.redis_nodes, identity.read).values()
+def read(topology: Inventory, folder: Path, redis_nodes: Iterable[Node]) -> bool:
+    """Ask the nodes for the value of the missing key."""
+    results = run_each(redis_nodes, identity.read).values()
     nodes = [result for result in results if isinstance(result, identity.Ownership)]
     if any(node.has_servers or node.configs.get(guard.NAME) for node in nodes):
-        is_on = any(is_configured(node.configs.get(guard.NAME)) for node in nodes)
-    else:
-        is_on = _applied(environment.folder, default=is_own(environment.topology))
-    return environment.with_handover(is_on=is_on)
+        return any(is_configured(node.configs.get(guard.NAME)) for node in nodes)
+    return _applied(folder, default=is_own(topology))
 
 
 def _applied(folder: Path, *, default: bool) -> bool:

@@ -16,21 +16,19 @@ from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
 from secrets import token_hex
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from redis_ha import secrets, state
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
 from redis_ha.input_files import PEM
+from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node, accounts, tls, write_file
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines
+from redis_ha.providers import ExistingMachines, Provider
 from redis_ha.roles import guard, users
 from redis_ha.text import printable
-
-if TYPE_CHECKING:
-    from redis_ha.nodes.environment import Environment
 
 FILE = "identity"
 """The file in the folder of an environment with its names, the present one last."""
@@ -49,6 +47,27 @@ SIGNS = ("# Managed by redis-ha", "\nrequirepass ")
 USER_LINE = re.compile(r"^user (\S+) (.*)", re.MULTILINE)
 PORT_LINE = re.compile(r"^(?:tls-)?port ([1-9]\d*)$", re.MULTILINE)
 MONITOR_LINE = re.compile(r'^sentinel monitor "?([^\s"]+)', re.MULTILINE)
+
+
+class Owner(Protocol):
+    """The part of an environment that its identity depends on."""
+
+    @property
+    def topology(self) -> Inventory: ...
+    @property
+    def provider(self) -> Provider: ...
+    @property
+    def folder(self) -> Path: ...
+    @property
+    def nodes(self) -> Mapping[str, Node]: ...
+    @property
+    def server_nodes(self) -> Sequence[Node]: ...
+    @property
+    def secrets(self) -> secrets.Secrets: ...
+    @property
+    def phase(self) -> Phase: ...
+    @property
+    def tls(self) -> tls.Tls: ...
 
 
 @dataclass(frozen=True)
@@ -123,7 +142,7 @@ def read(node: Node) -> Ownership:
     return Ownership(identity.strip(), configs, trusted, inventory)
 
 
-def require_own(environment: Environment, *, is_reading: bool = False) -> dict[str, str]:
+def require_own(environment: Owner, *, is_reading: bool = False) -> dict[str, str]:
     """Check that the server nodes that answer belong to this state folder; return their identities.
 
     Args:
@@ -142,14 +161,14 @@ def require_own(environment: Environment, *, is_reading: bool = False) -> dict[s
     return {name: node.identity for name, node in nodes.items()}
 
 
-def _read_all(environment: Environment, nodes: Iterable[Node]) -> dict[str, Ownership]:
+def _read_all(environment: Owner, nodes: Iterable[Node]) -> dict[str, Ownership]:
     provider = environment.provider
     silent = provider.problems if isinstance(provider, ExistingMachines) else ()
     results = run_each([node for node in nodes if node.name not in silent], read)
     return {name: result for name, result in results.items() if isinstance(result, Ownership)}
 
 
-def require_no_other_set(environment: Environment) -> None:
+def require_no_other_set(environment: Owner) -> None:
     """Check that the existing machines without a server belong to no other set.
 
     Raises:
@@ -165,7 +184,7 @@ def require_no_other_set(environment: Environment) -> None:
         raise _second_set(names, "")
 
 
-def require_same_set(environment: Environment, nodes: Mapping[str, Ownership]) -> None:
+def require_same_set(environment: Owner, nodes: Mapping[str, Ownership]) -> None:
     """Check that the servers of some nodes have the names and the ports of the inventory.
 
     Raises:
@@ -179,7 +198,7 @@ def require_same_set(environment: Environment, nodes: Mapping[str, Ownership]) -
         raise _second_set(names, f" ({', '.join(found[names[0]])})")
 
 
-def _differences(environment: Environment, node: Node, found: Ownership) -> Iterator[str]:
+def _differences(environment: Owner, node: Node, found: Ownership) -> Iterator[str]:
     """Yield the names and the ports of a node that the inventory does not have."""
     topology = environment.topology
     with suppress(ValueError, KeyError, TypeError):  # the record is missing or damaged
@@ -206,7 +225,7 @@ def _second_set(names: Sequence[str], details: str) -> RedisHaError:
     )
 
 
-def _accepts(environment: Environment, node: Ownership, *, is_reading: bool) -> bool:
+def _accepts(environment: Owner, node: Ownership, *, is_reading: bool) -> bool:
     """Say whether a state folder may read or change the servers of a node."""
     known, digest = known_names(environment.folder), Name.parse(node.identity).digest
     if node.is_free or node.identity in known or digest == _digest(environment.folder):
@@ -233,7 +252,7 @@ def _digest(folder: Path) -> str:
     return sha256(b"\0".join(contents)).hexdigest()[:32]
 
 
-def _fits(environment: Environment, node: Ownership) -> bool:
+def _fits(environment: Owner, node: Ownership) -> bool:
     """Say whether the folder has passwords of a node, and knows about its users and its TLS."""
     text = "\n".join(node.configs.values())
     if f"\nuser {users.PEER} " in text and environment.phase is Phase.ONE_PASSWORD:
@@ -244,7 +263,7 @@ def _fits(environment: Environment, node: Ownership) -> bool:
     return is_open or environment.secrets.appear_in(text)
 
 
-def _can_log_in(environment: Environment, node: Ownership) -> bool:
+def _can_log_in(environment: Owner, node: Ownership) -> bool:
     """Say whether a node trusts a CA of the folder, and accepts the passwords of this tool."""
     has_tls = any(tls.NODE_CERTIFICATE in text for text in node.configs.values())
     trusted = environment.tls.trusted
@@ -257,7 +276,7 @@ def _can_log_in(environment: Environment, node: Ownership) -> bool:
     )
 
 
-def _has_password(environment: Environment, config: str, role: str) -> bool:
+def _has_password(environment: Owner, config: str, role: str) -> bool:
     """Say whether a server accepts the folder's passwords for `default` and for `operator`."""
     rules, passwords = dict(USER_LINE.findall(config)), environment.secrets
     if users.DEFAULT not in rules:
@@ -270,7 +289,7 @@ def _has_password(environment: Environment, config: str, role: str) -> bool:
     )
 
 
-def _is_current(environment: Environment, node: Ownership) -> bool:
+def _is_current(environment: Owner, node: Ownership) -> bool:
     """Say whether the folder has every password of its users on a node, also in a rotation.
 
     A password from a variable may differ: that is the way to change it.
@@ -301,7 +320,7 @@ def is_older(identity: str, known: Sequence[str]) -> bool:
     return identity in known[:-1] or (name.origin == last.origin and name.number < last.number)
 
 
-def _refusal(environment: Environment, nodes: Mapping[str, Ownership]) -> RedisHaError:
+def _refusal(environment: Owner, nodes: Mapping[str, Ownership]) -> RedisHaError:
     folder, names = environment.folder, ", ".join(nodes)
     if all(is_newer(node.identity, known_names(folder)) for node in nodes.values()):
         return RedisHaError(
@@ -322,7 +341,7 @@ def _refusal(environment: Environment, nodes: Mapping[str, Ownership]) -> RedisH
     )
 
 
-def join(environment: Environment) -> None:
+def join(environment: Owner) -> None:
     """Check the folder before a change of its shared state, and let it learn the nodes' names.
 
     It may have the present state under another name, or under none.
@@ -335,7 +354,7 @@ def join(environment: Environment) -> None:
         remember(environment.folder, [*known, *new])
 
 
-def publish(environment: Environment) -> None:
+def publish(environment: Owner) -> None:
     """Give the nodes the name of the folder's shared state, before a change of it reaches them.
 
     Raises:

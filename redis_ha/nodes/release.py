@@ -3,14 +3,11 @@
 Its record is one of the files of the guard, so `provision` writes it and `diff` compares it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from redis_ha import __version__
 from redis_ha.concurrency import run_each
@@ -19,9 +16,6 @@ from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
 from redis_ha.roles import guard, redis
-
-if TYPE_CHECKING:
-    from redis_ha.nodes.environment import Environment
 
 MANAGED = "# Managed by redis-ha"
 NUMBER = re.compile(r"\d{1,9}(\.\d{1,9})*")
@@ -94,14 +88,14 @@ def downgrading(*, is_wanted: bool) -> Iterator[None]:
         _MAY_DOWNGRADE.reset(token)
 
 
-def require_not_newer(environment: Environment) -> None:
-    """Check that this release may change the nodes that run.
+def require_not_newer(redis_nodes: Iterable[Node]) -> None:
+    """Check that this release may change these nodes.
 
     Raises:
         NotApplicable: a newer one has installed one of them.
     """
-    if _MAY_DOWNGRADE.get() or not (running := environment.provider.running()):
+    if _MAY_DOWNGRADE.get():
         return
-    others = read_others(node for node in environment.redis_nodes if node.name in running)
+    others = read_others(redis_nodes)
     if any(installed.is_newer for installed in others.values()):
         raise NotApplicable(*diagnose(others))

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import quote
 
-from redis_ha import state
+from redis_ha import roles, state
 from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
@@ -17,7 +17,7 @@ from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision.access.logins import sentinel_user
-from redis_ha.roles import PROXY, TYPO3, Hook, users
+from redis_ha.roles import Hook, users
 from redis_ha.templates import render
 from redis_ha.text import endpoint, unknown_name
 from redis_ha.tool import locate
@@ -90,7 +90,7 @@ class ApplicationAccess:
 SITE_SETTINGS = Hook[Callable[[Environment, ApplicationAccess, str], str]](
     "settings", "for_application"
 )
-"""Returns the settings of a TYPO3 site for a user."""
+"""Returns a service's settings for a user: the form of `connect` that has the service's name."""
 
 
 def application_access(environment: Environment, user: str = "") -> ApplicationAccess:
@@ -111,16 +111,18 @@ def application_access(environment: Environment, user: str = "") -> ApplicationA
         _login(environment, "sentinel", sentinel_user(environment, user)),
         _ca_file(environment),
         tuple(
-            ProxyAddress(node, loopback(node), node.processes.named(PROXY).port or 0)
-            for node in environment.nodes_with(PROXY)
-            if _has_running_proxy(node)
+            ProxyAddress(node, loopback(node), node.processes.named(role.name).port or 0)
+            for role in roles.registry().values()
+            if role.is_proxy
+            for node in environment.nodes_with(role.name)
+            if _is_running(node, role.name)
         ),
     )
 
 
-def _has_running_proxy(node: Node) -> bool:
+def _is_running(node: Node, process: str) -> bool:
     try:
-        return node.units.is_active(PROXY)
+        return node.units.is_active(process)
     except RedisHaError:  # the machine is down
         return False
 
@@ -171,8 +173,8 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
     if form != "env":
         access.redis.save()
         access.sentinel.save()
-    if form == "typo3":
-        return SITE_SETTINGS.required_of(TYPO3)(environment, access, user)
+    if form in roles.OPTIONAL:
+        return SITE_SETTINGS.required_of(form)(environment, access, user)
     return render(
         f"connect/{form}.j2",
         access=access,

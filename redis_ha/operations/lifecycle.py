@@ -13,7 +13,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.monitor import credentials
-from redis_ha.nodes import handover_switch, identity, release
+from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
@@ -117,7 +117,7 @@ def up(
         removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
         is_undone = recover.undo(environment, log, may_postpone=True)
-        environment = handover_switch.decide(environment)
+        environment = environment.with_handover_of_nodes()
         if file:
             data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
         else:
@@ -181,7 +181,7 @@ def _start_nodes(environment: Environment, log: Log) -> None:
         identity.require_own(environment)
         persist.persist_all(environment, log)
     environment.provider.up(log)
-    release.require_not_newer(environment)  # machines that were stopped show it only now
+    environment.require_not_newer()  # machines that were stopped show it only now
     state.remember(environment.topology.name, environment.choice.name)
 
 

@@ -15,7 +15,6 @@ from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.hosts import Hosts
-from redis_ha.nodes import handover_switch
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import apply, current_master, files, records, runtime_drift
@@ -88,7 +87,7 @@ def make(
     environment: Environment, roles: Sequence[Role], on_step: OnStep, *, in_place: bool
 ) -> SavedPlan:
     """Return what `provision` would do now. Nothing is changed."""
-    environment = handover_switch.decide(environment)  # state folders may assume other values
+    environment = environment.with_handover_of_nodes()  # state folders may assume other values
     lines: list[str] = []
     due: set[str] = set()
 

@@ -24,7 +24,7 @@ from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.kinds import Kind
 from redis_ha.monitor import credentials
-from redis_ha.nodes import Node, accounts, handover_switch, identity, tls
+from redis_ha.nodes import Node, accounts, identity, tls
 from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.certificates import join_authorities
 from redis_ha.nodes.environment import Environment
@@ -110,7 +110,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     state.remember(environment.topology.name, environment.choice.name)
     _admit_operator(environment, log)
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
-    environment = handover_switch.decide(environment)
+    environment = environment.with_handover_of_nodes()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
     if not replacement.still_to_remove(environment):
         records.finish(environment)

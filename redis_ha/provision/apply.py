@@ -20,7 +20,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
-from redis_ha.nodes import Node, handover_switch, identity
+from redis_ha.nodes import Node, identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
@@ -127,7 +127,7 @@ def _start_run(
 ) -> ScriptRun:
     """Check the request and the state folder, and return the run."""
     _check_request(environment, roles, request)
-    environment = handover_switch.decide(environment)
+    environment = environment.with_handover_of_nodes()
     run = ScriptRun(
         environment=environment.accepting_expired(),  # this run replaces them
         roles=roles,

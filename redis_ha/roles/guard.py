@@ -65,4 +65,5 @@ ROLE = Role(
     prepare=("provision/guard/1-provision.sh",),
     configure=redis.ROLE.configure,  # a Redis that starts stays held until its guard runs
     connections=lambda _: (Connection(redis.NAME, NAME), Connection(sentinel.NAME, NAME)),
+    has_tls_fallback=True,
 )

@@ -75,6 +75,9 @@ class Role:
         is_clustered: its processes depend on each other, so nodes are changed one at a time.
         optional: its name in messages, if `up` may continue without it; empty if it is required.
         connections: returns the network connections that it needs.
+        has_tls_fallback: its programs can connect both with and without TLS, so it is configured
+            before the servers when TLS begins or ends.
+        is_proxy: applications on its node reach the master through the process with its name.
     """
 
     name: str
@@ -92,6 +95,8 @@ class Role:
     is_clustered: bool = False
     optional: str = ""
     connections: ConnectionFunction = no_connections
+    has_tls_fallback: bool = False
+    is_proxy: bool = False
 
     @property
     def is_listed(self) -> bool:

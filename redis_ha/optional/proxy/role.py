@@ -108,4 +108,6 @@ ROLE = Role(
         Connection("redis", "proxy"),
         Connection("sentinel", "address of the master"),
     ),
+    has_tls_fallback=True,
+    is_proxy=True,
 )

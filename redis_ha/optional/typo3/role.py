@@ -270,4 +270,5 @@ ROLE = Role(
     secrets=(NAME, EDITOR, VISITOR),
     optional="site",
     connections=connections,
+    has_tls_fallback=True,
 )

@@ -196,4 +196,5 @@ ROLE = Role(
     secrets=(NAME,),
     optional="site",
     connections=connections,
+    has_tls_fallback=True,
 )

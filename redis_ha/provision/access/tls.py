@@ -2,7 +2,7 @@
 
 The ports stay the same. Connections that exist go on until they are renewed.
 
-1. The proxy, the guard and PHP get a configuration that works with both.
+1. The roles with `has_tls_fallback` get a configuration that works with both.
 2. Every Redis accepts only the new kind of connections, the replicas first.
 3. The Sentinels restart one after the other.
 4. Replicas connect again, one after the other.
@@ -36,7 +36,6 @@ from redis_ha.provision.access import certificates
 from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import PROXY, TYPO3, WEB, guard
 from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
@@ -45,8 +44,6 @@ from redis_ha.wait import now_s, pause_until
 STEP = "TLS"
 APART_S = 1.0
 """The least time between the restarts of two Sentinels: clients find one of them."""
-BOTH_KINDS = (guard.NAME, PROXY, WEB, TYPO3)
-"""The roles whose programs can use both kinds of connections."""
 TRIAL = ("--port", "0", "--tls-port", "1", "--save", "")
 """The options of a server that ends at once, because it has no certificate or no TLS."""
 NO_CERTIFICATE = "No tls-cert-file configured"
@@ -159,7 +156,7 @@ def change(run: ScriptRun, apply: Apply) -> None:
     save_phase(environment.folder, phase)
     identity.publish(environment)
     certificates.install(run)
-    apply(run, [role for role in run.roles if role.name in BOTH_KINDS])
+    apply(run, [role for role in run.roles if role.has_tls_fallback])
     begun_s = now_s()
     _change_servers(run, phase)
     run.environment = environment.with_tls(phase.end)

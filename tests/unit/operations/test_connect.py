@@ -19,7 +19,7 @@ PASSWORDS = {"redis": "one word", "sentinel": "it's", "user_app": "$HOME\\n"}
 
 @pytest.fixture
 def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Environment:
-    monkeypatch.setattr(connect, "_has_running_proxy", lambda _: False)
+    monkeypatch.setattr(connect, "_is_running", lambda *_: False)
     folder = tmp_path / 'Zoë\'s "folder"'
     folder.mkdir()
     return builders.folders(folder).with_secrets(Secrets(PASSWORDS))

@@ -6,7 +6,6 @@ import pytest
 
 from redis_ha.cluster.changing import handover, switchover
 from redis_ha.errors import NotApplicable
-from redis_ha.nodes import handover_switch
 from redis_ha.provision import records
 from redis_ha.roles import guard
 from tests.unit.procedures.sets import KEYS
@@ -32,13 +31,13 @@ def test_nodes_keep_what_they_have_whatever_the_folder_has_applied(fake, has_it)
     if has_it:
         fake.machine("redis1").files[guard.CONFIG] += b"handover yes\n"
     records.finish(assumed(fake, is_on=not has_it))
-    decided = handover_switch.decide(assumed(fake, is_on=not has_it))
+    decided = assumed(fake, is_on=not has_it).with_handover_of_nodes()
     assert bool(decided.topology.sentinel.handover) is has_it
-    assert handover_switch.decide(decided) is decided
+    assert decided.with_handover_of_nodes() is decided
 
 
 def test_new_nodes_get_the_handover_also_after_an_interruption(empty):
-    assert handover_switch.decide(assumed(empty, is_on=False)).topology.sentinel.handover
+    assert assumed(empty, is_on=False).with_handover_of_nodes().topology.sentinel.handover
 
 
 def test_switchover_succeeds_if_the_guard_declines_after_the_promotion(fake, monkeypatch):
