@@ -27,6 +27,7 @@ MOVED = {
     **{f"roles.{name}": f"optional.{name}.role" for name in SERVICES},
     **{f"services.{name}": f"optional.{name}.service" for name in SERVICES},
     **{f"provision.{name}": f"optional.{name}.provision" for name in SERVICES},
+    **{f"drill.{name}": f"drill.web.{name}" for name in ("ddev", "edits", "site", "web_clients")},
     "checkers": "doctor",
     "checkers.configuration": "finding",
     "checkers.configuration.finding": "finding",

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from redis_ha.cli.task import Body
     from redis_ha.drill.plan import DrillPlan
     from redis_ha.drill.record import Drill
-    from redis_ha.drill.site import Site
+    from redis_ha.drill.web.site import Site
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations import benchmark as benchmark_module
     from redis_ha.operations import checks
@@ -77,8 +77,8 @@ def _on_nodes_of_site(body: Body) -> Body:
 
     @wraps(body)
     def with_environment(chosen: EnvironmentOptions, *, site: str = "", **values: Any) -> None:
-        from redis_ha.drill.ddev import find_add_on
-        from redis_ha.drill.site import host_of
+        from redis_ha.drill.web.ddev import find_add_on
+        from redis_ha.drill.web.site import host_of
 
         site = site.strip()
         host = host_of(site) if site else None
@@ -96,7 +96,7 @@ def _on_nodes_of_site(body: Body) -> Body:
 def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
     """Return the additional clients. Only the users of the site notice its mode."""
     from redis_ha.drill.plan import split_names
-    from redis_ha.drill.web_clients import EDITOR, PAGE, VISITOR
+    from redis_ha.drill.web.web_clients import EDITOR, PAGE, VISITOR
 
     return tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
 
@@ -116,7 +116,7 @@ def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
 
 
 def _explore(environment: Environment, url: str, requests_per_s: int | None) -> Site | None:
-    from redis_ha.drill.site import explore
+    from redis_ha.drill.web.site import explore
 
     return explore(environment, url, requests_per_s, output.progress) if url else None
 

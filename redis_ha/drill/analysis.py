@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from redis_ha.drill import checks, external_clients, web_clients
+from redis_ha.drill import checks, external_clients
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill.checks import Availability, Edits, Locks, Pages, SurvivingWrites, Writes
 from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE
@@ -14,6 +14,7 @@ from redis_ha.drill.expected import MOVES, Expected, Prediction
 from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
 from redis_ha.drill.record import ClientFigures, Round
 from redis_ha.drill.timeline import Event, Phases, election_events, has_handed_over, phase_times
+from redis_ha.drill.web import web_clients
 
 
 @dataclass(frozen=True)

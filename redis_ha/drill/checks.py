@@ -5,11 +5,11 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
-from redis_ha.drill.edits import EditedPage, edit_number, edited_path
 from redis_ha.drill.evidence import CheckResult, Evidence
 from redis_ha.drill.history import Count, History, Operation, Outcome, Seconds
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
+from redis_ha.drill.web.edits import EditedPage, edit_number, edited_path
+from redis_ha.drill.web.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
 
 THRESHOLD_S = 0.5
 """The minimum time between two acknowledged writes that counts as a gap."""

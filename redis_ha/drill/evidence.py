@@ -11,8 +11,8 @@ from pydantic import ConfigDict, PlainSerializer, TypeAdapter
 from redis_ha.cluster.changing.switchover import Switchover
 from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
-from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.timeline import Event
+from redis_ha.drill.web.edits import EditedPage
 
 
 class CheckResult(StrEnum):

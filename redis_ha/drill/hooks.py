@@ -3,8 +3,8 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager
 
-from redis_ha.drill.edits import EditedPage
-from redis_ha.drill.web_clients import SiteLoad, WebLoad
+from redis_ha.drill.web.edits import EditedPage
+from redis_ha.drill.web.web_clients import SiteLoad, WebLoad
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment

@@ -23,8 +23,8 @@ from redis_ha.drill import external_clients, hooks
 from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import SITE_PAGE, History, Operation
-from redis_ha.drill.site import Site
-from redis_ha.drill.web_clients import (
+from redis_ha.drill.web.site import Site
+from redis_ha.drill.web.web_clients import (
     ALL_KINDS,
     EDITOR,
     PAGE,

@@ -11,12 +11,13 @@ from pathlib import Path
 from redis_ha import faults
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
-from redis_ha.drill import hooks, web_clients
+from redis_ha.drill import hooks
 from redis_ha.drill import load as drill_load
 from redis_ha.drill.evidence import ClusterMember, Injection
 from redis_ha.drill.expected import Expected, expected_result
 from redis_ha.drill.record import FigureValue
-from redis_ha.drill.site import Site
+from redis_ha.drill.web import web_clients
+from redis_ha.drill.web.site import Site
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import ALL_FAULTS, Fault
 from redis_ha.faults.target import REDIS, SENTINEL, Target, make_target

@@ -20,18 +20,19 @@ from redis_ha.cluster.reading.client import chunks, redis_client
 from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import run_each
-from redis_ha.drill import ddev, evidence, external_clients, hooks, web_clients
+from redis_ha.drill import evidence, external_clients, hooks
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import plan as drill_plan
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.clients import CONFIRMED
-from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.evidence import Evidence, Injection
 from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan, check_drill, machine_facts
 from redis_ha.drill.record import Drill, Round, drill_verdict
 from redis_ha.drill.timeline import OnBegin, RoundMonitor, Timeline
+from redis_ha.drill.web import ddev, web_clients
+from redis_ha.drill.web.edits import EditedPage
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.faults.target import Target, make_target
 from redis_ha.nodes import Node

@@ -35,8 +35,8 @@ from redis_ha.drill.clients import (
 )
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import COLUMNS, READER, Operation, Outcome, to_row
-from redis_ha.drill.site import VISITORS, Site
-from redis_ha.drill.web_clients import WebLoad
+from redis_ha.drill.web.site import VISITORS, Site
+from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.providers import routes
 from redis_ha.text import last_line
 from redis_ha.wait import now_s, ticks

@@ -10,12 +10,13 @@ from redis_ha import report
 from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
-from redis_ha.drill import checks, external_clients, run, web_clients
+from redis_ha.drill import checks, external_clients, run
 from redis_ha.drill import load as drill_load
 from redis_ha.drill.checks import Locks, account_for
 from redis_ha.drill.external_clients import DETECTOR
 from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan
+from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import drill as web_drill
 from redis_ha.wait import now_s, wait_until

@@ -9,10 +9,10 @@ from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.reading import query
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import run as drill_run
-from redis_ha.drill import web_clients
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload
+from redis_ha.drill.web import web_clients
 from redis_ha.faults import target
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment

@@ -15,11 +15,11 @@ from redis_ha import faults, report, roles
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import query
 from redis_ha.drill import load as drill_load
-from redis_ha.drill import web_clients
 from redis_ha.drill.checks import LATE_S
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import Workload
+from redis_ha.drill.web import web_clients
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service

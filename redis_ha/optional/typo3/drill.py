@@ -7,8 +7,8 @@ from contextlib import closing, contextmanager
 from dataclasses import replace
 
 from redis_ha.drill import hooks
-from redis_ha.drill.edits import EditedPage, page_and_number
-from redis_ha.drill.web_clients import EDITOR, OF_SITE, VISITOR, SiteLoad
+from redis_ha.drill.web.edits import EditedPage, page_and_number
+from redis_ha.drill.web.web_clients import EDITOR, OF_SITE, VISITOR, SiteLoad
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node

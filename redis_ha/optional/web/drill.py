@@ -8,7 +8,7 @@ import redis
 
 from redis_ha.cluster.reading.client import CHUNK, chunks, redis_client
 from redis_ha.drill import hooks
-from redis_ha.drill.web_clients import LOCK, LOCKS, SESSION, VISITORS, WebLoad
+from redis_ha.drill.web.web_clients import LOCK, LOCKS, SESSION, VISITORS, WebLoad
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import service

@@ -4,12 +4,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from redis_ha import archive, report
-from redis_ha.drill import run, web_clients
+from redis_ha.drill import run
 from redis_ha.drill.checks import Edits, Pages
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
+from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from tests.suites.support.output import print_round
 

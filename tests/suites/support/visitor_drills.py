@@ -4,13 +4,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from redis_ha import archive, report
-from redis_ha.drill import evidence, run, web_clients
+from redis_ha.drill import evidence, run
 from redis_ha.drill.checks import Locks, Pages
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.evidence import Evidence
 from redis_ha.drill.history import History
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
+from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import LIGHT_LOAD

@@ -23,7 +23,7 @@ from redis_ha.drill.history import History, Operation, Outcome
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Round
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web_clients import WebLoad
+from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.errors import (
     InventoryError,
     NotApplicable,

@@ -8,7 +8,7 @@ from threading import Event
 import pytest
 
 from redis_ha.drill.history import History
-from redis_ha.drill.site import Site, _browser, find_pages, host_of
+from redis_ha.drill.web.site import Site, _browser, find_pages, host_of
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.certificates import Store
 from tests.unit import builders

@@ -4,7 +4,7 @@ from redis_ha.drill import load as drill_load
 from redis_ha.drill.clients import ClientSettings
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import LOADS
-from redis_ha.drill.web_clients import EDITOR, PAGE, VISITOR, SiteLoad, WebLoad
+from redis_ha.drill.web.web_clients import EDITOR, PAGE, VISITOR, SiteLoad, WebLoad
 from redis_ha.drill.worker import WorkerConfig
 from tests.unit import builders
 

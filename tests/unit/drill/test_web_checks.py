@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.drill.checks import CLOCK_S, Edits, Locks, Pages, edits, locks, pages
-from redis_ha.drill.edits import EditedPage
 from redis_ha.drill.history import Operation, Outcome
-from redis_ha.drill.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
+from redis_ha.drill.web.edits import EditedPage
+from redis_ha.drill.web.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
 from tests.unit.builders import operation
 
 

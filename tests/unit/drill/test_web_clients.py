@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.drill import load, web_clients
-from redis_ha.drill.web_clients import WebLoad
+from redis_ha.drill import load
+from redis_ha.drill.web import web_clients
+from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.errors import RedisHaError
 from tests.unit import builders
 

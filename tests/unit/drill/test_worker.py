@@ -14,7 +14,7 @@ from redis_ha.cluster.reading.client import connect
 from redis_ha.drill import worker
 from redis_ha.drill.clients import ClientSettings, NoMaster
 from redis_ha.drill.history import COLUMNS, History, Operation, Outcome
-from redis_ha.drill.web_clients import WebLoad
+from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.drill.worker import (
     ClientProcess,
     NodeClock,

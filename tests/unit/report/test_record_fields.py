@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from redis_ha.drill import clients, web_clients
+from redis_ha.drill import clients
 from redis_ha.drill.evidence import EVIDENCE
 from redis_ha.drill.record import DRILL
+from redis_ha.drill.web import web_clients
 from redis_ha.templates import PROJECT
 
 Schema = dict[str, Any]

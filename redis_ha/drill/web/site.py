@@ -18,7 +18,7 @@ from urllib.parse import urljoin, urlsplit
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import run_each
 from redis_ha.drill.history import SITE_PAGE, Operation, Outcome
-from redis_ha.drill.web_clients import SITE_REQUESTS_PER_S
+from redis_ha.drill.web.web_clients import SITE_REQUESTS_PER_S
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
