@@ -49,8 +49,9 @@ def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:
     if not (run.has_servers and topology.has_default_lag):
         return []
     lag_s = topology.redis.min_replicas_max_lag
-    return [
-        server.name
-        for server in snapshot.nodes
-        if 0 < int(server.settings.get(SETTING, lag_s)) < lag_s
-    ]
+    lags = {
+        one.name: int(one.settings[SETTING]) for one in snapshot.nodes if SETTING in one.settings
+    }
+    if [*lags.values()].count(lag_s) > len(snapshot.nodes) // 2:
+        return []  # it has risen already, and the others have drifted
+    return [name for name, running_s in lags.items() if 0 < running_s < lag_s]

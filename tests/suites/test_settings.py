@@ -240,7 +240,9 @@ def test_doctor_checks_the_settings_of_running_servers(environment: Environment)
 def test_an_invalid_value_is_an_error_and_changes_nothing(environment: Environment) -> None:
     new = replace(environment.topology.redis, maxmemory="200mb")
     object.__setattr__(new, "maxmemory_policy", "none")  # the inventory would refuse this value
-    changed = replace(environment, topology=environment.topology.with_tables(new))
+    # A derived lag would make the table again, and so check it.
+    topology = replace(environment.topology.with_tables(new), default_lag_s=None)
+    changed = replace(environment, topology=topology)
     message = r"redis refuses its configuration: .*maxmemory-policy none.* one of"
     with pytest.raises(RedisHaError, match=message):
         provision_servers(changed)

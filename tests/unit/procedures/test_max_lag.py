@@ -87,3 +87,17 @@ def test_lag_falls_with_the_hand_over(outdated):
     outdated.topology = outdated.topology.with_tables(sentinel).with_default_lag()
     outdated.provision()
     assert lags(outdated) == [1] * 3
+
+
+def test_one_server_that_has_drifted_does_not_shorten_the_lag_of_the_others(outdated):
+    outdated.provision()
+    outdated.redis("redis2").settings[LAG] = "2"
+    on_step, shortest = outdated.on_step, []
+
+    def watch(step):
+        shortest.append(min(lags(outdated)))
+        on_step(step)
+
+    outdated.on_step = watch
+    outdated.provision()
+    assert (min(shortest), lags(outdated)) == (2, [5] * 3)
