@@ -14,8 +14,9 @@ import pytest
 from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.wait import wait_until
 from tests.suites.support.local_set import LocalSet, started
-from tests.suites.support.undo import NETWORK, master, run_ids
+from tests.suites.support.undo import master, run_ids
 
+NETWORK = 206
 TABLES = '[redis]\nmaxmemory = "24mb"\nmin_replicas_max_lag = 30\n'
 VALUE, KEYS = "x" * 10_000, [f"cart:{number}" for number in range(1000)]
 WARNING = "an undo is unfinished"
@@ -129,7 +130,8 @@ def test_rolling_restart_asks_and_the_undo_is_finished(nodes, undo):
     interrupt(nodes, undo)
     assert "unfinished undo" in nodes.inv("monitor", "--once").out
     processes = run_ids(nodes.environment)
-    assert f"{' '.join(undo)}` first" in decline(nodes, "restart", "--rolling")
+    suggestion = f"{' '.join(undo)} --inventory {nodes.inv.inventory} --provider local` first"
+    assert suggestion in decline(nodes, "restart", "--rolling")
     assert run_ids(nodes.environment) == processes
     assert "1 other keys with the prefix `cart:` stay deleted" in nodes.run(*undo, "--yes").out
     assert held(nodes) == []
