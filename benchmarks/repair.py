@@ -92,7 +92,9 @@ def load_s(server: Path, folder: Path) -> float:
     """Return the time that the server reports for loading the file."""
     (log := folder / "log").write_text("")
     place = ("--port", "0", "--unixsocket", "socket", "--dir", str(folder), "--logfile", str(log))
-    with proc.background(str(server), *place, "--appendonly", "yes", "--save", ""):
+    # A rewrite would add a file to the manifest, so that the next round repairs another case.
+    settings = ("--appendonly", "yes", "--save", "", "--auto-aof-rewrite-percentage", "0")
+    with proc.background(str(server), *place, *settings):
         seconds = wait_until(
             lambda: re.findall(r"from append only file: ([\d.]+) seconds", log.read_text()),
             what="the server loads the file",
