@@ -87,7 +87,7 @@ class Outcome:
     """One round of a disturbance.
 
     Args:
-        stall_s: the longest time for which a server of the set did not reply.
+        stall_s: the longest time for which the master, a Sentinel or both replicas did not reply.
     """
 
     harms: dict[str, Harm]
@@ -96,7 +96,7 @@ class Outcome:
 
     @property
     def is_ordinary(self) -> bool:
-        """Say whether all servers replied in time. A slow machine can prevent that."""
+        """Say whether the servers replied in time. A slow machine can prevent that."""
         return self.stall_s <= LONGEST_STALL_S + PING_S
 
     def problems(self) -> Iterator[str]:
@@ -130,7 +130,9 @@ def live_through(day: Day, disturb: Disturbance) -> Outcome:
     after = wait.wait_healthy(day.nodes.environment)
     epochs = [max(sentinel.epoch for sentinel in one.sentinels) for one in (before, after)]
     changes = max(epochs[1] - epochs[0], after.master != before.master)
-    return Outcome(harms, int(changes), max(stalls.values()))
+    # One replica is enough for writes, so only the shorter of their stalls counts.
+    of_replicas = [stalls.pop(f"redis of {replica.name}") for replica in before.replicas]
+    return Outcome(harms, int(changes), max(min(of_replicas), *stalls.values()))
 
 
 @pytest.mark.parametrize(
