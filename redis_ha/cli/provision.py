@@ -57,7 +57,10 @@ def provision(
     confirm: str = "",
     verbose: bool = False,
 ) -> None:
-    """Apply the inventory to ROLE, and to the roles that are installed with it."""
+    """Apply the inventory to the role ROLE.
+
+    Redis, Sentinel and the guard are always provisioned together.
+    """
     from redis_ha import providers
     from redis_ha.monitor import credentials
     from redis_ha.nodes.release import downgrading
