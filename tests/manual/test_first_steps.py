@@ -2,12 +2,14 @@
 
 import json
 import os
+import shutil
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
 import pytest
 from redis import Redis
 
+from redis_ha.templates import PROJECT
 from tests import periods
 from tests.manual.reader import Reader, Step, blocks, steps
 from tests.unit.docs.pages import Page, page
@@ -70,6 +72,8 @@ def test_readme(prepared: Reader) -> None:
 def test_readme_with_docker(reader: Reader) -> None:
     """Nothing is selected or prepared: `up` finds the engine, and builds the images."""
     _, up, *rest = steps(page("README.md"))
+    for folder in ("docker", "php", "requirements"):  # the reader's copy has only the core
+        shutil.copytree(PROJECT / folder, reader.folder / folder, symlinks=True, dirs_exist_ok=True)
     try:
         assert "default is up (docker)" in reader.follow(up)
         follow(reader, rest, is_tutorial=False)
