@@ -1,7 +1,7 @@
 """Let the nodes hold the files of an undo until it is finished. `held_files` does the work."""
 
 import json
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -32,8 +32,12 @@ class Hold:
     def __init__(self, environment: Environment, ids: Collection[str], log: Log) -> None:
         self._environment, self._ids, self._log = environment, {*ids}, log
         self.is_needed = False
-        self._earlier = _ids_by_node(environment)
-        """What the nodes hold for earlier commands. It stays until their undo is finished."""
+        self._earlier = {
+            name: self._ids if isinstance(ids, RedisHaError) else {*(ids or "").split(",")}
+            for name, ids in _read_ids(environment).items()
+        }
+        """What the nodes hold for earlier commands. It stays until their undo is finished. A node
+        that does not reply may hold any of these ids."""
 
     def begin(self) -> None:
         """Hold the files."""
@@ -54,7 +58,7 @@ class Hold:
 
     def _release(self, nodes: Iterable[Node]) -> None:
         def request(node: Node) -> Request:
-            return {"ends": [*self._ids.difference(self._earlier.get(node.name, "").split(","))]}
+            return {"ends": [*self._ids.difference(self._earlier.get(node.name, ()))]}
 
         self._call(nodes, "release", request)
 
@@ -88,15 +92,14 @@ def _folder(node: Node) -> str:
     return f"{node.path(DATA)}/{UNDO_FOLDER}"
 
 
-def _ids_by_node(environment: Environment) -> dict[str, str]:
-    """Return the ids of the unfinished undos, with commas between. Nodes that fail are left out."""
+def _read_ids(environment: Environment) -> Mapping[str, str | RedisHaError | None]:
+    """Return the ids of each node's unfinished undos, with commas between, or its error."""
 
     def read(node: Node) -> str | None:
         path = f"{_folder(node)}/{IDS}"
         return node.read(path)[path]
 
-    replies = run_each(environment.redis_nodes, read)
-    return {name: ids for name, ids in replies.items() if isinstance(ids, str) and ids}
+    return run_each(environment.redis_nodes, read)
 
 
 @dataclass(frozen=True)
@@ -119,7 +122,9 @@ class HeldFiles:
 
 def read_held(environment: Environment) -> list[HeldFiles]:
     """Return what the nodes hold. Nodes that fail are left out."""
-    ids = _ids_by_node(environment)
+    ids = {
+        name: ids for name, ids in _read_ids(environment).items() if ids and isinstance(ids, str)
+    }
     nodes = [*map(environment.node, ids)]
     replies = run_each(nodes, lambda node: _run_on(environment, node))
     return [
