@@ -102,24 +102,27 @@ def _lockouts(environment: Environment, applied: Inventory) -> Iterator[str]:
     for spec in wanted.redis_nodes:
         if spec.priority and records.place(spec) not in known:
             yield f"a failover to the new node {spec.name}"
-    for user in dict.fromkeys(LOGINS.values()):
-        if with_password_of(environment, user) and _loses_password(environment, user):
-            yield f"the new password of `{user}`"
+    yield from (f"the new password of `{user}`" for user in _users_with_new_password(environment))
 
 
 def _sentinels(topology: Inventory) -> set[tuple[str, int]]:
     return {(records.place(spec), port) for spec in topology.nodes for port in spec.sentinels}
 
 
-def _loses_password(environment: Environment, user: str) -> bool:
-    """Say whether the servers have none of a user's passwords, as after a change of a variable."""
-    if environment.phase is not Phase.USERS:
-        return False
+def _users_with_new_password(environment: Environment) -> Iterator[str]:
+    """Yield the users of whose passwords the servers have none, as after a change of a variable."""
+    logins = [
+        user for user in dict.fromkeys(LOGINS.values()) if with_password_of(environment, user)
+    ]
+    if not logins or environment.phase is not Phase.USERS:
+        return
     configs = (
         config
         for node in environment.redis_nodes
         for config in identity.read(node).configs.values()
     )
     lines = identity.USER_LINE.findall("\n".join(configs))
-    rules = {rule for name, text in lines if name == user for rule in text.split()}
-    return bool(rules) and rules.isdisjoint(environment.accounts.rule(users.secret(user)).split())
+    for user in logins:
+        rules = {rule for name, text in lines if name == user for rule in text.split()}
+        if rules and rules.isdisjoint(environment.accounts.rule(users.secret(user)).split()):
+            yield user
