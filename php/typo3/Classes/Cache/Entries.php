@@ -29,7 +29,7 @@ final class Entries
     /** How many tags Redis stores in a second at least. */
     private const TAGS_PER_S = 10_000;
     private const MB = 1_048_576;
-    /** Lua copies a value several times, and Redis serves nobody meanwhile. Larger ones bypass it. */
+    /** Lua copies a value several times, and blocks all other clients meanwhile. Larger ones bypass it. */
     private const LARGE_BYTES = self::MB;
     /** Redis and its replicas would be busy with a larger value for too long. */
     private const MAX_BYTES = 32 * self::MB;
