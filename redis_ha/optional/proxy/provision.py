@@ -14,9 +14,10 @@ from redis_ha.tool import locate
 
 CHECK_MS, TLS_CHECK_MS = 100, 400
 """The interval at which the proxy asks each server. With TLS each check needs a handshake."""
-TLS_MASTER_MS = 1000
-"""The same for a master with TLS. HAProxy gives the handshake of a check no more time than this
-interval, and a busy master needs several turns of its event loop for it."""
+MASTER_MS, TLS_MASTER_MS = 50, 1000
+"""The same for the master. After a switchover, new connections get `READONLY` until its next check.
+HAProxy gives the handshake of a check no more time than this interval, and with TLS a busy master
+needs several turns of its event loop for it."""
 TICK_MS = 100
 """The unit in which the proxy measures the age of replies."""
 CHOICE_MS = 50
@@ -85,7 +86,7 @@ def variables(
 
 def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
     """Return the intervals and timeouts of checks and connections."""
-    check_ms, master_ms = (TLS_CHECK_MS, TLS_MASTER_MS) if has_tls else (CHECK_MS, CHECK_MS)
+    check_ms, master_ms = (TLS_CHECK_MS, TLS_MASTER_MS) if has_tls else (CHECK_MS, MASTER_MS)
     patience_ms = max(topology.sentinel.down_after_ms, MIN_PATIENCE_MS)
     grace_s = proxy_service.grace_s(topology)
     return {

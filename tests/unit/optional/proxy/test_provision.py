@@ -141,7 +141,8 @@ def test_replies_are_forgotten_about_down_after_their_next_check(
     topology = changed(default, sentinel=changed(default.sentinel, down_after_ms=down_after_ms))
     times: Any = proxy_provision.times(topology, has_tls=has_tls)
     for limit, interval in (("master_ticks", "master_ms"), ("sentinel_ticks", "check_ms")):
-        assert times[limit] * times["tick_ms"] - times[interval] == max(down_after_ms, 1000)
+        silence_ms = times[limit] * times["tick_ms"] - times[interval]
+        assert 0 <= silence_ms - max(down_after_ms, 1000) < times["tick_ms"]
     assert times["late_ticks"] < times["master_ticks"]
 
 
