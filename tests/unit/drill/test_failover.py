@@ -1,5 +1,6 @@
-"""redis_ha/drill/run.py with simulated faults, load and events."""
+"""A whole drill in a simulated world: servers, writers, events of Sentinels, faults and time."""
 
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -13,15 +14,14 @@ from redis_ha import archive, faults, inventory
 from redis_ha.cluster.judging.failover_time import COPY_TRIPS, TRIPS
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
-from redis_ha.drill import evidence, load, run
-from redis_ha.drill import plan as drill_plan
+from redis_ha.drill import evidence, run
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.checks import Loss
 from redis_ha.drill.evidence import CheckResult
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import History, Operation, Outcome
 from redis_ha.drill.plan import DrillPlan
-from redis_ha.drill.record import Round
+from redis_ha.drill.record import Drill, Round
 from redis_ha.drill.timeline import Event
 from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.errors import (
@@ -33,7 +33,7 @@ from redis_ha.errors import (
 )
 from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
-from redis_ha.nodes import Node
+from redis_ha.inventory import Inventory
 from redis_ha.nodes.environment import Environment
 from redis_ha.report import phrases
 from tests.unit import builders
@@ -41,13 +41,15 @@ from tests.unit.builders import after_failover, operation, redis_view, snapshot,
 from tests.unit.faults import doubles
 
 FAULT_S, HEALED_S = 100.0, 106.0
-SHARE, PING_S = 0.5, 0.02
+PING_S = 0.02
 
 
 class Stage:
     """A simulated cluster: its states, the operations of the load, and the keys of each node."""
 
-    def __init__(self) -> None:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.write_s = 0.0
         self.snapshots = [snapshot(), after_failover()]
         self.queries = 0
         self.operations = steady()
@@ -67,6 +69,22 @@ class Stage:
     @property
     def history(self) -> History:
         return History(self.operations)
+
+    def environment(self, topology: Inventory | None = None) -> Environment:
+        """Return an environment whose connections lead to the simulated servers."""
+        built = builders.folders(self.folder, topology)
+
+        def connect(address: str, *_: object, **__: object) -> Server:
+            return Server(self, built.node_at(address).name)
+
+        return built.with_connect(connect)
+
+    def drill(self, fault: str = "kill", target: str = "", **options: Any) -> Drill:
+        return run.run_drill(self.environment(), DrillPlan(fault, self.folder, target, **options))
+
+    def round(self, fault: str = "kill", target: str = "", **options: Any) -> Round:
+        (result,) = self.drill(fault, target, **options).rounds
+        return result
 
     @contextmanager
     def setup(self, _: Environment) -> Iterator[None]:
@@ -147,11 +165,33 @@ class FakeTimeline:
         """Do nothing."""
 
 
-class Store:
-    """The keys of a node at the end: all except `Stage.lacks`."""
+class Server:
+    """The Redis or Sentinel of a node. At the end it has all keys except `Stage.lacks`."""
+
+    connection_pool, last_command = redis.ConnectionPool(), ""
 
     def __init__(self, stage: Stage, node: str) -> None:
         self._stage, self._node = stage, node
+
+    def close(self) -> None:
+        """Do nothing."""
+
+    def info(self, _: str) -> dict[str, str]:
+        return {"run_id": self._node}
+
+    def pipeline(self, *, transaction: bool) -> "Server":
+        return self
+
+    def execute(self, *, raise_on_error: bool) -> list[object]:
+        """Return the replies to SET and WAIT."""
+        return [True, 1]
+
+    def set(self, key: str, value: str, ex: int) -> bool:
+        time.sleep(self._stage.write_s)
+        return True
+
+    def delete(self, key: str) -> int:
+        return 1
 
     def wait(self, replicas: int, timeout_ms: int) -> int:
         return replicas
@@ -167,28 +207,29 @@ class Store:
             raise redis.ResponseError(self._stage.refusals.pop())
         self._stage.removed += keys
 
-    def execute_command(self, *words: str) -> None:
-        if words == ("CONFIG", "REWRITE"):
-            self._stage.rewritten.append(self._stage.set_to[-1])
-        else:
-            self._stage.set_to.append(f"{self._node} {words[-1]}")
+    def execute_command(self, *words: str) -> object:
+        match words:
+            case "SENTINEL", "MASTERS":
+                return [["name", "mymaster"]]
+            case "CONFIG", "REWRITE":
+                self._stage.rewritten.append(self._node)
+            case "CONFIG", "SET", "min-replicas-to-write", value:
+                self._stage.set_to.append(f"{self._node} {value}")
+            case _:
+                assert words[:2] == ("SENTINEL", "DEBUG")
+        return "OK"
 
 
 @pytest.fixture
-def stage(monkeypatch: pytest.MonkeyPatch) -> Stage:
+def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     """Simulate a failover from redis1 to redis2."""
-    stage = Stage()
+    stage = Stage(tmp_path)
     FakeLoad.stage = stage
-    time_s = [HEALED_S]
 
     @contextmanager
     def strike(target: Target) -> Iterator[float]:
         stage.fault_started.append(target.names)
         yield FAULT_S
-
-    @contextmanager
-    def redis_of(_: Environment, node: Node) -> Iterator[Store]:
-        yield Store(stage, node.name)
 
     catalogue = {
         "kill": Fault("", strike, frozenset({REDIS})),
@@ -204,23 +245,14 @@ def stage(monkeypatch: pytest.MonkeyPatch) -> Stage:
     monkeypatch.setattr(faults, "FAULTS", catalogue)
     monkeypatch.setattr(run, "Workload", FakeLoad)
     monkeypatch.setattr(run, "Timeline", FakeTimeline)
-    monkeypatch.setattr(drill_plan, "redis_client", redis_of)
-    monkeypatch.setattr(run, "redis_client", redis_of)
     monkeypatch.setattr(run, "pause_until", lambda moment_s: None)
-    monkeypatch.setattr(run, "now_s", lambda: time_s[0])
+    monkeypatch.setattr(run, "now_s", lambda: HEALED_S)
     monkeypatch.setattr(query, "read_snapshot", stage.look)
-    monkeypatch.setattr(load, "load_share", lambda *_: SHARE)
     return stage
 
 
-def drilled(tmp_path: Path, fault: str = "kill", target: str = "", **options: Any) -> Round:
-    plan = DrillPlan(fault, tmp_path, target, **options)
-    (result,) = run.run_drill(builders.folders(tmp_path), plan).rounds
-    return result
-
-
-def test_round_has_times_since_fault_and_all_writes(tmp_path: Path, stage: Stage) -> None:
-    result = drilled(tmp_path)
+def test_round_has_times_since_fault_and_all_writes(stage: Stage) -> None:
+    result = stage.round()
     assert stage.fault_started == [["redis1"]]
     assert (result.old_master, result.new_master, result.rto_s) == ("redis1", "redis2", 3.0)
     assert (result.phases.sdown_s, result.phases.first_write_s) == (2.0, 3.0)
@@ -233,17 +265,17 @@ def test_round_has_times_since_fault_and_all_writes(tmp_path: Path, stage: Stage
     assert result.clients["naive"].first_write_s is None
     assert len(stage.removed) == 198
     assert (result.problems, result.verdict) == ((), CheckResult.VALID)
-    assert (result.ping_s, result.load_share) == (PING_S, SHARE)
+    assert result.ping_s == PING_S
     assert stage.queries == len(["before", "after"])
 
 
 def test_unhealthy_cluster_after_time_limit_is_invalid(
-    tmp_path: Path, stage: Stage, monkeypatch: pytest.MonkeyPatch
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(run, "RECOVERY_LIMIT_S", 0)
     broken = snapshot([redis_view("redis1", "down"), *after_failover().nodes[1:]])
     stage.snapshots = [snapshot(), broken]
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.converged_s, result.verdict) == (None, CheckResult.INVALID)
     assert "redis1 is down" in result.problems
     assert stage.queries == len(["before", "after"])
@@ -251,62 +283,59 @@ def test_unhealthy_cluster_after_time_limit_is_invalid(
 
 def test_saved_evidence_gives_same_result(tmp_path: Path, stage: Stage) -> None:
     stage.lacks = {"redis2": {"before:7"}}
-    result = drilled(tmp_path)
+    result = stage.round()
     saved = evidence.from_bytes(archive.read_packed(tmp_path / str(result.evidence)))
     assert analyze(saved, stage.history) == result
     assert result.verdict is CheckResult.INVALID
 
 
-def test_load_share_is_measured_or_requested(tmp_path: Path, stage: Stage) -> None:
-    assert drilled(tmp_path).load_share == SHARE
+def test_load_share_is_measured_or_requested(stage: Stage) -> None:
+    assert stage.round().load_share == 1
+    stage.snapshots, stage.write_s = [snapshot(), after_failover()], 0.005
+    assert stage.round().load_share < 0.5
     stage.snapshots = [snapshot(), after_failover()]
-    (result,) = run.run_drill(
-        builders.folders(tmp_path), DrillPlan("kill", tmp_path, load=0.1)
-    ).rounds
-    assert result.load_share == 0.1
+    assert stage.round(load=0.9).load_share == 0.9
 
 
-def test_deletion_of_keys_is_retried_while_replicas_lag(tmp_path: Path, stage: Stage) -> None:
+def test_deletion_of_keys_is_retried_while_replicas_lag(stage: Stage) -> None:
     stage.refusals = ["NOREPLICAS Not enough good replicas to write."]
-    assert drilled(tmp_path).verdict is CheckResult.VALID
+    assert stage.round().verdict is CheckResult.VALID
     assert len(stage.removed) == 198
     stage.refusals = ["READONLY You can't write against a read only replica."]
     stage.snapshots = [snapshot(), after_failover()]
-    with pytest.raises(redis.ResponseError, match="READONLY"):
-        drilled(tmp_path)
+    assert stage.round().verdict is CheckResult.VALID
+    assert len(stage.removed) == 198  # after another refusal the keys stay until they expire
 
 
-def test_slow_replies_widen_expected_range(
-    tmp_path: Path, stage: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    slow = drilled(tmp_path)
+def test_slow_replies_widen_expected_range(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    slow = stage.round()
     stage.snapshots = [snapshot(), after_failover()]
     monkeypatch.setattr(FakeTimeline, "ping_s", lambda _: 0.0)
-    quick = drilled(tmp_path)
+    quick = stage.round()
     assert slow.band_s is not None
     assert quick.band_s is not None
     assert slow.band_s[1] == pytest.approx(quick.band_s[1] + (TRIPS + COPY_TRIPS) * PING_S)
     assert (slow.band_s[0], slow.predicted_s) == (quick.band_s[0], quick.predicted_s)
 
 
-def test_lost_write_makes_round_invalid(tmp_path: Path, stage: Stage) -> None:
+def test_lost_write_makes_round_invalid(stage: Stage) -> None:
     stage.lacks = {"redis2": {"before:7", "at:103.0"}}
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.writes.lost, result.verdict) == (2, CheckResult.INVALID)
     assert [(loss.count, loss.node) for loss in result.losses] == [(1, "redis1"), (1, "redis2")]
     assert isinstance(result.losses[0], Loss)
 
 
-def test_lost_write_of_static_client_does_not_change_verdict(tmp_path: Path, stage: Stage) -> None:
+def test_lost_write_of_static_client_does_not_change_verdict(stage: Stage) -> None:
     stage.lacks = {"redis2": {"at:99.5"}}
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.clients["naive"].lost, result.writes.lost) == (1, 0)
     assert (len(result.losses), result.verdict) == (1, CheckResult.VALID)
 
 
-def test_late_write_of_static_client_does_not_change_verdict(tmp_path: Path, stage: Stage) -> None:
+def test_late_write_of_static_client_does_not_change_verdict(stage: Stage) -> None:
     stage.operations.append(operation(103.5, "redis1", client="naive-1"))
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.overlap and result.overlap.writes, result.verdict) == (1, CheckResult.VALID)
 
 
@@ -337,15 +366,15 @@ PROBLEMS = {
 
 @pytest.mark.parametrize(("defect", "problem"), PROBLEMS.items(), ids=PROBLEMS)
 def test_problem_is_reported_and_makes_round_invalid(
-    defect: str, problem: str, tmp_path: Path, stage: Stage
+    defect: str, problem: str, stage: Stage
 ) -> None:
     break_cluster(stage, defect)
-    result = drilled(tmp_path)
+    result = stage.round()
     assert problem in result.problems
     assert result.verdict is CheckResult.INVALID
 
 
-def test_writes_without_enough_replicas_are_a_problem(tmp_path: Path, stage: Stage) -> None:
+def test_writes_without_enough_replicas_are_a_problem(stage: Stage) -> None:
     stage.snapshots = [snapshot()]
     stage.operations = [
         *(operation(FAULT_S - number / 100) for number in range(1, 151)),
@@ -354,10 +383,10 @@ def test_writes_without_enough_replicas_are_a_problem(tmp_path: Path, stage: Sta
         operation(104.1, outcome=Outcome.FAILED),
         operation(107.0),
     ]
-    result = drilled(tmp_path, target="replicas")
+    result = stage.round(target="replicas")
     assert result.problems == ("1 writes were acknowledged that redis1 should have refused",)
     stage.operations = [op for op in stage.operations if op.ended_s != 104.0]
-    assert drilled(tmp_path, target="replicas").verdict is CheckResult.VALID
+    assert stage.round(target="replicas").verdict is CheckResult.VALID
 
 
 @pytest.mark.parametrize(
@@ -379,37 +408,37 @@ def test_total_power_outage_explains_lost_writes(
     stage.operations = [*steady(), operation(107.0)]
     stage.operations = [op for op in stage.operations if op.node == "redis1"]
     stage.lacks = {"redis1": {"before:7", "before:2"}, "redis2": {"before:7", "before:2"}}
-    built = builders.folders(tmp_path)
+    built = stage.environment()
     doubles.powered(built, loses_cache=loses_cache)
     (result,) = run.run_drill(built, DrillPlan(fault, tmp_path, "all")).rounds
     assert (result.writes.lost, result.problems) == (2, problems)
     assert result.verdict is CheckResult.INVALID
 
 
-def test_recovery_without_failover_ends_with_last_gap(tmp_path: Path, stage: Stage) -> None:
+def test_recovery_without_failover_ends_with_last_gap(stage: Stage) -> None:
     stage.snapshots = [snapshot()]
     stage.operations = [operation(90 + number / 10) for number in range(200)]
-    assert drilled(tmp_path, target="replica").rto_s == 0.0
+    assert stage.round(target="replica").rto_s == 0.0
     stage.operations = [op for op in stage.operations if not 101 < op.ended_s < 102.45]
-    result = drilled(tmp_path, target="replica")
+    result = stage.round(target="replica")
     assert result.rto_s == pytest.approx(2.5)
     assert (result.predicted_s, result.verdict) == (None, CheckResult.VALID)
 
 
-def test_recovery_of_switchover_is_longest_gap(tmp_path: Path, stage: Stage) -> None:
-    result = drilled(tmp_path, "planned")
+def test_recovery_of_switchover_is_longest_gap(stage: Stage) -> None:
+    result = stage.round("planned")
     assert result.rto_s == pytest.approx(3.01)
     assert result.late_phase is not None
 
 
-def test_partition_separates_clients(tmp_path: Path, stage: Stage) -> None:
-    drilled(tmp_path, "cut", "master")
+def test_partition_separates_clients(stage: Stage) -> None:
+    stage.round("cut", "master")
     assert stage.sides == [[("redis1",), ("redis2", "redis3")]]
 
 
 def test_visitors_run_on_web_node(tmp_path: Path, stage: Stage) -> None:
-    drilled(tmp_path, clients=("php-session",), requests_per_s=20)
-    drilled(tmp_path)
+    stage.round(clients=("php-session",), requests_per_s=20)
+    stage.round()
     ((web_load,), without) = stage.web_loads
     assert (web_load.node, web_load.visitors, web_load.requests_per_s, web_load.locks) == (
         "web1",
@@ -422,22 +451,22 @@ def test_visitors_run_on_web_node(tmp_path: Path, stage: Stage) -> None:
     assert without == ()
 
 
-def test_single_use_fault_has_one_round(tmp_path: Path, stage: Stage) -> None:
+def test_single_use_fault_has_one_round(stage: Stage) -> None:
     stage.snapshots = [snapshot()]
-    drill = run.run_drill(builders.folders(tmp_path), DrillPlan("once", tmp_path, rounds=3))
+    drill = stage.drill("once", rounds=3)
     assert (len(drill.rounds), stage.fault_started) == (1, [["redis1"]])
 
 
-def test_setup_of_fault_surrounds_all_rounds(tmp_path: Path, stage: Stage) -> None:
+def test_setup_of_fault_surrounds_all_rounds(stage: Stage) -> None:
     stage.snapshots = [snapshot()]
-    run.run_drill(builders.folders(tmp_path), DrillPlan("kept", tmp_path, rounds=2))
+    stage.drill("kept", rounds=2)
     assert stage.fault_started == [["before"], ["redis1"], ["redis1"], ["after"]]
 
 
 def test_record_has_versions_of_third_party_clients(tmp_path: Path, stage: Stage) -> None:
     plan = DrillPlan("kill", tmp_path, clients=("redis-py",))
-    drill = run.run_drill(builders.folders(tmp_path), plan)
-    drilled(tmp_path)
+    drill = run.run_drill(stage.environment(), plan)
+    stage.round()
     ((client,), without) = stage.external_clients
     assert (client.kind, without) == ("redis-py", ())
     assert drill.clients["redis-py"].startswith("redis-py ")
@@ -446,7 +475,7 @@ def test_record_has_versions_of_third_party_clients(tmp_path: Path, stage: Stage
 
 def test_visitors_without_web_node_are_refused(tmp_path: Path, stage: Stage) -> None:
     topology = inventory.load("default")
-    built = builders.folders(tmp_path, replace(topology, nodes=topology.redis_nodes))
+    built = stage.environment(replace(topology, nodes=topology.redis_nodes))
     words = "^--clients: php-lock: no node of `default` has the role `web`$"
     with pytest.raises(RedisHaError, match=words) as caught:
         run.run_drill(built, DrillPlan("kill", tmp_path, clients=("php-lock",)))
@@ -456,7 +485,7 @@ def test_visitors_without_web_node_are_refused(tmp_path: Path, stage: Stage) -> 
 
 def test_min_replicas_is_changed_and_restored(tmp_path: Path, stage: Stage) -> None:
     plan = DrillPlan("kill", tmp_path, min_replicas=0)
-    drill = run.run_drill(builders.folders(tmp_path), plan)
+    drill = run.run_drill(stage.environment(), plan)
     assert sorted(stage.set_to) == sorted(
         f"redis{number} {value}" for number in (1, 2, 3) for value in (0, 1)
     )
@@ -468,15 +497,15 @@ def test_min_replicas_is_changed_and_restored(tmp_path: Path, stage: Stage) -> N
     assert not drill.fails
 
 
-def test_min_replicas_is_restored_after_error(tmp_path: Path, stage: Stage) -> None:
+def test_min_replicas_is_restored_after_error(stage: Stage) -> None:
     with pytest.raises(NotApplicable):
-        run.run_drill(builders.folders(tmp_path), DrillPlan("never", tmp_path, min_replicas=0))
+        stage.drill("never", min_replicas=0)
     assert [line.split()[1] for line in stage.set_to][-3:] == ["1", "1", "1"]
 
 
 def test_record_has_documented_fields(tmp_path: Path, stage: Stage) -> None:
     rounds: list[Round] = []
-    drill = run.run_drill(builders.folders(tmp_path), DrillPlan("kill", tmp_path), rounds.append)
+    drill = run.run_drill(stage.environment(), DrillPlan("kill", tmp_path), rounds.append)
     record = drill.as_json()
     assert tuple(rounds) == drill.rounds
     assert record.keys() >= {"provider", "fault", "target", "down_after_ms", "verdict", "rounds"}
@@ -518,21 +547,19 @@ def test_record_has_documented_fields(tmp_path: Path, stage: Stage) -> None:
     ],
     ids=["fault", "replicas", "no Redis", "no means", "client"],
 )
-def test_invalid_plan_injects_no_fault(
-    plan: DrillPlan, message: str, tmp_path: Path, stage: Stage
-) -> None:
+def test_invalid_plan_injects_no_fault(plan: DrillPlan, message: str, stage: Stage) -> None:
     with pytest.raises(RedisHaError, match=f"^{message}"):
-        run.run_drill(builders.folders(tmp_path), plan)
+        run.run_drill(stage.environment(), plan)
     assert stage.fault_started == []
 
 
 def test_unknown_target_is_inventory_error(tmp_path: Path, stage: Stage) -> None:
     with pytest.raises(InventoryError):
-        run.run_drill(builders.folders(tmp_path), DrillPlan("kill", tmp_path, "redis9"))
+        run.run_drill(stage.environment(), DrillPlan("kill", tmp_path, "redis9"))
 
 
 def test_drill_that_did_not_run_is_not_valid(tmp_path: Path, stage: Stage) -> None:
-    built, plan = builders.folders(tmp_path), DrillPlan("kill", tmp_path)
+    built, plan = stage.environment(), DrillPlan("kill", tmp_path)
     skipped = run.not_run(built, plan, "no means", applicable=False)
     broken = run.not_run(built, plan, "gone", applicable=True)
     assert (skipped.verdict, skipped.fails) == (CheckResult.NOT_APPLICABLE, False)
@@ -543,13 +570,11 @@ def test_drill_that_did_not_run_is_not_valid(tmp_path: Path, stage: Stage) -> No
 TWO_MASTERS = snapshot([redis_view("redis1", "master"), redis_view("redis2", "master")])
 
 
-def test_two_masters_keep_their_keys(
-    tmp_path: Path, stage: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_two_masters_keep_their_keys(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(run, "RECOVERY_LIMIT_S", 0)
     stage.snapshots = [snapshot(), TWO_MASTERS]
     stage.lacks = {"redis2": {"before:7", "before:8"}}
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.writes.lost, result.writes.unknown, result.verdict) == (
         0,
         0,
@@ -559,9 +584,9 @@ def test_two_masters_keep_their_keys(
     assert stage.removed == []
 
 
-def test_error_of_unreadable_master_is_reported(tmp_path: Path, stage: Stage) -> None:
+def test_error_of_unreadable_master_is_reported(stage: Stage) -> None:
     stage.silent = {"redis2": "redis2 is busy with a script (BUSY)"}
-    result = drilled(tmp_path)
+    result = stage.round()
     assert (result.writes.lost, result.writes.unknown) == (0, result.writes.acknowledged)
     assert (
         "cannot tell which writes survived: redis2 is master, but its keys could not be read: "
@@ -570,7 +595,7 @@ def test_error_of_unreadable_master_is_reported(tmp_path: Path, stage: Stage) ->
     assert result.verdict is CheckResult.INVALID
 
 
-def test_the_record_names_the_servers(tmp_path: Path, stage: Stage) -> None:
+def test_the_record_names_the_servers(stage: Stage) -> None:
     stage.snapshots = [
         replace(
             item,
@@ -578,13 +603,13 @@ def test_the_record_names_the_servers(tmp_path: Path, stage: Stage) -> None:
         )
         for item in stage.snapshots
     ]
-    drill = run.run_drill(builders.folders(tmp_path), DrillPlan("kill", tmp_path))
+    drill = stage.drill("kill")
     assert (drill.server, drill.versions) == ("Valkey", ("9.1.2",))
 
 
-def test_old_server_is_refused_before_fault(tmp_path: Path, stage: Stage) -> None:
+def test_old_server_is_refused_before_fault(stage: Stage) -> None:
     first, *others = snapshot().nodes
     stage.snapshots = [snapshot([replace(first, version="6.2.14", server="Redis"), *others])]
     with pytest.raises(UnsupportedVersion, match=r"^Redis 6\.2\.14 on redis1; this needs "):
-        run.run_drill(builders.folders(tmp_path), DrillPlan("kill", tmp_path))
+        stage.drill("kill")
     assert stage.fault_started == []
