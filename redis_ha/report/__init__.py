@@ -75,7 +75,7 @@ def write_picture(records: Sequence[DrillFile], number: int | None, path: Path |
     """
     from redis_ha.report import html, model
 
-    lead = model.Summary(tuple(record.drill for record in records)).lead
+    lead = model.lead_drill(records)
     record = next((record for record in records if record.drill is lead), records[0])
     rounds = len(record.drill.rounds)
     if (number or 1) > rounds:

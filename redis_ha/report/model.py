@@ -9,6 +9,7 @@ from redis_ha.drill.evidence import CheckResult, worst
 from redis_ha.drill.record import Drill, FigureValue
 from redis_ha.report import phrases
 from redis_ha.report.figures import Figures
+from redis_ha.report.load import RECORDS, DrillFile
 
 
 @dataclass(frozen=True)
@@ -247,6 +248,18 @@ def typical_round(drill: Drill) -> int:
     return min(range(1, len(drill.rounds) + 1), key=rank)
 
 
+def lead_drill(files: Sequence[DrillFile]) -> Drill | None:
+    """Return the drill that opens a report.
+
+    That is one that failed, else the newest. A series begins with its usual `kill`.
+    """
+    drills = [file.drill for file in files if file.drill.is_judged and file.drill.rounds]
+    drills.sort(key=lambda drill: drill.started or "", reverse=True)
+    if not all(file.path.match(RECORDS) for file in files):
+        drills.sort(key=lambda it: (it.fault != "kill", it.settings.get("handover") is False))
+    return min(drills, key=lambda drill: not drill.fails, default=None)
+
+
 @dataclass(frozen=True)
 class Summary:
     """The totals of a report."""
@@ -261,14 +274,6 @@ class Summary:
     def verdict(self) -> CheckResult:
         """Return the worst verdict that counts; `unknown` without any."""
         return worst([drill.verdict for drill in self.judged])
-
-    @property
-    def lead(self) -> Drill | None:
-        """Return the drill that opens the report: one that failed, else the newest usual kill."""
-        drills = [drill for drill in self.judged if drill.rounds]
-        drills.sort(key=lambda drill: drill.started or "", reverse=True)
-        drills.sort(key=lambda drill: drill.settings.get("handover") is False)
-        return min(drills, key=lambda drill: (not drill.fails, drill.fault != "kill"), default=None)
 
     @property
     def rounds(self) -> int:

@@ -16,12 +16,15 @@ from tests.drills import drill, not_applicable, one_round
 
 SVG = "{http://www.w3.org/2000/svg}"
 KILL = drill([one_round(Random(1), rto_s=rto_s) for rto_s in (5.0, 3.25, 3.0)])
-HANG = drill([one_round(Random(2), rto_s=4.0)], fault="hang")
+HANG = drill([one_round(Random(2), rto_s=4.0)], fault="hang", started="2020-01-01T10:00:00+00:00")
+
+
+def files_of(*records: dict[str, object], name: str = "01-of-a-series.json") -> list[DrillFile]:
+    return [DrillFile(Path(name), parse_drill(record)) for record in records]
 
 
 def page_of(*records: dict[str, object]) -> str:
-    files = [DrillFile(Path("a.json"), parse_drill(record)) for record in records]
-    return html.render_drills(files, Path())
+    return html.render_drills(files_of(*records), Path())
 
 
 def test_report_begins_with_the_recovery_time_and_the_timeline_of_the_median_round() -> None:
@@ -32,9 +35,17 @@ def test_report_begins_with_the_recovery_time_and_the_timeline_of_the_median_rou
 
 def test_a_round_that_lost_writes_comes_first() -> None:
     lossy = drill([one_round(Random(1)), one_round(Random(1), lost=4)], fault="hang")
-    lead = model.Summary((parse_drill(KILL), parse_drill(lossy))).lead
+    lead = model.lead_drill(files_of(KILL, lossy))
     assert lead
     assert (lead.fault, model.typical_round(lead)) == ("hang", 2)
+
+
+@pytest.mark.parametrize(("name", "fault"), [("failover-1.json", "hang"), ("01.json", "kill")])
+def test_the_newest_drill_comes_first_except_in_a_series(name: str, fault: str) -> None:
+    later = HANG | {"started": "2099-01-01T10:00:00+00:00"}
+    lead = model.lead_drill(files_of(KILL, later, name=name))
+    assert lead
+    assert lead.fault == fault
 
 
 def test_backticks_become_code_and_markup_stays_text() -> None:
