@@ -275,6 +275,7 @@ class TestSetOfAnotherTool:
     ) -> None:
         folders = [(node, f"{node.path(DATA)}/appendonlydir") for node in servers.redis_nodes]
         for node, folder in folders:
+            node.run("rm", "-rf", folder, sudo=True)  # from the time when the setting was on
             node.run("install", "-d", "-m", "700", folder, sudo=True)  # only root can write it
         machines.edit("appendonly", "true")
         result = machines.inv("provision")
@@ -298,7 +299,7 @@ class TestSetOfAnotherTool:
             with redis_client(servers, servers.node(server.name)) as client:
                 client.config_set("rdb-key-save-delay", 0)
                 client.config_rewrite()
-        ok(machines.inv("restart"))
+        ok(machines.inv("restart", "--confirm", NAME))
         assert_keys(servers)
 
     def test_set_fails_over_after_leave(self, machines: Machines, servers: Environment) -> None:
