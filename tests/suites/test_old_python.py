@@ -10,6 +10,7 @@ from redis_ha.cluster.changing import wait
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.wait import wait_until
 from tests import servers
 from tests.contract.inv import Inv
 from tests.suites.support.local_set import LocalSet
@@ -42,10 +43,13 @@ def test_hand_over_undo_and_restore(inv: Inv, running: Environment, tmp_path: Pa
     if not python.exists():
         servers.create_conda(python, f"python={VERSION}")
     for_each(running.redis_nodes, lambda node: use_only(python, running, node))
+    wait_until(  # `systemctl restart` returns before systemd has executed the program
+        lambda: {program_of_guard(node) for node in running.redis_nodes},
+        accept=lambda programs: programs == {f"{FOLDER}/bin/python{VERSION}"},
+        what="all guards run on that Python",
+        timeout_s=30,
+    )
     wait.wait_healthy(running)
-    assert {program_of_guard(node) for node in running.redis_nodes} == {
-        f"{FOLDER}/bin/python{VERSION}"
-    }
     nodes = LocalSet(inv, running)
     assert re.search(r"\b0 changed", nodes.run("provision").out)
     undo_a_flush(nodes)
