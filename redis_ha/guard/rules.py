@@ -417,10 +417,7 @@ def _is_given_up(view: View, master: ServerView) -> bool:
 
 def _is_down(view: View, duration_s: float) -> bool:
     """Say whether a quorum has considered the named master down for some time."""
-    votes = sum(
-        sentinel.master == view.named and sentinel.is_down and sentinel.down_s >= duration_s
-        for sentinel in view.sentinels
-    )
+    votes = sum(sentinel.considers_down(view.named, duration_s) for sentinel in view.sentinels)
     return view.has_majority and votes >= view.sentinels[0].quorum
 
 

@@ -210,6 +210,7 @@ class Survey:
             quorum=int(master["quorum"]),
             failover_timeout_s=int(master["failover-timeout"]) / 1000,
             promoted=next(promoted, ""),
+            replaced_down_s=int(master.get("s-down-time", 0)) / 1000,
         )
 
     def _has_answered(self, server: Mapping[str, str]) -> bool:

@@ -295,6 +295,7 @@ class Sentinel(NamedTuple):
         preferred: the addresses of the replicas of which it has read the priority 1.
         unreachable: the addresses of the servers that do not answer it.
         promoted: the address of the replica that it has selected as leader.
+        replaced_down_s: for how long it has considered the master down that it replaces.
     """
 
     name: str
@@ -310,6 +311,7 @@ class Sentinel(NamedTuple):
     quorum: int = 2
     failover_timeout_s: float = 10
     promoted: str = ""
+    replaced_down_s: float = 0
 
     @property
     def host(self) -> str:
@@ -324,6 +326,15 @@ class Sentinel(NamedTuple):
     def is_promoting(self) -> bool:
         """Say whether it is a leader that has not promoted a replica yet."""
         return self.is_leader and self.replaces == self.master
+
+    def considers_down(self, address: str, duration_s: float) -> bool:
+        """Say whether it has considered a master down for some time.
+
+        A leader names the promoted replica, but watches the old master until its failover ends.
+        """
+        if address == self.master:
+            return self.is_down and self.down_s >= duration_s
+        return address == self.replaces and self.replaced_down_s > duration_s
 
     @property
     def opinion(self) -> tuple[str, int, bool, bool]:
