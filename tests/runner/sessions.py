@@ -35,6 +35,7 @@ class Session:
         needs, needs_locally: names in `.ci/packages`; the second only for local nodes.
         minutes: its duration, if it is long. Long ones start first, so that none ends alone.
         has_nodes: false if it can fill the waits of other sessions.
+        is_excerpt: its tests are a part of a scheduled session, so the week does not repeat it.
         formerly: a released name, which keeps working.
     """
 
@@ -55,6 +56,7 @@ class Session:
     needs_locally: Sequence[str] = ()
     minutes: int = 0
     has_nodes: bool = True
+    is_excerpt: bool = False
     formerly: str = ""
 
     def runs(self) -> list["Run"]:

@@ -20,13 +20,14 @@ def jobs(workflow: str) -> dict[str, list[Run]]:
     """Return the runs of each job of a workflow: `checks`, `nightly` or `weekly`.
 
     The week has all that the night has not. It repeats the sessions of a pull request, because
-    they have long tests that only `--night` selects.
+    only `--night` enforces their limits on times.
     """
     if workflow == "checks":
         return _grouped(runs_of(QUICK, PULL_REQUEST), lambda run: run.session.group)
     if workflow == "nightly":
         return _grouped(runs_of(NIGHTLY), lambda run: run.session.night_job or run.name)
-    return _grouped((run for run in runs_of(*TIERS) if NIGHTLY not in run.tiers), _weekly_job)
+    others = (run for run in runs_of(*TIERS) if NIGHTLY not in run.tiers)
+    return _grouped((run for run in others if not run.session.is_excerpt), _weekly_job)
 
 
 def _weekly_job(run: Run) -> str:

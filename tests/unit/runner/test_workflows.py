@@ -12,7 +12,7 @@ import yaml
 
 from redis_ha.templates import PROJECT
 from tests.runner import workflows
-from tests.runner.sessions import PULL_REQUEST, QUICK, TIERS, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, runs_of
 
 
 def jobs_in(workflow: str) -> dict[str, Any]:
@@ -35,7 +35,9 @@ def test_a_pull_request_runs_what_ci_runs_in_at_most_15_jobs() -> None:
 
 def test_each_session_runs_either_at_night_or_in_the_week() -> None:
     scheduled = [*names_in("nightly"), *names_in("weekly")]
-    assert sorted(scheduled) == sorted(run.name for run in runs_of(*TIERS))
+    runs = [run for run in runs_of(*TIERS) if NIGHTLY in run.tiers or not run.session.is_excerpt]
+    assert sorted(scheduled) == sorted(run.name for run in runs)
+    assert ("proxy(docker)" in scheduled, "machines(proxy)" in scheduled) == (True, False)
     assert len(workflows.jobs("nightly")) <= 22
 
 
