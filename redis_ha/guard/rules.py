@@ -144,7 +144,8 @@ def _may_end_failover(view: View, own: ServerView) -> bool:
 
 def _as_source(view: View, own: ServerView) -> Action:
     """A replica sends no data without a master. So this server is one, but no Sentinel names it."""
-    if compare.source(view) is own:
+    # During a full copy, the replica's data cannot be compared. Its guard did that before.
+    if compare.source(view) is own or (own.syncing and not successor(view)):
         return Action(Step.SHARE_DATA, NEVER)
     return Action(Step.STEP_DOWN, NEVER, "another server can take over")
 
