@@ -282,7 +282,7 @@ class TestSetOfAnotherTool:
         for node, folder in folders:
             node.run("rmdir", folder, sudo=True)
             assert "\nappendonly no" in str(read_configs(node)["redis"])
-        assert "cannot write its data, so `appendonly` stays" in result.error
+        assert "cannot write its data, so it keeps running, and `appendonly` stays" in result.error
 
     def test_daily_append_only_file_is_complete_before_a_restart(
         self, machines: Machines, servers: Environment
@@ -299,6 +299,8 @@ class TestSetOfAnotherTool:
             with redis_client(servers, servers.node(server.name)) as client:
                 client.config_set("rdb-key-save-delay", 0)
                 client.config_rewrite()
+        path = machines.inv.inventory
+        path.write_text(path.read_text().replace("[hosts]\n", '[hosts]\nallow = ["restart"]\n'))
         ok(machines.inv("restart", "--confirm", NAME))
         assert_keys(servers)
 
