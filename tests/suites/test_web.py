@@ -403,7 +403,9 @@ def test_a_web_node_that_cannot_reach_the_master_is_reported_with_a_fix(
             assert result.status == 1
             problem = f"web1: the proxy has no master: it cannot connect to {master.name}"
             assert problem in result.error
-        fix = re.search(r"`\./inv (switchover redis\d)`", result.error)
+        fix = re.search(
+            rf"`\./inv (switchover redis\d)( --provider {inv.provider})?`", result.error
+        )
         assert fix
         assert inv(*fix[1].split()).status == 0
         assert inv("up").status == 0
