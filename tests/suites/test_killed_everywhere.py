@@ -1,12 +1,14 @@
 """Commands and drills that are killed at each of their journal entries in turn."""
 
 from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext
 from itertools import count
 from pathlib import Path
 
 import pytest
 
 from redis_ha import faults
+from redis_ha.cluster.changing import handover, wait
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.nodes.tls import TlsPhase
@@ -31,6 +33,14 @@ COMMANDS = [
 ]
 
 
+def with_entries(environment: Environment, words: tuple[str, ...]) -> AbstractContextManager[None]:
+    """Leave a switchover to the Sentinels: a hand-over by the guard has no journal entries."""
+    if words[-1] != "switchover":
+        return nullcontext()
+    master = environment.node(str(wait.wait_healthy(environment).master))
+    return handover.turned_off(environment, master)
+
+
 @pytest.mark.parametrize("words", COMMANDS, ids=" ".join)
 def test_up_reverts_a_command_that_is_killed_at_any_journal_entry(
     inv: Inv, running: Environment, words: tuple[str, ...], tmp_path: Path
@@ -38,7 +48,7 @@ def test_up_reverts_a_command_that_is_killed_at_any_journal_entry(
     for number in count(1):
         file, may_lose = tmp_path / f"{number}.csv", words[-1] == LOSES_WRITES
         with confirmed_writes(running, file, may_lose=may_lose):
-            with inv.start(*words) as process:
+            with with_entries(running, words), inv.start(*words) as process:
                 was_killed = kill_when(process, has_entries(running, number))
             up = inv("up")
             assert up.status == 0, up.err
