@@ -54,6 +54,7 @@ class File:
     def __init__(self):
         empty = Data()
         self.states = [State(0, empty, empty)]
+        self.rewritten_s = 0
 
     @property
     def data(self):
@@ -68,6 +69,7 @@ class File:
 
     def rewrite(self, at_s, data):
         self.states.append(State(at_s, data, data))
+        self.rewritten_s = at_s
 
     def marks(self):
         """Yield what `Disk.marks` finds in a real file."""

@@ -92,7 +92,8 @@ def cut_power(node):
     node.has_power = False
     stop_machine(node)
     if was_running and not world.setup.syncs_always:
-        _lose_since(node, world.random.uniform(0, UNSYNCED_S))
+        since_rewrite_s = world.clock.now - node.file.rewritten_s  # Redis syncs its result
+        _lose_since(node, min(world.random.uniform(0, UNSYNCED_S), since_rewrite_s))
 
 
 def cut_all_power(node):
