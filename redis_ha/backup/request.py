@@ -36,6 +36,13 @@ class Request:
             raise RedisHaError("name only one of a file, `--until` and `--without`")
         if not forms:
             raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
+        if self.without and not self.ids:
+            raise RedisHaError(f"`--without` names no id; `{CMD} history` lists them")
+
+    @property
+    def ids(self) -> list[str]:
+        """Return the ids of the deletions to undo."""
+        return self.without.replace(",", " ").split()
 
     @contextmanager
     def planned(self, environment: Environment, log: Log, *, is_check: bool) -> Iterator[Plan]:
@@ -56,8 +63,7 @@ class Request:
                 at_s = history.parse_time(self.until, datetime.now().astimezone())
                 planning = rewind.planned(environment, at_s, log)
             else:
-                ids = [word.strip() for word in self.without.split(",")]
-                planning = undo.planned(environment, ids, log)
+                planning = undo.planned(environment, self.ids, log)
             plan = stack.enter_context(planning)
             ended = () if self.without else hold.warnings(environment, environment.nodes)
             yield replace(plan, warnings=[*plan.warnings, *ended])

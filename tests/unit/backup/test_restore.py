@@ -6,6 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from redis_ha.backup import restore
+from redis_ha.backup.request import Request
+from redis_ha.encryption import Key
+from redis_ha.errors import RedisHaError
 from tests.unit import builders
 
 
@@ -50,3 +53,9 @@ def test_new_data_stay_while_they_are_loaded_or_copied(master, replicas, stays) 
 def test_new_data_stay_after_a_change_of_master() -> None:
     healthy = builders.snapshot()
     assert restore._is_under_way(healthy, healthy.replicas[0].name, 1)
+
+
+def test_empty_ids_are_dropped_and_one_has_to_remain():
+    assert Request("", "", " a1,,b2, ", Key()).ids == ["a1", "b2"]
+    with pytest.raises(RedisHaError, match="names no id"):
+        Request("", "", " , ", Key())
