@@ -88,8 +88,11 @@ def _with_included(assignments: Iterable[Assignment], folder: Path) -> Iterator[
 
 
 def _read_optional(path: Path) -> list[Assignment]:
-    """Return the variables of a file such as `.env`, which may exist only on the server."""
-    if not os.path.isfile(path):  # noqa: PTH113 - pathlib fails on a folder that it may not enter
+    """Return the variables of a file such as `.env`, which may exist only on the server.
+
+    One that only root may read counts as missing too.
+    """
+    if not (os.access(path, os.R_OK) and path.is_file()):
         return []
     return [pair for pair in formats.in_statements(_read_text(path)) if pair[0] != formats.INCLUDE]
 

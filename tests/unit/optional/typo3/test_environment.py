@@ -1,5 +1,6 @@
 """Environment variables in configuration files."""
 
+import os
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -163,6 +164,17 @@ def test_references_are_replaced_from_the_env_file(tmp_path: Path) -> None:
         "C": "1",
         "D": "true",
     }
+
+
+def test_an_included_file_that_only_root_may_read_is_left_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    secrets, unit = tmp_path / "secrets", tmp_path / "site.service"
+    secrets.write_text("B=2\n")
+    unit.write_text(f"[Service]\nEnvironment=A=1\nEnvironmentFile={secrets}\n")
+    assert site_variables.read_variables(unit) == {"A": "1", "B": "2"}
+    monkeypatch.setattr(os, "access", lambda path, _: path != secrets)  # tests may run as root
+    assert site_variables.read_variables(unit) == {"A": "1"}
 
 
 def test_value_from_elsewhere_is_unknown(tmp_path: Path) -> None:
