@@ -50,7 +50,8 @@ final class OtherSites
         $variables = $GLOBALS['TYPO3_CONF_VARS'];
         $folder = gethostname() . ':' . realpath(Environment::getProjectPath());
         // Copies in containers or cloned machines may have the same host name and folder.
-        $database = array_intersect_key($variables['DB']['Connections']['Default'] ?? [], ['host' => 0, 'dbname' => 0]);
+        $location = array_flip(['host', 'port', 'unix_socket', 'path', 'dbname']);
+        $database = array_intersect_key($variables['DB']['Connections']['Default'] ?? [], $location);
 
         return new self(Part::all(), $folder, md5($folder . serialize($database)), $registry);
     }
