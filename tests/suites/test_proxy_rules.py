@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.suites.support.bare_proxy import NODES, BareProxy
+from tests.suites.support.bare_proxy import NETWORK, NODES, BareProxy
 from tests.suites.support.proxy_writers import Connection
 
 SENTINELS = tuple(f"sentinel-{name}" for name in NODES)
@@ -146,9 +146,10 @@ def test_a_series_of_slow_commands_closes_nothing(tmp_path: Path) -> None:
 
 
 def test_the_proxy_listens_on_its_extra_address(tmp_path: Path) -> None:
-    with BareProxy(tmp_path, extra_address="127.0.9.99") as bare:
+    address = f"{NETWORK}.99"
+    with BareProxy(tmp_path, extra_address=address) as bare:
         bare.start()
-        assert bare.client("127.0.9.99").server == bare.client().server == bare.address("redis1")
+        assert bare.client(address).server == bare.client().server == bare.address("redis1")
 
 
 @pytest.mark.parametrize("address", ["192.0.2.1", "2001:db8::1"])

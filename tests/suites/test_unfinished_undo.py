@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from redis_ha.backup import history
 from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.wait import wait_until
 from tests.suites.support.local_set import LocalSet, started
@@ -31,19 +32,21 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalSet]:
 @pytest.fixture
 def undo(nodes: LocalSet) -> tuple[str, ...]:
     """Delete 10 MB, and return the command that undoes it."""
+
+    def cart_deletions() -> set[str]:
+        """An id is final only when a mark follows the deletion."""
+        deletions = history.deletions(history.read(nodes.environment))
+        return {one.id for one in deletions if one.prefix == "cart:" and one.is_marked}
+
+    earlier = cart_deletions()
     with master(nodes.environment) as client:
         client.flushdb()
         for start in range(0, len(KEYS), 100):
             client.mset(dict.fromkeys(KEYS[start : start + 100], VALUE))
         client.delete(*KEYS[1:])
         client.delete(KEYS[0])
-    deletion = wait_until(
-        lambda: nodes.run("history", "--json").record["deletions"][-1],
-        accept=lambda last: last["prefix"] == "cart:",
-        what="the deletion",
-        timeout_s=60,
-    )
-    return "restore", "--without", deletion["id"]
+    (new,) = wait_until(lambda: cart_deletions() - earlier, what="the deletion", timeout_s=60)
+    return "restore", "--without", new
 
 
 def held(nodes: LocalSet) -> list[Path]:

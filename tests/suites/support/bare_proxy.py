@@ -4,6 +4,7 @@ Each Redis is a master of its own, and the Sentinels never fail over. So a test 
 each server replies, however busy the machine is.
 """
 
+import os
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -25,6 +26,8 @@ from redis_ha.wait import wait_until
 from tests.suites.support.proxy_writers import Connection
 from tests.unit import builders
 
+NETWORK = f"127.109.{os.getpid() % 250}"
+"""No other suite uses it, so they can run side by side."""
 NODES = ("redis1", "redis2", "redis3")
 REDIS_PORT, SENTINEL_PORT = 6379, 26379
 PATIENT_MS = 60_000
@@ -51,7 +54,7 @@ class BareProxy(ExitStack):
             replace(default.sentinel, down_after_ms=down_after_ms),
             Proxy(**proxy),
         )
-        hosts = [builders.folder_host(it, folder, f"127.0.9.{it.host}") for it in topology.nodes]
+        hosts = [builders.folder_host(it, folder, f"{NETWORK}.{it.host}") for it in topology.nodes]
         secrets = Secrets({"redis": password, "sentinel": SENTINEL_PASSWORD})
         self.environment = builders.environment(hosts, topology, folder).with_secrets(secrets)
         builders.make_folders(self.environment)
