@@ -2,12 +2,18 @@
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from redis_ha.cluster.changing import wait
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.suites.support.bare_proxy import NETWORK, NODES, BareProxy
+from tests import servers
+from tests.suites.support import applications
+from tests.suites.support.bare_proxy import NETWORK, NODES, REDIS_PORT, BareProxy
+from tests.suites.support.local_set import started
+from tests.suites.support.lost_machine import frozen
 from tests.suites.support.proxy_writers import Connection
 
 SENTINELS = tuple(f"sentinel-{name}" for name in NODES)
@@ -22,6 +28,7 @@ PASSWORDS = {
     "comment": "#1 %d",
     "non-ASCII": "Zoë\u20ac",
 }
+TLS_NETWORK = 108
 KEYS = 2000
 SLOW_LOADING = """
 enable-debug-command yes
@@ -143,6 +150,22 @@ def test_a_series_of_slow_commands_closes_nothing(tmp_path: Path) -> None:
         connection = bare.client()
         for _ in range(8):
             assert connection.send("DEBUG", "SLEEP", "0.6") == "OK"
+
+
+@pytest.mark.night
+def test_a_tls_handshake_with_a_silent_master_ends_with_the_failover(
+    tmp_path: Path, time_limit
+) -> None:
+    server, tables = servers.SERVERS[-1], applications.PROXY_NODE + applications.ACCESS["tls"]
+    server.provide()  # the bundled one has no TLS
+    with started(tmp_path / "handshake.toml", TLS_NETWORK, tables, server.variables) as nodes:
+        environment = nodes.environment
+        address = environment.node("web1").address, REDIS_PORT
+        with frozen(environment.node(str(wait.wait_settled(environment).master))):
+            start_s = now_s()
+            with suppress(ConnectionError):  # but no timeout
+                Connection(address, environment.secrets.redis, timeout_s=12).close()
+            time_limit(now_s() - start_s, 3.7)
 
 
 def test_the_proxy_listens_on_its_extra_address(tmp_path: Path) -> None:
