@@ -16,8 +16,8 @@ CHECK_MS, TLS_CHECK_MS = 100, 400
 """The interval at which the proxy asks each server. With TLS each check needs a handshake."""
 MASTER_MS, TLS_MASTER_MS = 50, 1000
 """The same for the master. After a switchover, new connections get `READONLY` until its next check.
-HAProxy gives the handshake of a check no more time than this interval, and with TLS a busy master
-needs several turns of its event loop for it."""
+HAProxy also uses this interval as the connect timeout of a check. With TLS it has to be long,
+because a busy master completes a handshake slowly."""
 TICK_MS = 100
 """The unit in which the proxy measures the age of replies."""
 CHOICE_MS = 50
