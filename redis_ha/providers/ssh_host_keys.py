@@ -182,8 +182,8 @@ class KnownKeys:
             return ""
         kind = key.get_name().removeprefix("ssh-").partition("-")[0]
         return (
-            f"; if `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` shows the same on the "
-            f"machine, `{' '.join(_manual_login(self._ssh))}` saves it"
+            f"; if `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` shows the same on "
+            f"{self._host}, `{_manual_login(self._ssh, self._ssh.key)}` saves it"
         )
 
 
@@ -268,19 +268,31 @@ def _signature_algorithm(certificate: bytes, authority: bytes) -> str:
     return Message(signature).get_text()
 
 
-def _manual_login(ssh: Ssh) -> Sequence[str]:
-    """Return the command by which the user logs in. Aliases stay, for their other options."""
+def _manual_login(ssh: Ssh, key: Path | None, *options: str) -> str:
+    """Return the command by which the user logs in. Aliases stay, for their other options.
 
-    def name(hop: Ssh) -> str:
-        return hop.config.name if hop.config else hop.address
+    Args:
+        key: the one that the inventory names, which the jump hosts need too.
+    """
+    port = () if ssh.port == SSH_PORT else ("-p", str(ssh.port))
+    forgets = ssh.config and ssh.config.forgets_host_keys
+    file = ("-o", f"UserKnownHostsFile={USER_KNOWN_HOSTS}") if forgets else ()
+    way = _jump_options(ssh, key)
+    return shlex.join(("ssh", *port, *options, *way, *file, f"{ssh.user}@{_alias(ssh)}"))
 
+
+def _jump_options(ssh: Ssh, key: Path | None) -> Sequence[str]:
+    """Return the options of `ssh` that lead through the jump hosts."""
+    if ssh.jump and key:  # `-J` would not pass `-i` on
+        tunnel = ("-i", str(key), "-W", endpoint(ssh.address, ssh.port))
+        return ("-o", f"ProxyCommand={_manual_login(ssh.jump, key, *tunnel)}")
     hops: list[str] = []
     jump = ssh.jump
     while jump:
-        hops.insert(0, f"{jump.user}@{endpoint(name(jump), jump.port)}")
+        hops.insert(0, f"{jump.user}@{endpoint(_alias(jump), jump.port)}")
         jump = jump.jump
-    port = () if ssh.port == SSH_PORT else ("-p", str(ssh.port))
-    way = ("-J", ",".join(hops)) if hops else ()
-    forgets = ssh.config and ssh.config.forgets_host_keys
-    file = ("-o", f"UserKnownHostsFile={USER_KNOWN_HOSTS}") if forgets else ()
-    return ("ssh", *port, *way, *file, f"{ssh.user}@{name(ssh)}")
+    return ("-J", ",".join(hops)) if hops else ()
+
+
+def _alias(ssh: Ssh) -> str:
+    return ssh.config.name if ssh.config else ssh.address

@@ -253,6 +253,19 @@ def test_advised_command_removes_the_old_host_key(machine):
         machine.provider().running()
 
 
+def test_advised_command_passes_the_jump_host_with_the_key_of_the_inventory(machine):
+    machine.configure("Host server\n  HostKeyAlias behind")
+    machine.start()
+    settings = {"user": "ops", "jump": "hop", "key": str(machine.home / "right")}
+    with pytest.raises(Unreachable, match="shows the same on behind") as caught:
+        machine.provider(**settings).running()
+    # ssh ignores HOME. The user answers "yes".
+    options = f"-F {machine.home}/.ssh/config -o BatchMode=yes -o StrictHostKeyChecking=accept-new"
+    command = str(caught.value).split("`")[3].replace("ssh ", f"ssh {options} ")
+    subprocess.run(shlex.split(command), stdin=subprocess.DEVNULL, check=False)
+    assert machine.provider(**settings).running() == {"redis1"}
+
+
 @pytest.mark.parametrize(
     ("lines", "ending"),
     [
