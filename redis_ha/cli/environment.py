@@ -247,7 +247,7 @@ def heal(environment: Environment, json: bool = False, acknowledge: bool = False
         print_json(current.as_json(environment))
     else:
         status.show_status(current)
-    status.require_healthy(current)
+    status.require_healthy(environment, current)
 
 
 @environment_task(TaskGroup.RECOVER)

@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations.status import EnvironmentStatus
 
+STOPPED = f"not every node runs: `{CMD} up` starts them"
+LOST_MACHINE = "start each machine that does not answer, or replace it: docs/machines.md"
+
 
 @server_task(
     TaskGroup.INSPECT,
@@ -54,17 +57,20 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
         output.print_json(current.as_json(environment))
     else:
         show_status(current)
-    require_healthy(current)
+    require_healthy(environment, current)
 
 
-def require_healthy(current: EnvironmentStatus) -> None:
+def require_healthy(environment: Environment, current: EnvironmentStatus) -> None:
     """Raise `CheckFailed` with all problems, if there are any."""
+    from redis_ha.providers import ExistingMachines
+
     if current.problems:
         unreachable = {
             problem.node for problem in current.found.problems if problem.kind == Kind.UNREACHABLE
         }
         is_stopped = current.snapshot.stopped - unreachable and not current.found.blindness
-        hint = f"; not every node runs: `{CMD} up` starts them" if is_stopped else ""
+        advice = LOST_MACHINE if isinstance(environment.provider, ExistingMachines) else STOPPED
+        hint = f"; {advice}" if is_stopped else ""
         raise CheckFailed(f"{current.verdict}{hint}")
 
 

@@ -38,9 +38,9 @@ def with_delay(fake, delay_s, names, ports=(6379, 26379)):
     return fake.environment.with_connect(connect)
 
 
-def refusal(status):
+def refusal(environment, status):
     with pytest.raises(CheckFailed) as caught:
-        require_healthy(status)
+        require_healthy(environment, status)
     return str(caught.value)
 
 
@@ -55,10 +55,12 @@ def test_slow_link_gets_a_second_try(fake, names):
 def test_server_that_the_sentinels_reach_is_not_down(fake, name, cause):
     environment = with_delay(fake, 60, [name] if cause == "reply" else [])
     fake.machine(name).is_reachable = cause == "reply"
-    status = read_status(replace(environment, provider=Machines(fake.world.machines.values())))
+    environment = replace(environment, provider=Machines(fake.world.machines.values()))
+    status = read_status(environment)
+    message = refusal(environment, status)
     assert kinds(status.found.findings) == [("unreachable", name)] * 2
-    assert f"{name} answers the Sentinels, but this machine cannot reach it" in refusal(status)
-    assert "`" not in refusal(status)
+    assert f"{name} answers the Sentinels, but this machine cannot reach it" in message
+    assert "`" not in message
     assert status.found.failover_line == "this machine cannot tell whether a failover would work"
     assert "down" not in {node.role for node in status.snapshot.nodes}
 
@@ -71,11 +73,20 @@ def test_failover_works_without_the_word_of_one_sentinel(fake):
 def test_no_login_to_any_machine_is_no_outage(fake):
     for machine in fake.world.machines.values():
         machine.is_reachable = False
-    status = read_status(replace(fake.environment, provider=Machines(fake.world.machines.values())))
-    assert (kinds(status.found.findings), " up`" in refusal(status)) == (
-        [("unreachable", "")],
-        False,
-    )
+    environment = replace(fake.environment, provider=Machines(fake.world.machines.values()))
+    status = read_status(environment)
+    assert kinds(status.found.findings) == [("unreachable", "")]
+    assert " up`" not in refusal(environment, status)
+
+
+@pytest.mark.parametrize(
+    ("provider", "advice"), [(FakeProvider, "up` starts them"), (Machines, "or replace it")]
+)
+def test_advice_for_a_lost_machine_fits_the_provider(fake, provider, advice):
+    environment = replace(fake.environment, provider=provider(fake.world.machines.values()))
+    provider([fake.machine("redis3")]).down(purge=False)
+    fake.sleep(10)
+    assert advice in refusal(environment, read_status(environment))
 
 
 def test_monitor_is_blind_without_the_master(fake):
