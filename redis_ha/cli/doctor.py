@@ -9,7 +9,7 @@ from rich.text import Text
 from redis_ha.cli.output import coloured, print_json, show, table, verdict
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed
-from redis_ha.finding import Finding, Requirement, failures
+from redis_ha.finding import Finding, Requirement, Severity, failures
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -43,7 +43,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
     if json:
         _print_record([*requirements, *of_set], findings)
     else:
-        verdict(problems or "nothing is missing, no setting is wrong", good=not problems)
+        verdict(problems or all_clear(findings), good=not problems)
         if of_set:
             show(requirements_table("Servers", of_set))
         needed = [item for item in requirements if item.needed]
@@ -55,6 +55,13 @@ def doctor(environment: Environment, json: bool = False) -> None:
         show(requirements_table("For other providers and single commands", others))
     if problems:
         raise CheckFailed(problems)
+
+
+def all_clear(findings: Iterable[Finding]) -> str:
+    """Return the verdict without problems. It names the risky settings, which are no failure."""
+    risky = dict.fromkeys(one.setting for one in findings if one.severity == Severity.RISKY)
+    caveat = f"; risky: {', '.join(risky)}" if risky else ""
+    return f"nothing is missing, no setting is wrong{caveat}"
 
 
 def _examine_existing(environment: ExistingSet, *, json: bool) -> None:

@@ -147,3 +147,10 @@ def test_a_table_fits_80_columns_with_whole_headers(name: str) -> None:
     wanted = [word for column in TABLES[name].columns for word in str(column.header).split()]
     assert [word for word in wanted if word not in words] == []
     assert "…" not in "".join(lines)
+
+
+def test_verdict_of_doctor_names_risky_settings_but_no_notes():
+    note = Finding("client.retry_budget_ms", Severity.NOTE, "not known", "4000", "why")
+    risky = Finding("failover-timeout", Severity.RISKY, "41000", "10000", "why")
+    assert doctor.all_clear([note]) == "nothing is missing, no setting is wrong"
+    assert doctor.all_clear([note, risky, risky]).endswith("is wrong; risky: failover-timeout")
