@@ -9,14 +9,13 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision.capacity import databases_in_use
 from redis_ha.provision.scripts import OnStep
 
 SESSIONS = (
-    "sessions that were ended since then come back, also after a logout; afterwards, "
-    f"`{CMD} connect -- -n DATABASE FLUSHDB` ends all in a database that has only sessions"
+    "sessions that were ended since then come back, also after a logout; "
+    "to end them, see docs/backup.md#sessions-and-caches-come-back"
 )
 
 

@@ -42,8 +42,7 @@ MEANINGS = {
 WARNINGS = (
     "the history lacks any removal that found nothing (DEL, HDEL, SREM, ZREM, LREM and others), so "
     "sessions, cache entries and members that were removed since the deletion come back; "
-    f"afterwards, `{CMD} connect -- -n DATABASE FLUSHDB` ends all in a database that has nothing "
-    "else",
+    "to end such sessions, see docs/backup.md#sessions-and-caches-come-back",
     "jobs that ran during the deletion may run again; stop the workers of a queue first if a job "
     "must not run twice, or if keys of that queue are replaced or in conflict",
     "an application whose counter began anew may have used an id again",
