@@ -188,6 +188,17 @@ def has_better_successor(view: View, master: ServerView) -> bool:
     return best is not None and _shows_more(view, best, master)
 
 
+def awaits_tail(view: View, server: ServerView) -> bool:
+    """Say whether a restarted server cannot be compared yet with one that has kept running.
+
+    A power cut closes no link, and a replica's guard measures the tail only without a link.
+    """
+    if server.has_replicated or server.details.tail < 0 or is_proven(view, server):
+        return False
+    running = (other for other in view.servers if other.has_replicated and other.report)
+    return any(other.mark == server.mark and other.details.tail < 0 for other in running)
+
+
 def _shows_more(view: View, other: ServerView, server: ServerView) -> bool:
     """Say whether another server shows more data than one that is not proven."""
     if covers(server, other) or is_proven(view, server):

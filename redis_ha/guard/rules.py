@@ -9,7 +9,7 @@ from . import compare, terms
 from .compare import covers, is_backed, successor
 from .mark import Mark
 from .risk import Risk, risk_of_copy
-from .view import PASSING, ServerView, View
+from .view import HELLO_S, PASSING, ServerView, View
 
 NEVER, PREFERRED, CANDIDATE = 0, 1, 100
 """Values of `replica-priority`. Among candidates, Sentinel selects the highest offset."""
@@ -20,7 +20,7 @@ ELECTED_S = 1.0
 BOOT_S = 3.0
 """After a stop of all servers, late ones get this time: they may have the last second."""
 LOAD_S = 10.0
-"""The same for servers that already load their data."""
+"""The same for servers that already load their data, or measure their tail."""
 SENTINEL_S = 2.0
 """The Sentinels get this time to elect a leader, and the leader for each step of its failover."""
 TURN_S = 0.5
@@ -211,6 +211,8 @@ def _as_replica(view: View, own: ServerView) -> Action:
     if master := view.server(own.follows):
         if _is_given_up(view, master):
             return Action(Step.DROP_LINK, CANDIDATE, "the Sentinels do not reach its master")
+        if own.silence_s > HELLO_S and not own.is_replica_of(master):
+            return Action(Step.DROP_LINK, CANDIDATE, "its master has restarted")
         return Action(Step.FOLLOW)
     has_candidate = any(server.is_eligible for server in view.servers)
     if view.named != own.follows or (has_candidate and _is_down(view, SENTINEL_S)):
@@ -325,7 +327,14 @@ def _obstacle(view: View, own: ServerView) -> str:
     """Return why the server with the newest data does not become master yet."""
     if not view.has_majority:
         return "too few Sentinels answer"
-    if own.is_chosen or any(server.has_replicated for server in view.servers):
+    return "" if own.is_chosen else _late_data(view, own)
+
+
+def _late_data(view: View, own: ServerView) -> str:
+    """Return why another server may still show newer data."""
+    if view.waited_s < LOAD_S and compare.awaits_tail(view, own):
+        return "another server may have more data"
+    if any(server.has_replicated for server in view.servers):
         return ""
     if view.waited_s < BOOT_S and sum(bool(server.report) for server in view.servers) < view.size:
         return "other servers may start"

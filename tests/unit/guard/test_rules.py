@@ -72,6 +72,8 @@ def cases(*rows):
 
 A, B, C = master(replicas=2), replica("b"), replica("c")
 LINKED_B, LINKED_C = linked("b"), linked("c")
+UNMEASURED = {"tail": -1, "is_exact": False}
+SILENT_LINK = linked("c", silence_s=LONG_S, offsets=(("history", 90),), report=UNMEASURED)
 DOWN = naming("a", is_down=True, down_s=LONG_S, unreachable=("a",))
 JUST_DOWN = naming("a", is_down=True, down_s=1, unreachable=("a",))
 SPLIT = naming("a", "a", "c")
@@ -218,6 +220,9 @@ def not_eligible(server):
     ("only guards reach its master", following(A, LINKED_C, sentinels=DOWN), Step.DROP_LINK),
     ("not for long", following(A, LINKED_C, sentinels=JUST_DOWN), Step.FOLLOW),
     ("no other is backed", following(A, sentinels=DOWN, size=5), Step.FOLLOW),
+    ("its master has rebooted", view(SILENT_LINK, started("a")), Step.DROP_LINK),
+    ("or that reply is old", view(SILENT_LINK._replace(silence_s=0), started("a")), Step.FOLLOW),
+    ("it has only stalled", view(SILENT_LINK, master(offsets=SILENT_LINK.offsets)), Step.FOLLOW),
     (
         "most Sentinels reach it too",
         following(A, LINKED_C, sentinels=(DOWN[0]._replace(quorum=1), *naming("a")[1:])),
@@ -339,6 +344,11 @@ PREFERS_B = first(DOWN, 3, preferred=("b",))
 COLD = started("a"), started("b")
 
 
+def rebooted(running, **changes):
+    """Return the view of a master after a power cut, beside a stale server and one that ran on."""
+    return view(started("a", tail=30), started("b", OLD), running, **changes)
+
+
 @cases(
     ("the master has been down", successor(), Step.TAKE_OVER),
     ("not for long", successor(sentinels=JUST_DOWN), Step.WAIT),
@@ -414,6 +424,11 @@ COLD = started("a"), started("b")
     ("others may start", view(*COLD, waited_s=1), Step.WAIT),
     ("all have", view(*COLD, started("c"), waited_s=1), Step.RESUME),
     ("another has kept running", view(COLD[0], OLDER[0], waited_s=1), Step.RESUME),
+    ("a tail is not measured", rebooted(SILENT_LINK), Step.WAIT),
+    ("and never will be", rebooted(SILENT_LINK, waited_s=10), Step.RESUME),
+    ("it has no guard to measure it", rebooted(unguarded(SILENT_LINK)), Step.RESUME),
+    ("it follows an older mark", rebooted(SILENT_LINK._replace(stored_mark=OLD)), Step.RESUME),
+    ("it is measured", rebooted(C), Step.RESUME),
     ("one loads", view(*COLD, loading("c")), Step.WAIT),
     ("for long", view(*COLD, loading("c"), waited_s=10), Step.RESUME),
     ("it is the only node", view(COLD[0], size=1, min_replicas=0, sentinels=()), Step.RESUME),
