@@ -78,9 +78,7 @@ def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
 
     def keep(node: Node) -> None:
         with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
-            with redis_client(environment, node) as client:
-                run_id = str(client.info("server")["run_id"])
-            node.feed(run_id, "install", "-D", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
+            _keep_role(environment, node)
 
     if environment.topology.sentinel.handover:
         for_each([node for node in nodes if node in environment.redis_nodes], keep)
@@ -89,12 +87,19 @@ def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
 @contextmanager
 def turned_off(environment: Environment, node: Node) -> Iterator[None]:
     """Leave the failovers of a node's present Redis process to Sentinel during the block."""
-    keep_roles(environment, [node])
+    if environment.topology.sentinel.handover:
+        _keep_role(environment, node)
     try:
         yield
     finally:
         with suppress(RedisHaError):  # the guard ignores an old file
             node.run("rm", "-f", _stay(node), sudo=True)
+
+
+def _keep_role(environment: Environment, node: Node) -> None:
+    with redis_client(environment, node) as client:
+        run_id = str(client.info("server")["run_id"])
+    node.feed(run_id, "install", "-D", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
 
 
 def _stay(node: Node) -> str:

@@ -4,9 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha.cluster.changing.handover import turned_off
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import all_servers, send, server_connection
 from redis_ha.doctor import run as doctor
+from redis_ha.errors import RedisHaError
 from redis_ha.operations.status import read_status
 from redis_ha.roles import guard
 
@@ -75,3 +77,10 @@ def test_doctor_notes_a_version_that_no_drill_has_passed(with_handover, version,
     snapshot = replace(snapshot, nodes=(replace(first, version=version), *others))
     findings = doctor.examine_settings(with_handover.environment, snapshot)
     assert [one.now for one in findings if one.setting == "sentinel.handover"] == notes
+
+
+def test_drill_stops_if_it_cannot_turn_the_handover_off(with_handover):
+    environment = with_handover.environment
+    with_handover.machine("redis1").stop("redis")
+    with pytest.raises(RedisHaError), turned_off(environment, environment.node("redis1")):
+        pytest.fail("the drill would measure a hand-over")
