@@ -136,8 +136,16 @@ def install(folder: Path, version: str, packages: Path | None, *, is_classic: bo
     (folder / "index.php").write_text(INDEX.format("Frontend" if version == "12.4" else "Core"))
     site = Site(folder, "typo3conf/system", ".", (str(folder / "cli.php"),))
     site.run(*setup)
+    remove_virtual_package(folder)
     (package,) = packages.glob("*.zip")
     target = folder / "typo3conf" / "ext" / extension.KEY
     subprocess.run((sys.executable, "-m", "zipfile", "-e", package, target), check=True)
     site.run("extension:activate", extension.KEY)
+    remove_virtual_package(folder)
     return site
+
+
+def remove_virtual_package(folder: Path) -> None:
+    """In classic mode, TYPO3 14.3.0 saves this entry with its packages, and then fails to start."""
+    states = folder / "typo3conf" / "PackageStates.php"
+    states.write_text(re.sub(r"'typo3/app' => \[[^]]*\],", "", states.read_text()))
