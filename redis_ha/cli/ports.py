@@ -29,7 +29,7 @@ def ports(environment: Environment, test: bool = False, json: bool = False) -> N
     """List all network connections, for a firewall request.
 
     With --test the result is `open`, `refused`, or `filtered` (no answer).
-    A `-` marks a source on which redis-ha runs no commands, such as a jump host or a client.
+    Connections from clients and jump hosts cannot be tested, and show `-`.
     Exit status 1 if a connection is not open.
     """
     from redis_ha import ports as ports_module
