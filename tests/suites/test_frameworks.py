@@ -24,6 +24,7 @@ from tests.suites.support.applications import (
     wait_for_work,
 )
 from tests.suites.support.local_set import LocalSet
+from tests.suites.support.server_settings import query_all
 
 __all__ = ["folder"]
 pytestmark = pytest.mark.timeout(1200)
@@ -95,3 +96,16 @@ def test_no_idle_celery_worker_exits_with_its_default_settings(folder: Path, rou
             with change_master(nodes, how):
                 os.killpg(running.processes[0].pid, signal.SIGCONT)
                 wait_for_work({celery: running})
+
+
+def test_celery_keeps_the_result_of_a_task_that_ends_while_writes_are_refused(folder: Path) -> None:
+    """A new master refuses writes until its first replica has joined."""
+    client = f"{applications.PYTHON} one_celery_task.py {TASKS_S}"
+    celery = Application("Celery", DIRECT, client, applications.CELERY)
+    with new_set(folder, "plain") as nodes, applications.running(folder, celery) as running:
+        wait_for_work({celery: running}, steady_s=0)
+        query_all(nodes.environment, "CONFIG", "SET", "min-replicas-to-write", "9")
+        time.sleep(2 * TASKS_S)
+        assert len(running.successes()) == 1
+        query_all(nodes.environment, "CONFIG", "SET", "min-replicas-to-write", "1")
+        wait_for_work({celery: running}, steady_s=0)

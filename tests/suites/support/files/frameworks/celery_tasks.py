@@ -13,3 +13,8 @@ app.conf.task_default_queue = environ["QUEUE"]
 @app.task
 def work(seconds: float) -> None:
     time.sleep(seconds)
+
+
+@app.task(track_started=True)
+def tracked_work(seconds: float) -> None:
+    time.sleep(seconds)
