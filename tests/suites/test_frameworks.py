@@ -12,6 +12,7 @@ import pytest
 from redis_ha import faults
 from redis_ha.cluster.changing import wait
 from redis_ha.faults.target import make_target
+from tests.suites.conftest import SUMMARY
 from tests.suites.support import applications
 from tests.suites.support.applications import (
     ACCESS,
@@ -66,13 +67,14 @@ def test_frameworks_go_on_with_the_settings_of_the_manual(
     folder: Path,
     access: str,
     time_limit: Callable[[float, float], None],
-    record_property: Callable[[str, object], None],
+    request: pytest.FixtureRequest,
 ) -> None:
     frameworks = [*applications.frameworks(DIRECT), *applications.frameworks(PROXY)]
     with new_set(folder, access) as nodes, applications.all_running(folder, frameworks) as running:
         pauses = {how: pauses_s(nodes, how, running) for how in ("kill", "switchover", "hang")}
         limit_s = nodes.environment.topology.sentinel.down_after_s + AFTER_DETECTION_S
-    record_property("pauses", pauses)
+    summary = request.config.stash.setdefault(SUMMARY, [])
+    summary.extend(f"{access}, {how}: {times}" for how, times in pauses.items())
     time_limit(max(pauses["hang"].values()), limit_s)
 
 
