@@ -22,7 +22,8 @@ STATE=/usr/local/share/redis-ha/php/bin/typo3-state.php
 PHP=/usr/local/lib/redis-ha/php
 SENTINEL_PASSWORD=/etc/redis-ha/typo3/sentinel-password
 OWN_PROJECT='"name": "redis-ha/site"'
-FIRST_PAGE='The web node serves'
+# The heading of the web role's first page, in all releases
+FIRST_PAGE='<h1>The web node (serves|works)</h1>'
 # The files that Composer writes in the site's folder
 COMPOSER_FILES=(vendor composer.json composer.lock public/index.php public/typo3)
 # Set if the packages have changed, or an upgrade was interrupted
@@ -88,7 +89,7 @@ packages() {
 	quietly rm -rf "$ROOT$SITE/var/cache"
 	# The web server has to read public files. Some packages have too strict or too open modes
 	quietly chmod -R u+rwX,go=rX "$ROOT$SITE/vendor"
-	if grep -qsF "$FIRST_PAGE" "$ROOT$SITE/public/index.html"; then
+	if grep -qsE "$FIRST_PAGE" "$ROOT$SITE/public/index.html"; then
 		quietly rm "$ROOT$SITE/public/index.html"
 	fi
 	report packages changed

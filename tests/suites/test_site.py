@@ -209,6 +209,11 @@ def test_files_with_passwords_are_private(running: Environment, node: Node) -> N
     assert not node.run(*find_public, "!", "-type", "l", sudo=True).stdout
 
 
+def test_the_site_replaces_the_first_page_of_the_web_node(node: Node) -> None:
+    files = node.run("ls", node.path(f"{SITE}/public"), sudo=True).stdout.split()
+    assert [name for name in files if name.startswith("index.")] == ["index.php"]
+
+
 @machines_only
 def test_php_cannot_write_its_own_code(node: Node) -> None:
     output = node.run(*AS_SITE, "find", SITE, "!", "-type", "l", "-writable", sudo=True).stdout
