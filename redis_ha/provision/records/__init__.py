@@ -6,6 +6,7 @@ calls `begin` before its first change, and `finish` after its last. Only `_write
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from redis_ha import state
 from redis_ha.concurrency import for_each, run_each
@@ -81,6 +82,8 @@ def read(environment: Environment) -> Records:
 
 
 def _read_files(node: Node) -> dict[str, str | None]:
+    if not node.is_machine and not Path(node.path("/")).exists():
+        raise RedisHaError("its folder does not exist yet", node=node.name)
     try:
         texts = node.read(node.path(INVENTORY), node.path(ACCESS_FILE))
     except OSError as error:  # local nodes are read directly
