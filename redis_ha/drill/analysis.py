@@ -226,7 +226,9 @@ def _disk_problems(analysis: Analysis) -> Iterator[str]:
     writes = analysis.history.writes(CONFIRMED)
     if losses := checks.lost_writes(writes, analysis.surviving.possible, evidence.fault_s):
         first_s = -min(loss.from_s for loss in losses)
-        yield f"all nodes lost power before the last {first_s:.2f} s were on disk (appendfsync)"
+        # Slow machines still take writes for a moment after the fault has begun.
+        unsynced = f"{first_s:.2f} s" if first_s > 0 else "writes"
+        yield f"all nodes lost power before the last {unsynced} were on disk (appendfsync)"
 
 
 def _visitor_problems(analysis: Analysis) -> Iterator[str]:

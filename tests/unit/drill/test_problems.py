@@ -133,6 +133,11 @@ WRONG: dict[str, tuple[Evidence, Spoil, str]] = {
         lambda history: [*of_redis1(history), operation(107.0)],
         "all nodes lost power before the last 0.07 s were on disk (appendfsync)",
     ),
+    "no disk had a write from just after the fault": (
+        failover_evidence(strike=DARK, after=snapshot()),
+        lambda history: [*of_redis1(history), operation(FAULT_S + 0.1, "redis1")],
+        "all nodes lost power before the last writes were on disk (appendfsync)",
+    ),
 }
 
 
