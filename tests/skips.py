@@ -1,9 +1,10 @@
 """Skips tests that cannot run here, and lists them at the end. In CI any other skip is an error.
 
-Two markers name the condition:
+Three markers name the condition:
 
 - `@pytest.mark.only_on(PROVIDER, ..., reason=...)`: the providers on which a test can run
 - `@pytest.mark.needs(NAME)`: something that this machine may lack; a key of `NEEDS`
+- `@pytest.mark.not_emulated(reason=...)`: Vagrant's machines are too slow for it without KVM
 
 The scheduled workflows have all of `NEEDS`, so there a test fails if something is missing.
 """
@@ -24,6 +25,7 @@ from tests.runner import sessions
 MARKERS = (
     "only_on(*providers, reason): skip the test on other providers",
     "needs(name): skip the test on machines without it",
+    "not_emulated(reason): skip the test on virtual machines with emulated processors",
     "machine: `only_on` leaves out local nodes; this plugin adds the marker",
 )
 HAS_REASON = ("skipped by", "marker")
@@ -82,6 +84,23 @@ def wrong_provider(item: pytest.Item, provider: str | None) -> str | None:
     return next((str(marker.kwargs["reason"]) for marker in markers), None)
 
 
+@cache
+def is_vagrant_emulated() -> bool:
+    """Say whether Vagrant's machines would run without hardware virtualisation."""
+    from redis_ha.providers import vagrant_box, vagrant_host
+
+    is_libvirt = vagrant_host.choose_hypervisor((), vagrant_host.AUTOMATIC) == "libvirt"
+    return is_libvirt and not vagrant_host.find_kvm(vagrant_box.kernels()).works
+
+
+def too_slow(item: pytest.Item, provider: str | None) -> str | None:
+    """Return why emulated processors are too slow for a test, None if it can run."""
+    marker = item.get_closest_marker("not_emulated")
+    if marker and provider == "vagrant" and is_vagrant_emulated():
+        return f"emulated processors are too slow: {marker.kwargs['reason']}"
+    return None
+
+
 def unmet_need(item: pytest.Item) -> str | None:
     """Return what this machine lacks for a test, None if it has everything."""
     needs = (NEEDS[marker.args[0]]() for marker in item.iter_markers("needs"))
@@ -113,7 +132,7 @@ class Skips:
         for item in items:
             if any("local" not in marker.args for marker in item.iter_markers("only_on")):
                 item.add_marker("machine")
-            reason = wrong_provider(item, self.provider)
+            reason = wrong_provider(item, self.provider) or too_slow(item, self.provider)
             if not (reason or (self.is_night and _is_ci())):
                 reason = unmet_need(item)
             if reason:

@@ -56,6 +56,7 @@ MACHINE_FAULTS = ("power", "partition", "partition-groups")
 machines_only = pytest.mark.only_on(
     "docker", "vagrant", reason="local nodes have no power or network of their own"
 )
+fast_processors_only = pytest.mark.not_emulated(reason="a hand-over takes seconds on them")
 FAILOVER_FAULTS = ("kill", "crash", "hang", "host", "power", "partition", "partition-groups")
 """Faults that lead to a new master. This suite has one round of each."""
 MEASURED = "kill"
@@ -446,6 +447,7 @@ def with_handover(environment: Environment) -> Iterator[Environment]:
     apply.provision(environment, required_roles(), lambda _: None)
 
 
+@fast_processors_only
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(("fault", "limit_s"), [("switchover", 0.3), ("kill", 0.6)])
 def test_the_guard_hands_over_and_no_write_is_lost(
@@ -496,6 +498,7 @@ def test_the_hand_over_can_be_turned_off_before_the_guard_has_a_folder(
 
 
 @machines_only
+@fast_processors_only
 @pytest.mark.night
 @pytest.mark.parametrize("command", ["restart redis-server", "reboot"])
 def test_a_master_that_systemd_stops_hands_over_first(

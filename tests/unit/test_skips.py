@@ -1,8 +1,11 @@
 """Markers skip tests with a reason. In CI any other skip is an error."""
 
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
+
+from tests import skips
 
 pytest_plugins = ["pytester"]
 
@@ -61,6 +64,29 @@ def test_markers_skip_with_a_reason(pytester: pytest.Pytester) -> None:
             "  test_it.py::test_printer",
         ]
     )
+
+
+QUICK = """
+import pytest
+
+@pytest.mark.not_emulated(reason="it has a second")
+def test_quick(): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("provider", "is_emulated", "skipped"),
+    [("vagrant", True, 1), ("vagrant", False, 0), ("docker", True, 0)],
+)
+def test_a_test_is_left_out_only_on_emulated_machines(
+    provider: str, is_emulated: bool, skipped: int, pytester: pytest.Pytester
+) -> None:
+    pytester.makeconftest(CONFTEST.replace('"local"', f'"{provider}"'))
+    with patch.object(skips, "is_vagrant_emulated", return_value=is_emulated):
+        result = run(pytester, QUICK)
+    result.assert_outcomes(passed=1 - skipped, skipped=skipped)
+    reason = "left out: emulated processors are too slow: it has a second"
+    assert result.outlines.count(reason) == skipped
 
 
 def test_skip_without_a_marker_fails_in_ci(pytester: pytest.Pytester) -> None:
