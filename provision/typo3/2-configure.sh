@@ -22,8 +22,11 @@ STATE=/usr/local/share/redis-ha/php/bin/typo3-state.php
 PHP=/usr/local/lib/redis-ha/php
 SENTINEL_PASSWORD=/etc/redis-ha/typo3/sentinel-password
 OWN_PROJECT='"name": "redis-ha/site"'
-# The heading of the web role's first page, in all releases
-FIRST_PAGE='<h1>The web node (serves|works)</h1>'
+# The SHA-256 digests of the web role's first page, in all releases
+FIRST_PAGES=(
+	b8b235b4745fc33b04ee098a388dfabefc30188c191286deeeb674e1356bb6b2
+	3ce3eb2ca29721e7989fc9f94fccb35032c7cb1e94640bffd123a534c80f2090
+)
 # The files that Composer writes in the site's folder
 COMPOSER_FILES=(vendor composer.json composer.lock public/index.php public/typo3)
 # Set if the packages have changed, or an upgrade was interrupted
@@ -89,10 +92,16 @@ packages() {
 	quietly rm -rf "$ROOT$SITE/var/cache"
 	# The web server has to read public files. Some packages have too strict or too open modes
 	quietly chmod -R u+rwX,go=rX "$ROOT$SITE/vendor"
-	if grep -qsE "$FIRST_PAGE" "$ROOT$SITE/public/index.html"; then
-		quietly rm "$ROOT$SITE/public/index.html"
-	fi
+	remove_first_page
 	report packages changed
+}
+
+# remove_first_page - the site replaces the page of the web role; an edited page stays
+remove_first_page() {
+	local page=$ROOT$SITE/public/index.html digest
+	[ -f "$page" ] || return 0
+	digest=$(sha256sum <"$page")
+	if [[ " ${FIRST_PAGES[*]} " == *" ${digest%% *} "* ]]; then quietly rm "$page"; fi
 }
 
 # composer COMMAND OPTION... - print its last lines only if it fails, without its usage

@@ -54,6 +54,21 @@ result() { steps | sed -n "s/^:: $1 //p"; }
 	[ "$(steps | grep -vc ' ok$')" -eq 0 ]
 }
 
+@test "the site replaces the first page of the web node" {
+	install -D "$BATS_TEST_DIRNAME/../../files/web/index.html" "$site/public/index.html"
+	configure
+	[ "$status" -eq 0 ]
+	[ ! -e "$site/public/index.html" ]
+}
+
+@test "an edited first page stays" {
+	install -D "$BATS_TEST_DIRNAME/../../files/web/index.html" "$site/public/index.html"
+	echo '<p>Our own text</p>' >>"$site/public/index.html"
+	configure
+	[ "$status" -eq 0 ]
+	grep -q 'Our own text' "$site/public/index.html"
+}
+
 @test "no command has a password or --force in its arguments" {
 	configure
 	grep -q 'typo3 setup' "$command_log"
