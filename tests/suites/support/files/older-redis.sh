@@ -35,6 +35,8 @@ install_older() {
 	fetch_older
 	[ -e "$NEWER" ] || cp -a "$PROGRAM" "$NEWER"
 	install -m 755 "$FOLDER/tree$PROGRAM" "$PROGRAM"
+	# Redis 7.0 does not start with this rule; `provision` adds it again
+	sed -i 's/ +client|setinfo//' /etc/redis/redis.conf
 }
 
 restore() {
