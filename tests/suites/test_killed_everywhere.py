@@ -33,6 +33,12 @@ COMMANDS = [
 ]
 
 
+@pytest.fixture
+def numbers(pytestconfig: pytest.Config) -> Iterator[int]:
+    """Return the numbers of the journal entries at which a command is killed."""
+    return count(1, pytestconfig.getoption("--every"))
+
+
 def with_entries(environment: Environment, words: tuple[str, ...]) -> AbstractContextManager[None]:
     """Leave a switchover to the Sentinels: a hand-over by the guard has no journal entries."""
     if words[-1] != "switchover":
@@ -43,9 +49,9 @@ def with_entries(environment: Environment, words: tuple[str, ...]) -> AbstractCo
 
 @pytest.mark.parametrize("words", COMMANDS, ids=" ".join)
 def test_up_reverts_a_command_that_is_killed_at_any_journal_entry(
-    inv: Inv, running: Environment, words: tuple[str, ...], tmp_path: Path
+    inv: Inv, running: Environment, words: tuple[str, ...], tmp_path: Path, numbers: Iterator[int]
 ) -> None:
-    for number in count(1):
+    for number in numbers:
         file, may_lose = tmp_path / f"{number}.csv", words[-1] == LOSES_WRITES
         with confirmed_writes(running, file, may_lose=may_lose):
             with with_entries(running, words), inv.start(*words) as process:
@@ -115,13 +121,13 @@ def test_a_killed_change_of_access_ends_as_wanted_in_the_next_run(
     command: str,
     tables: tuple[str, ...],
     tmp_path: Path,
-    pytestconfig: pytest.Config,
+    numbers: Iterator[int],
 ) -> None:
     """The command runs with each table `access` in turn."""
     write_inventory(own_nodes, tables[-1])
     up = own_nodes("up")
     assert up.status == 0, up.err
-    for number in count(1, pytestconfig.getoption("--every")):
+    for number in numbers:
         file = tmp_path / f"{number}.csv"
         killed = {kill_and_repeat(own_nodes, command, table, number, file) for table in tables}
         if killed == {False}:  # the command has no further entries
