@@ -15,7 +15,9 @@ use RedisHa\Watch\Watcher;
 require __DIR__ . '/../autoload.php';
 
 try {
-    (new Watcher(Settings::read($argv[1] ?? '', Watcher::TIMEOUT_S), STDOUT))->run();
+    while (true) {
+        (new Watcher(Settings::read($argv[1] ?? '', Watcher::TIMEOUT_S), STDOUT))->run();
+    }
 } catch (Unavailable $failure) {
     fwrite(STDERR, "{$failure->getMessage()}\n");
     exit(1);

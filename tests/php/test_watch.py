@@ -115,7 +115,10 @@ class Site:
         return (self.folder / "watch.log").read_text()
 
     def _write(self, name: str, content: object) -> None:
-        (self.folder / name).write_text(json.dumps(content))
+        """Replace a file in one step, as `provision` does."""
+        new = self.folder / f"{name}.new"
+        new.write_text(json.dumps(content))
+        new.replace(self.folder / name)
 
 
 @pytest.fixture
@@ -268,6 +271,21 @@ def test_failed_flush_is_repeated(site: Site, two: Pair) -> None:
         site.set_flushed(two.replica)
         wait_log(site, "page caches flushed")
     assert len(site.commands) > 1
+
+
+def test_a_running_watcher_takes_a_new_password(site: Site, two: Pair) -> None:
+    site.set_master(two.master)
+    with watching(site), two.master.client as client:
+        wait_saved(site, two.master)
+        two.master.password = "a-new-password"
+        client.execute_command("ACL", "SETUSER", "default", "resetpass", f">{two.master.password}")
+        client.client_kill_filter(_type="normal", skipme=True)
+        site.set_master(two.master)
+        wait_until(
+            lambda: "client|info" in {entry["cmd"] for entry in client.client_list()},
+            what="the watcher logs in with the new password",
+            timeout_s=TIMEOUT_S,
+        )
 
 
 def test_missing_settings_are_an_error(site: Site) -> None:

@@ -26,6 +26,11 @@ final class Settings
     ) {
     }
 
+    public static function path(): string
+    {
+        return dirname(RedisSettings::path()) . '/page.json';
+    }
+
     /**
      * Read the files that the role `web` installs.
      *
@@ -34,7 +39,7 @@ final class Settings
      */
     public static function read(float $timeout): self
     {
-        $path = dirname(RedisSettings::path()) . '/page.json';
+        $path = self::path();
         $content = json_decode(is_readable($path) ? (string) file_get_contents($path) : '', true);
         if (!is_array($content)) {
             throw new Unavailable("the settings of the page cannot be read: {$path}");

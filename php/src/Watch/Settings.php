@@ -21,6 +21,7 @@ final class Settings
      * @param int $database the database of the cache `pages`
      * @param string $prefix the prefix of its keys
      * @param string $masterFile the file of `KnownMaster`
+     * @param string $digest that of the files of the role `web`, when they were read
      */
     private function __construct(
         public readonly RedisSettings $master,
@@ -31,6 +32,7 @@ final class Settings
         public readonly int $database,
         public readonly string $prefix,
         public readonly string $masterFile,
+        private readonly string $digest,
     ) {
     }
 
@@ -46,6 +48,7 @@ final class Settings
         if (!is_array($content) || array_diff(self::REQUIRED, array_keys($content)) !== []) {
             throw new Unavailable("the settings of the watcher cannot be read: {$path}");
         }
+        $digest = self::currentDigest(); // first, so that a change in between is noticed
         $page = Page::read($timeout);
 
         return new self(
@@ -57,7 +60,19 @@ final class Settings
             (int) $content['database'],
             (string) ($content['prefix'] ?? ''),
             (string) $content['mark'],
+            $digest,
         );
+    }
+
+    /** Say whether the files of the role `web` have changed since they were read. */
+    public function isOutdated(): bool
+    {
+        return self::currentDigest() !== $this->digest;
+    }
+
+    private static function currentDigest(): string
+    {
+        return hash('sha256', @file_get_contents(RedisSettings::path()) . @file_get_contents(Page::path()));
     }
 
     /** Return the settings for a direct connection to a node. */

@@ -45,9 +45,10 @@ final class Watcher
         $this->lastSeenAt = is_file($settings->masterFile) ? (float) filemtime($settings->masterFile) : microtime(true);
     }
 
-    public function run(): never
+    /** Watch until the settings change, as they do with a new password or with TLS. */
+    public function run(): void
     {
-        while (true) {
+        while (!$this->settings->isOutdated()) {
             $this->check();
             $this->sleep(self::INTERVAL_S);
         }
