@@ -21,6 +21,7 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, Restarting, no
 from redis_ha.provision import (
     application_servers,
     apply,
+    capacity,
     inventory_changes,
     machines,
     other_instances,
@@ -114,6 +115,9 @@ def up(
         if file:
             new_set.require_new(environment, file)
         team.require_agreement(environment, log, confirm)
+        has_room = _needs_restart(environment) and capacity.prepare_stop(
+            ScriptRun(environment, required_roles(), on_step, log, may_evict=may_evict)
+        )
         removal = replacement.begin(environment, log)
         _start_nodes(environment, log)
         is_undone = recover.undo(environment, log, may_postpone=True)
@@ -122,7 +126,9 @@ def up(
             data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
         else:
             new_set.require_finished(environment)
-        request = apply.Request(data_from=data_from, in_place=in_place, may_evict=may_evict)
+        request = apply.Request(
+            data_from=data_from, in_place=in_place, may_evict=may_evict, has_room=has_room
+        )
         snapshot = apply.provision_required(environment, on_step, log, request)
         if not is_undone:
             recover.undo(environment, log)
@@ -175,9 +181,14 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
     return problems
 
 
+def _needs_restart(environment: Environment) -> bool:
+    """Say whether the provider has to stop all running servers for this inventory."""
+    return isinstance(environment.provider, Restarting) and environment.provider.needs_restart()
+
+
 def _start_nodes(environment: Environment, log: Log) -> None:
     """Start the nodes, and remember their provider."""
-    if isinstance(environment.provider, Restarting) and environment.provider.needs_restart():
+    if _needs_restart(environment):
         identity.require_own(environment)
         persist.persist_all(environment, log)
     environment.provider.up(log)

@@ -66,6 +66,7 @@ class Request:
         in_place: restart the master without a switchover; writers wait until it has loaded its
             data.
         may_evict: apply a `maxmemory` that is below the memory in use.
+        has_room: the keys were found to fit the new settings before the servers stopped.
         data_from: the node whose data to keep if the newest data cannot be determined.
         confirm: asks for confirmation of a change that affects users; not called by a check.
         confirm_tls: the same for a change of TLS that shuts other clients out.
@@ -75,6 +76,7 @@ class Request:
     is_planned: bool = False
     in_place: bool = False
     may_evict: bool = False
+    has_room: bool = False
     data_from: str | None = None
     confirm: Confirm = never_confirm
     confirm_tls: Confirm = never_confirm
@@ -136,6 +138,7 @@ def _start_run(
         is_check=request.is_check,
         in_place=request.in_place,
         may_evict=request.may_evict,
+        has_room=request.has_room,
         data_from=request.data_from,
     )
     if _uses_state(run):

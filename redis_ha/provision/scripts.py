@@ -112,6 +112,7 @@ class ScriptRun:
         is_check: change nothing, and report the changes that are due.
         in_place: restart the master without a switchover.
         may_evict: apply a `maxmemory` that is below the memory in use.
+        has_room: the keys are known to fit the new settings, so no server starts to show them.
         data_from: the node whose data to keep if the newest data cannot be determined.
         only_on: the nodes to change, None for all.
         has_changed: whether this run has changed anything so far.
@@ -124,6 +125,7 @@ class ScriptRun:
     is_check: bool = False
     in_place: bool = False
     may_evict: bool = False
+    has_room: bool = False
     data_from: str | None = None
     only_on: frozenset[str] | None = None
     has_changed: bool = field(default=False, init=False)

@@ -113,6 +113,38 @@ def test_inventory_changes_keep_all_keys_or_are_refused(
         change(nodes, new, is_down=chance.random() < DOWN)
 
 
+@pytest.mark.only_on("local", reason="only local nodes all restart for another name")
+def test_keys_are_checked_before_all_servers_restart(nodes: Nodes) -> None:
+    nodes.write("key", database=3)
+    before, old = nodes.servers(), nodes.topology
+    new = renamed(old).with_tables(replace(old.redis, databases=1, port=6380))
+    result = nodes.up(new)
+    assert (result.status, "removes databases with keys (3)" in result.error) == (REFUSED, True)
+    assert nodes.servers() == before
+
+    # The append-only files still have commands for that database.
+    assert nodes.inv(old)("connect", "--", "-n", "3", "DEL", "key").status == 0
+    result = nodes.up(new)
+    assert result.status == 0, result.err
+
+
+@pytest.mark.night
+@pytest.mark.only_on("local", reason="only the folder of a local node has its name")
+def test_a_stopped_node_is_renamed_before_it_gets_fewer_databases(nodes: Nodes) -> None:
+    old = nodes.topology
+    assert nodes.inv(old)("down").status == 0
+    new = renamed(old).with_tables(replace(old.redis, databases=1))
+    result = nodes.up(new)
+    assert (result.status, "with the old `redis.databases`" in result.error) == (REFUSED, True)
+    assert nodes.servers() == {}
+    assert [nodes.up(topology).status for topology in (renamed(old), new)] == [0, 0]
+
+
+def renamed(topology: Inventory) -> Inventory:
+    first, *others = topology.nodes
+    return replace(topology, nodes=(replace(first, name="cache1"), *others))
+
+
 def change(nodes: Nodes, new: Inventory, *, is_down: bool) -> None:
     """Apply an inventory; after a refusal all servers must be as before."""
     if is_down:
