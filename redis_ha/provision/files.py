@@ -14,7 +14,7 @@ from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.networks import placeholder_address
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, read_from_all
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
@@ -34,6 +34,7 @@ from redis_ha.version import Version, printed
 DATA = "/var/lib/redis"
 DUE = "/var/lib/redis-ha/due"
 """Here provision/common/role.sh records pending restarts and reloads, one file a process."""
+MYID = "sentinel myid"
 FileTexts = dict[str, str | None]
 
 
@@ -299,7 +300,7 @@ def read_files(
             target,
             render_file(contexts[target.role.name], target, current[target.path]),
             current[target.path],
-            _initial_config(environment, node, target, master),
+            _initial_config(environment, node, target, master, current[target.path]),
             _processes_to_restart(node, target),
             restart_pending=bool(texts.get(pending.get(target.path, ""))),
             damaged=damaged.get(target.path, ()),
@@ -351,31 +352,48 @@ def _role_variables(
     return variables(environment, node, {**current, **facts}) if variables else {}
 
 
-def _initial_config(environment: Environment, node: Node, target: TargetFile, master: str) -> str:
-    role = target.role.name
-    directives = initial_sentinel_config if role == SENTINEL else hooks.INITIAL_CONFIG.of(role)
-    if not directives or not target.process:
+def _initial_config(
+    environment: Environment, node: Node, target: TargetFile, master: str, current: str | None
+) -> str:
+    if not target.process:
         return ""
-    return str(directives(environment, node, target.process, master))
+    if target.role.name == SENTINEL:
+        return initial_sentinel_config(environment, node, target.process, master, current or "")
+    directives = hooks.INITIAL_CONFIG.of(target.role.name)
+    return str(directives(environment, node, target.process, master)) if directives else ""
 
 
 def initial_sentinel_config(
-    environment: Environment, node: Node, process: Process, master: str
+    environment: Environment, node: Node, process: Process, master: str, current: str = ""
 ) -> str:
     """Return the directives for a Sentinel that has no configuration yet.
 
     They set its ID, which stays the same after a reinstallation: the others would count a new ID
     as one more Sentinel, and a majority would be harder to reach. They also name the replicas,
     which the Sentinel would otherwise find only at its first INFO, after up to 10 s.
+
+    Args:
+        current: the text of its file.
     """
     name, port = environment.topology.sentinel.master_name, environment.topology.redis.port
     identity = f"{environment.topology.name} {node.name} {process.name}"
-    sentinel_id = sha1(identity.encode()).hexdigest()  # noqa: S324 - a name
-    return f"sentinel myid {sentinel_id}\n" + "".join(
+    if MYID not in current and _is_taken(environment, node, process, _id_line(identity)):
+        identity += f" {node.address}"
+    return f"{_id_line(identity)}\n" + "".join(
         f"sentinel known-replica {name} {replica.address} {port}\n"
         for replica in environment.redis_nodes
         if replica.name != master
     )
+
+
+def _id_line(identity: str) -> str:
+    return f"{MYID} {sha1(identity.encode()).hexdigest()}"  # noqa: S324 - a name
+
+
+def _is_taken(environment: Environment, node: Node, process: Process, id_line: str) -> bool:
+    """Say whether another node has this ID. A renamed node keeps that of its former name."""
+    others = (other for other in environment.sentinel_nodes if other.name != node.name)
+    return any(id_line in text for text in read_from_all(others, process.config).values())
 
 
 def context_for(environment: Environment, node: Node, master: str) -> RenderContext:

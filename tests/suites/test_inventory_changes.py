@@ -18,7 +18,14 @@ from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from tests.contract.inv import Inv, Result
-from tests.inventory_changes import FILES, change_inventory, inventory_text, start_inventory
+from tests.inventory_changes import (
+    FILES,
+    change_inventory,
+    consistent,
+    inventory_text,
+    redis_node,
+    start_inventory,
+)
 
 pytestmark = pytest.mark.timeout(5400)
 
@@ -138,6 +145,16 @@ def test_a_stopped_node_is_renamed_before_it_gets_fewer_databases(nodes: Nodes) 
     assert (result.status, "with the old `redis.databases`" in result.error) == (REFUSED, True)
     assert nodes.servers() == {}
     assert [nodes.up(topology).status for topology in (renamed(old), new)] == [0, 0]
+
+
+@pytest.mark.only_on("local", reason="containers and virtual machines keep their names")
+def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> None:
+    """Its Sentinel needs another ID than that which the renamed node has kept."""
+    topology = renamed(nodes.topology)
+    assert nodes.up(topology).status == 0
+    new = redis_node(nodes.topology.nodes[0].name, host=14)
+    result = nodes.up(consistent(replace(topology, nodes=(*topology.nodes, new))))
+    assert result.status == 0, result.err
 
 
 def renamed(topology: Inventory) -> Inventory:
