@@ -21,7 +21,6 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, Restarting, no
 from redis_ha.provision import (
     application_servers,
     apply,
-    capacity,
     inventory_changes,
     machines,
     other_instances,
@@ -115,7 +114,7 @@ def up(
         if file:
             new_set.require_new(environment, file)
         team.require_agreement(environment, log, confirm)
-        has_room = _needs_restart(environment) and capacity.prepare_stop(
+        has_room = _needs_restart(environment) and apply.check_before_stop(
             ScriptRun(environment, required_roles(), on_step, log, may_evict=may_evict)
         )
         removal = replacement.begin(environment, log)
@@ -190,7 +189,8 @@ def _start_nodes(environment: Environment, log: Log) -> None:
     """Start the nodes, and remember their provider."""
     if _needs_restart(environment):
         identity.require_own(environment)
-        persist.persist_all(environment, log)
+        with replacement.as_running(environment) as running:
+            persist.persist_all(running, log)
     environment.provider.up(log)
     environment.require_not_newer()  # machines that were stopped show it only now
     state.remember(environment.topology.name, environment.choice.name)

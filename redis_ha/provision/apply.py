@@ -124,6 +124,29 @@ def provision(
     return snapshot
 
 
+def check_before_stop(run: ScriptRun) -> bool:
+    """Check new settings on the running servers, before their provider stops all of them.
+
+    A refusal after that would leave them stopped.
+
+    Returns:
+        Whether the settings were checked. They are not if they are the same, or without a master.
+    """
+    redis, sentinel = run.environment.topology.redis, run.environment.topology.sentinel
+    with replacement.as_running(run.environment) as running:
+        snapshot, old = query.read_snapshot(running), running.topology
+        if (redis, sentinel) == (old.redis, old.sentinel) or not snapshot.master:
+            return False
+        environment = running.with_tables(
+            replace(redis, port=old.redis.port),
+            replace(sentinel, master_name=old.sentinel.master_name),
+        )
+        run = replace(run, environment=environment)
+        change = _plan_change(run, snapshot)
+        capacity.rewrite_files(run, change.snapshot, change.files)
+    return True
+
+
 def _start_run(
     environment: Environment, roles: Sequence[Role], on_step: OnStep, log: Log, request: Request
 ) -> ScriptRun:

@@ -14,7 +14,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, NotStarted, SeveralFailed
 from redis_ha.nodes import Node, uploaded
 from redis_ha.places import CMD
-from redis_ha.provision import inventory_changes, stored_data
+from redis_ha.provision import stored_data
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
@@ -32,7 +32,7 @@ OLD_VALUES_FIRST = f"first `{CMD} up` with the old `redis.databases` and `redis.
 
 @dataclass(frozen=True)
 class Reductions:
-    """The nodes whose Redis gets fewer databases, and those with less memory and no `--evict`."""
+    """The nodes whose Redis gets fewer databases, and those whose Redis gets less memory."""
 
     databases: Sequence[Node]
     memory: Sequence[Node]
@@ -45,11 +45,6 @@ def _reductions(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Reducti
         name: {**_configured(file), **running.get(name, {})}
         for name, file in _configs(files).items()
     }
-    return _compare(run, present)
-
-
-def _compare(run: ScriptRun, present: Mapping[str, Mapping[str, str]]) -> Reductions:
-    """Compare the inventory with the present settings of each Redis, by node."""
 
     def reduced(setting: str, is_lower: Callable[[int], bool]) -> list[Node]:
         """A node whose file has lost the setting counts like the others."""
@@ -60,7 +55,7 @@ def _compare(run: ScriptRun, present: Mapping[str, Mapping[str, str]]) -> Reduct
         return [*map(run.environment.node, names)]
 
     table = run.environment.topology.redis
-    limit = 0 if run.may_evict else table.maxmemory_bytes
+    limit = table.maxmemory_bytes
     return Reductions(
         reduced("databases", lambda old: old > table.databases),
         reduced("maxmemory", lambda old: bool(limit) and not 0 < old <= limit),
@@ -99,7 +94,8 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
         NotApplicable: keys would be lost; nothing was changed.
     """
     reductions = _reductions(run, snapshot, files)
-    nodes = [*dict.fromkeys((*reductions.databases, *reductions.memory))]
+    memory = () if run.may_evict else reductions.memory
+    nodes = [*dict.fromkeys((*reductions.databases, *memory))]
     if run.has_room or not nodes:
         return snapshot
     is_stopped, configs = not any(server.info for server in snapshot.nodes), _configs(files)
@@ -115,38 +111,13 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
         return snapshot
     try:
         snapshot = _loaded(run, snapshot, started)
-        _require_fit(run, snapshot, reductions)
+        if reductions.databases:
+            _require_unused_databases(run, snapshot, reductions.databases)
+        _require_memory(run, snapshot, {node.name for node in memory})
     except (NotApplicable, SeveralFailed):
         for_each(started, lambda node: stored_data.stop_servers(run, node))
         raise
     return snapshot
-
-
-def prepare_stop(run: ScriptRun) -> bool:
-    """Check the running servers before their provider stops all: a later refusal leaves them down.
-
-    Returns:
-        Whether the keys are known to fit. Without a master they are not.
-
-    Raises:
-        NotApplicable: keys would be lost; nothing was changed.
-    """
-    if not (applied := inventory_changes.last_applied(run.environment)):
-        return False
-    # The servers still have the names, addresses and ports of the applied inventory.
-    table = replace(run.environment.topology.redis, port=applied.redis.port)
-    run = replace(run, environment=run.environment.with_inventory(applied.with_tables(table)))
-    snapshot = query.read_snapshot(run.environment)
-    reductions = _compare(run, {server.name: server.settings for server in snapshot.nodes})
-    _require_fit(run, snapshot, reductions)
-    _rewrite(run, snapshot, reductions.databases)
-    return bool(snapshot.master)
-
-
-def _require_fit(run: ScriptRun, snapshot: Snapshot, reductions: Reductions) -> None:
-    if reductions.databases:
-        _require_unused_databases(run, snapshot, reductions.databases)
-    _require_memory(run, snapshot, {node.name for node in reductions.memory})
 
 
 def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snapshot:
@@ -229,16 +200,13 @@ def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:
     Raises:
         CheckFailed: a Redis cannot write its file.
     """
-    _rewrite(run, snapshot, _reductions(run, snapshot, files).databases)
 
-
-def _rewrite(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> None:
     def rewrite(node: Node) -> None:
         with redis_client(run.environment, node) as client:
             data_files.write(client, node, data_files.REWRITE)
 
     appending = {server.name for server in snapshot.nodes if _appends(server)}
-    for node in nodes:
+    for node in _reductions(run, snapshot, files).databases:
         if node.name in appending & _rewritable(snapshot):
             run.log(f"{node.name}: Redis rewrites its append-only file for fewer databases")
             run.step(node, REWRITE_STEP, partial(rewrite, node))

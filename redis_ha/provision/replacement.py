@@ -5,7 +5,7 @@ provider of local nodes stops the processes itself.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, ip_address
 
@@ -98,6 +98,13 @@ def begin(environment: Environment, log: Log) -> Removal:
             if not environment.node_at(node.address) and (node.name in names or not node.is_machine)
         ]
         return _take_out(environment, previous, removed, log)
+
+
+def as_running(environment: Environment) -> AbstractContextManager[Environment]:
+    """Return the environment with the nodes, names and ports from before the change."""
+    applied = _recorded(environment)
+    nodes = tuple(_existing_nodes(environment, applied))
+    return _opened(environment, replace(applied, nodes=nodes))
 
 
 def still_to_remove(environment: Environment) -> list[str]:

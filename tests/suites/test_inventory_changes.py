@@ -11,6 +11,7 @@ from random import Random
 import pytest
 
 from redis_ha import inventory
+from redis_ha.cluster.changing.persist import NOT_SAVED
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import run_each
@@ -35,6 +36,7 @@ DOWN = 0.25
 BY_DAY = 4
 """The number of changes without `--night`."""
 REFUSED = 2
+OTHER_FILE = {"appendfilename": "keys.aof"}
 Keys = dict[int, set[str]]
 """The keys of each database."""
 
@@ -121,18 +123,21 @@ def test_inventory_changes_keep_all_keys_or_are_refused(
 
 
 @pytest.mark.only_on("local", reason="only local nodes all restart for another name")
-def test_keys_are_checked_before_all_servers_restart(nodes: Nodes) -> None:
+def test_settings_are_checked_before_all_servers_restart(nodes: Nodes) -> None:
     nodes.write("key", database=3)
     before, old = nodes.servers(), nodes.topology
     new = renamed(old).with_tables(replace(old.redis, databases=1, port=6380))
     result = nodes.up(new)
     assert (result.status, "removes databases with keys (3)" in result.error) == (REFUSED, True)
     assert nodes.servers() == before
+    result = nodes.up(renamed(old).with_tables(replace(old.redis, directives=OTHER_FILE)))
+    assert (result.status, "would not find them" in result.error) == (REFUSED, True)
+    assert nodes.servers() == before
 
     # The append-only files still have commands for that database.
     assert nodes.inv(old)("connect", "--", "-n", "3", "DEL", "key").status == 0
     result = nodes.up(new)
-    assert result.status == 0, result.err
+    assert (result.status, NOT_SAVED in result.err) == (0, False), result.err
 
 
 @pytest.mark.night
