@@ -101,10 +101,20 @@ def begin(environment: Environment, log: Log) -> Removal:
 
 
 def as_running(environment: Environment) -> AbstractContextManager[Environment]:
-    """Return the environment with the nodes, names and ports from before the change."""
-    applied = _recorded(environment)
-    nodes = tuple(_existing_nodes(environment, applied))
-    return _opened(environment, replace(applied, nodes=nodes))
+    """Return the environment with the nodes, names and ports that local nodes have now."""
+
+    def with_existing_nodes(topology: Inventory) -> AbstractContextManager[Environment]:
+        nodes = tuple(_existing_nodes(environment, topology))
+        return _opened(environment, replace(topology, nodes=nodes))
+
+    def silent_servers(topology: Inventory) -> int:
+        with with_existing_nodes(topology) as candidate:
+            return len(query.read_snapshot(candidate, requires_password=False).silent)
+
+    # The records of the nodes are out of reach if all of them are renamed.
+    applied = records.restored_here(environment) or environment.topology
+    # `provision` may have changed the ports since, because only `up` records them.
+    return with_existing_nodes(min(applied, environment.topology, key=silent_servers))
 
 
 def still_to_remove(environment: Environment) -> list[str]:

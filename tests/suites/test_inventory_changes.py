@@ -163,8 +163,8 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
 
 
 def renamed(topology: Inventory) -> Inventory:
-    first, *others = topology.nodes
-    return replace(topology, nodes=(replace(first, name="cache1"), *others))
+    nodes = (replace(node, name=f"cache{node.host}") for node in topology.nodes)
+    return replace(topology, nodes=tuple(nodes))
 
 
 def change(nodes: Nodes, new: Inventory, *, is_down: bool) -> None:

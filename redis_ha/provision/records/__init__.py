@@ -53,6 +53,12 @@ def applied_here(environment: Environment) -> str:
     return file.read_text(encoding="utf-8") if file.exists() else ""
 
 
+def restored_here(environment: Environment) -> Inventory | None:
+    """Return the inventory that this state folder has applied last, None if there is none."""
+    records = parse({INVENTORY: applied_here(environment), ACCESS_FILE: None})
+    return records.applied.restored(environment.topology)
+
+
 def _is_shared(environment: Environment) -> bool:
     return isinstance(environment.provider, ExistingMachines)
 
