@@ -87,6 +87,13 @@ class Task:
         """Say whether a Sentinel gets another port while Redis keeps running."""
         return not self.restarts_redis and any(map(_has_new_port, self.changed_files))
 
+    @property
+    def sentinels_with_new_ports(self) -> tuple[str, ...]:
+        """Return the Sentinels whose file gets another port: their own, or that of Redis."""
+        if not any(file.is_managed and _has_new_port(file) for file in self.changed_files):
+            return ()
+        return self.split()[0].processes_to_restart(Then.RESTART)
+
     def describe(self, changed: Iterable[str]) -> str:
         """Return what the script has changed: `66 files installed; php, nginx started`.
 

@@ -12,11 +12,12 @@ from itertools import groupby
 
 from redis_ha.cluster.changing import restart, wait
 from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Restarting
-from redis_ha.provision import unmanaged
+from redis_ha.provision import stored_data, unmanaged
 from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
@@ -81,9 +82,20 @@ def install(
             _node_by_node(run, [stage.tasks[0] for stage in group], master, in_place=in_place)
             continue
         for stage in group:
+            _stop_for_new_ports(run, stage)
             run.configure(stage)
             if stage.waits:
                 _wait_ready(run.environment, stage.nodes)
+
+
+def _stop_for_new_ports(run: ScriptRun, stage: Stage) -> None:
+    """Stop the Sentinels first: one that saves its state would write its old ports to the file."""
+
+    def stop(task: Task) -> None:
+        node = run.environment.node(task.node)
+        stored_data.stop_processes(run, node, task.sentinels_with_new_ports)
+
+    for_each([task for task in stage.tasks if task.sentinels_with_new_ports], stop)
 
 
 def _restarted_as_replicas(stages: Sequence[Stage], staying_master: str) -> set[str]:

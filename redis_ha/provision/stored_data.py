@@ -120,6 +120,11 @@ def stop_servers(run: ScriptRun, node: Node) -> None:
     """Stop the Sentinels first: they would promote another master."""
     handover.keep_roles(run.environment, [node])
     names = sorted(node.servers.names, key=lambda name: node.processes.named(name).role == "redis")
+    stop_processes(run, node, names)
+
+
+def stop_processes(run: ScriptRun, node: Node, names: Sequence[str]) -> None:
+    """Stop processes of a node in this order; the next configuration starts them again."""
     flags = (
         *provision_scripts.process_flags(node, tuple(names)),
         *node.provision_flags(),

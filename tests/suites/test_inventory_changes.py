@@ -1,19 +1,21 @@
 """Random inventory changes on running nodes: all keys are kept, or the change is refused."""
 
 import sys
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from random import Random
 
 import pytest
+import redis
 
 from redis_ha import inventory
 from redis_ha.cluster.changing.persist import NOT_SAVED
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.concurrency import run_each
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
@@ -160,6 +162,24 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
     new = redis_node(nodes.topology.nodes[0].name, host=14)
     result = nodes.up(consistent(replace(topology, nodes=(*topology.nodes, new))))
     assert result.status == 0, result.err
+
+
+@pytest.mark.night
+def test_a_sentinel_that_saves_its_file_does_not_undo_its_new_port(nodes: Nodes) -> None:
+    """It saves its file by itself whenever it learns something, such as the port of another."""
+    moved = tuple(replace(node, sentinels=(26380,)) for node in nodes.topology.nodes)
+    with nodes.environment() as environment:
+        first = environment.sentinel_nodes[0]
+        with (
+            sentinel_connection(environment, first, 26379) as client,
+            nodes.inv(replace(nodes.topology, nodes=moved)).start("up") as process,
+        ):
+            with suppress(redis.ConnectionError):  # it has stopped
+                while process.poll() is None:
+                    send(client, "SENTINEL", "FLUSHCONFIG")
+                    time.sleep(0.02)
+            output = process.communicate()
+    assert process.returncode == 0, output
 
 
 def renamed(topology: Inventory) -> Inventory:
