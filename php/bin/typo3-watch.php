@@ -1,7 +1,7 @@
 <?php
 
 /*
- * Watches the master of Redis, and flushes TYPO3's page caches after a change.
+ * Watches the master of Redis, and flushes TYPO3's page caches after a change, or after refused writes.
  *
  * usage: php typo3-watch.php SETTINGS
  */

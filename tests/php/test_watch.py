@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import redis
 
 from redis_ha.optional.typo3 import settings as typo3_settings
 from redis_ha.optional.typo3.role import PASSWORD_FILE
@@ -271,6 +272,31 @@ def test_failed_flush_is_repeated(site: Site, two: Pair) -> None:
         site.set_flushed(two.replica)
         wait_log(site, "page caches flushed")
     assert len(site.commands) > 1
+
+
+@pytest.mark.parametrize("edited_ago_s", [1, 3600])
+def test_refused_writes_flush_the_caches_after_a_recent_edit(
+    site: Site, two: Pair, edited_ago_s: int
+) -> None:
+    """The master stays the same, as after a `SENTINEL FAILOVER` that the guards revert."""
+    site.set_master(two.master)
+    site.set_flushed(two.master)
+    site.edit(ago_s=edited_ago_s)
+    with watching(site), two.master.client as client:
+        wait_saved(site, two.master)
+        time.sleep(1)
+        assert site.commands == []
+        client.config_set("min-replicas-to-write", 2)
+        with pytest.raises(redis.ResponseError, match="NOREPLICAS"):
+            client.delete("page")
+        client.config_set("min-replicas-to-write", 0)
+        if edited_ago_s == 1:
+            wait_log(site, "has refused writes: 1 recent edits")
+        time.sleep(3)
+    if edited_ago_s == 1:
+        assert_flushed_once(site)
+    else:
+        assert site.commands == []
 
 
 def test_a_running_watcher_takes_a_new_password(site: Site, two: Pair) -> None:

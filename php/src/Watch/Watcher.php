@@ -9,10 +9,10 @@ use RedisHa\Sentinel\Replication;
 use RedisHa\Unavailable;
 
 /**
- * Flushes TYPO3's page caches once after each change of master.
+ * Flushes TYPO3's page caches once after each change of master, and after the master has refused writes.
  *
  * A page stays old until its cache entry expires if the flush after an edit was lost with the old master, or
- * was refused during the change.
+ * was refused.
  */
 final class Watcher
 {
@@ -35,6 +35,8 @@ final class Watcher
     private float $lastSeenAt;
     /** The time since which there is no master; null if there is one, infinite after the report. */
     private ?float $missingSince = null;
+    /** How many writes the master had refused at the last check; null at the start, and after a flush. */
+    private ?int $refusals = null;
 
     /** @param resource $log */
     public function __construct(private readonly Settings $settings, private readonly mixed $log)
@@ -56,7 +58,7 @@ final class Watcher
 
     private function check(): void
     {
-        [$address, $state] = $this->askMaster();
+        [$address, $state, $refusals] = $this->askMaster();
         if ($state === null) {
             $this->reportMissing($address);
 
@@ -67,12 +69,16 @@ final class Watcher
         if ($this->known === null) {
             $this->log("{$this->settings->name($address)} is master at the first start");
             $this->save($master);
-        } elseif ($this->known->id !== $state->id && $this->handleChange($this->known, $state, $address)) {
+        } elseif ($this->known->id !== $state->id) {
+            $this->refusals = $refusals;
+            if (!$this->handleChange($this->known, $state, $address)) {
+                return;
+            }
             $this->save($master);
+        } elseif (!$this->handleRefusals($refusals, $address)) {
+            return;
         }
-        if ($this->known->id === $state->id) {
-            $this->lastSeenAt = microtime(true);
-        }
+        $this->lastSeenAt = microtime(true);
     }
 
     private function reportMissing(string $reason): void
@@ -84,22 +90,52 @@ final class Watcher
         }
     }
 
-    /** @return array{string, ?Replication} the address and state of the master, or a reason and null */
+    /** @return array{string, ?Replication, int} the master's address, state and refused writes; or a reason and null */
     private function askMaster(): array
     {
         try {
-            [$info, $client] = $this->connection->run(['INFO', 'replication'], ['CLIENT', 'INFO']);
+            [$info, $errors, $client] = $this->connection->run(
+                ['INFO', 'replication'],
+                ['INFO', 'errorstats'],
+                ['CLIENT', 'INFO'],
+            );
         } catch (Unavailable $failure) {
-            return [$failure->getMessage(), null];
+            return [$failure->getMessage(), null, 0];
         }
         $state = Replication::parse($info);
         if (!$state->isMaster || !preg_match('/ laddr=(\S+)/', (string) $client, $match)) {
             $this->connection->close();
 
-            return ['the server is no master', null];
+            return ['the server is no master', null, 0];
         }
 
-        return [$match[1], $state];
+        preg_match('/errorstat_NOREPLICAS:count=(\d+)/', (string) $errors, $count);
+
+        return [$match[1], $state, (int) ($count[1] ?? 0)];
+    }
+
+    /**
+     * Flush the page caches if the master has refused writes near an edit. Return false if the flush has failed.
+     *
+     * A master that has lost its replicas for a moment stays master, and TYPO3 ignores a refused flush.
+     */
+    private function handleRefusals(int $refusals, string $address): bool
+    {
+        if ($refusals <= ($this->refusals ?? $refusals)) {
+            $this->refusals = $refusals;
+
+            return true;
+        }
+        $noticedAt = microtime(true);
+        $this->sleep(self::DISCONNECT_S);
+        $reason = $this->recentEdits();
+        if ($reason === null) {
+            $this->refusals = $refusals;
+
+            return true;
+        }
+
+        return $this->flush("{$this->settings->name($address)} has refused writes: {$reason}", $noticedAt);
     }
 
     /** Flush the page caches if the change of master requires it. Return false if the flush has failed. */
@@ -116,20 +152,28 @@ final class Watcher
             return true;
         }
         $this->sleep($noticedAt + self::DISCONNECT_S - microtime(true));
+
+        return $this->flush("{$change}: {$reason}", $noticedAt);
+    }
+
+    /** Return false if the flush has failed. */
+    private function flush(string $cause, float $noticedAt): bool
+    {
         $startedAt = microtime(true);
         try {
             $this->cache->flush();
         } catch (Unavailable $failure) {
-            $this->log("{$change}: {$reason}: flush failed, retry in {$this->retryS} s: {$failure->getMessage()}");
+            $this->log("{$cause}: flush failed, retry in {$this->retryS} s: {$failure->getMessage()}");
             $this->sleep($this->retryS);
             $this->retryS = min(2 * $this->retryS, self::LONGEST_RETRY_S);
 
             return false;
         }
         $this->retryS = self::FIRST_RETRY_S;
+        $this->refusals = null;
         $now = microtime(true);
         $times = sprintf('after %.1f s, TYPO3 took %.1f s', $now - $noticedAt, $now - $startedAt);
-        $this->log("{$change}: {$reason}: page caches flushed ({$times})");
+        $this->log("{$cause}: page caches flushed ({$times})");
 
         return true;
     }
