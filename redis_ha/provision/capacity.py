@@ -17,6 +17,7 @@ from redis_ha.places import CMD
 from redis_ha.provision import stored_data
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
+from redis_ha.provision.plan import has_new_port
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import MIB
@@ -98,14 +99,8 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
     nodes = [*dict.fromkeys((*reductions.databases, *memory))]
     if run.has_room or not nodes:
         return snapshot
-    is_stopped, configs = not any(server.info for server in snapshot.nodes), _configs(files)
-    started = [node for node in nodes if is_stopped and _is_sound(configs[node.name])]
-    if is_stopped and not started:
-        raise NotApplicable(
-            f"the configuration of Redis on {', '.join(node.name for node in nodes)} is damaged "
-            "or incomplete, so it cannot start to show whether its keys fit the new settings",
-            fix=OLD_VALUES_FIRST,
-        )
+    is_silent = not any(server.info for server in snapshot.nodes)
+    started = _to_start(nodes, _configs(files)) if is_silent else []
     if started and run.is_check:
         run.log(f"no Redis is running: `{CMD} up` first checks that the keys fit the new settings")
         return snapshot
@@ -118,6 +113,28 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
         for_each(started, lambda node: stored_data.stop_servers(run, node))
         raise
     return snapshot
+
+
+def _to_start(nodes: Sequence[Node], configs: Mapping[str, NodeFile]) -> list[Node]:
+    """Return the nodes whose Redis can start to show its keys, when none answers.
+
+    A Redis that runs is left out, because a refusal stops those that were started.
+
+    Raises:
+        NotApplicable: none of them could show its keys.
+    """
+    if all(has_new_port(configs[node.name]) for node in nodes):
+        raise NotApplicable(
+            "Redis also gets another port, so it cannot show whether its keys fit the new settings",
+            fix=OLD_VALUES_FIRST,
+        )
+    if not (sound := [node for node in nodes if _is_sound(configs[node.name])]):
+        raise NotApplicable(
+            f"the configuration of Redis on {', '.join(node.name for node in nodes)} is damaged "
+            "or incomplete, so it cannot start to show whether its keys fit the new settings",
+            fix=OLD_VALUES_FIRST,
+        )
+    return [node for node in sound if not node.units.is_active(REDIS)]
 
 
 def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snapshot:

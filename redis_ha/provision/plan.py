@@ -85,12 +85,12 @@ class Task:
     @property
     def moves_sentinels(self) -> bool:
         """Say whether a Sentinel gets another port while Redis keeps running."""
-        return not self.restarts_redis and any(map(_has_new_port, self.changed_files))
+        return not self.restarts_redis and any(map(has_new_port, self.changed_files))
 
     @property
     def sentinels_with_new_ports(self) -> tuple[str, ...]:
         """Return the Sentinels whose file gets another port: their own, or that of Redis."""
-        if not any(file.is_managed and _has_new_port(file) for file in self.changed_files):
+        if not any(file.is_managed and has_new_port(file) for file in self.changed_files):
             return ()
         return self.split()[0].processes_to_restart(Then.RESTART)
 
@@ -163,7 +163,8 @@ class Stage:
         yield from (str(task) for task in self.tasks if task.changed_files)
 
 
-def _has_new_port(file: NodeFile) -> bool:
+def has_new_port(file: NodeFile) -> bool:
+    """Say whether the file of a server changes its port."""
     if not file.target.file.is_rewritten or file.current is None:
         return False
     new, old = (config_file.parse_config(text).get(PORT) for text in (file.text, file.current))

@@ -164,6 +164,13 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
     assert result.status == 0, result.err
 
 
+def test_fewer_databases_with_another_port_are_refused_without_a_stop(nodes: Nodes) -> None:
+    before, old = nodes.servers(), nodes.topology
+    result = nodes.up(old.with_tables(replace(old.redis, databases=1, port=6380)))
+    assert (result.status, "also gets another port" in result.error) == (REFUSED, True)
+    assert nodes.servers() == before
+
+
 @pytest.mark.night
 def test_a_sentinel_that_saves_its_file_does_not_undo_its_new_port(nodes: Nodes) -> None:
     """It saves its file by itself whenever it learns something, such as the port of another."""
