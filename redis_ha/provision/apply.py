@@ -134,7 +134,7 @@ def check_before_stop(run: ScriptRun) -> bool:
     """
     redis, sentinel = run.environment.topology.redis, run.environment.topology.sentinel
     with replacement.as_running(run.environment) as running:
-        snapshot, old = query.read_snapshot(running), running.topology
+        snapshot, old = query.read_snapshot(running, requires_password=False), running.topology
         if (redis, sentinel) == (old.redis, old.sentinel) or not snapshot.master:
             return False
         environment = running.with_tables(
