@@ -8,7 +8,7 @@ set -euo pipefail
 
 GUARD=redis-guard.service
 SCRIPTS=/usr/local/lib/redis-ha
-HEADER='^# (Managed by redis-ha|Directives of the inventory:|.*`provision. keeps )'
+HEADER='^# (Managed by redis-ha|(Directives|Master) of the inventory:|.*`provision. keeps )'
 
 # remove PATH... - remove those that exist, and the folders of redis-ha and of drop-ins that are empty then
 remove() {

@@ -164,6 +164,19 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
     assert result.status == 0, result.err
 
 
+@pytest.mark.night
+def test_a_new_master_name_with_another_port_replaces_the_old_one(nodes: Nodes) -> None:
+    old = nodes.topology
+    new = old.with_tables(replace(old.redis, port=6380), replace(old.sentinel, master_name="shop"))
+    result = nodes.up(new)
+    assert result.status == 0, result.err
+    nodes.topology = new
+    with nodes.environment() as environment:
+        for node in environment.sentinel_nodes:
+            with sentinel_connection(environment, node, 26379) as client:
+                assert "master1" not in client.info("sentinel")
+
+
 def test_fewer_databases_with_another_port_are_refused_without_a_stop(nodes: Nodes) -> None:
     before, old = nodes.servers(), nodes.topology
     result = nodes.up(old.with_tables(replace(old.redis, databases=1, port=6380)))

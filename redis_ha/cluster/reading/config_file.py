@@ -59,6 +59,8 @@ PARTIAL = "# Adopted by redis-ha"
 """Starts the rendered settings of an adopted server. They are only a part of its file."""
 INVENTORY = "# Directives of the inventory: "
 """Starts the list of these directives. One that leaves the inventory leaves the file as well."""
+MASTER = "# Master of the inventory: "
+"""Starts the name of our master in a Sentinel's file. Releases up to 0.5.0 did not write it."""
 UNKNOWN = "# ??? "
 """A rewrite puts this before a directive that the server ignores, such as an obsolete one."""
 SOMETIMES = frozenset(
@@ -279,7 +281,8 @@ def unmanaged(expected: str, current: str) -> frozenset[Key]:
     if not any(line.startswith(MANAGED) for line in current.splitlines()):
         return frozenset(key for key in parse_config(current) if key[0] == "loadmodule")
     new, old = parse_config(expected), parse_config(current)
-    masters, directives = _other_masters(new, old), from_inventory(current)
+    masters = _other_masters(new, old) - _earlier_name(new, current)
+    directives = from_inventory(current)
     return frozenset(
         key
         for key in old
@@ -354,6 +357,16 @@ def _other_masters(new: Mapping[Key, Values], old: Mapping[Key, Values]) -> froz
     addresses = {values[-1][:2] for key, values in new.items() if key[:2] == MONITOR}
     names = {key[2] for key in old if key[:2] == MONITOR and len(key) > 2 and key not in new}  # noqa: PLR2004
     return frozenset(name for name in names if not addresses & _cluster_addresses(name, old))
+
+
+def _earlier_name(new: Mapping[Key, Values], current: str) -> set[str]:
+    """Return the name for which a Sentinel's file was rendered, unless it has the new one already.
+
+    The addresses do not show it if the port has changed too, or if the node was away for long.
+    """
+    if any(key[:2] == MONITOR for key in new.keys() & parse_config(current).keys()):
+        return set()
+    return {line.removeprefix(MASTER) for line in current.splitlines() if line.startswith(MASTER)}
 
 
 def _cluster_addresses(master: str, settings: Mapping[Key, Values]) -> set[tuple[str, ...]]:

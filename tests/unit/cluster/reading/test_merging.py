@@ -5,6 +5,7 @@ from hashlib import sha256
 import pytest
 
 from redis_ha.cluster.reading.config_file import (
+    MASTER,
     config_lines,
     merge_config,
     restore_lines,
@@ -69,6 +70,16 @@ def test_old_lines_of_this_project_and_of_the_server_do_not_stay(wanted: str, fo
     changed = wanted.replace("port", "timeout 5\nport")
     assert merge_config(changed, wanted + former) == changed
     assert config_lines(wanted, wanted + former) == ()
+
+
+def test_an_earlier_name_with_another_port_is_dropped_and_other_masters_stay() -> None:
+    before = f"{HEAD}{MASTER}before\nport 26379\nsentinel monitor before 10.0.0.1 6380 2\n"
+    assert merge_config(SENTINEL, before + OTHERS_MASTER) == SENTINEL + OTHERS_MASTER
+
+
+def test_another_master_may_take_the_name_that_ours_had_before_a_manual_change() -> None:
+    current = f"{SENTINEL}{MASTER}others\n{OTHERS_MASTER}"
+    assert merge_config(SENTINEL, current) == current
 
 
 def test_file_of_another_origin_has_no_unmanaged_lines() -> None:

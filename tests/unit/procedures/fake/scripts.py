@@ -9,7 +9,7 @@ from tests.unit.procedures.fake.sentinel_server import Sentinel
 from tests.unit.procedures.fake.world import Refused
 
 DUE = "/var/lib/redis-ha/due"
-HEADERS = ("# Managed by redis-ha", "# Directives of the inventory:")
+HEADERS = ("# Managed by redis-ha", "# Directives of the inventory:", "# Master of the inventory:")
 
 
 class Call:
