@@ -17,7 +17,7 @@ from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, NodeLister, Restarting, no_log
+from redis_ha.providers import ExistingMachines, Log, NodeLister, needs_restart, no_log
 from redis_ha.provision import (
     application_servers,
     apply,
@@ -114,7 +114,7 @@ def up(
         if file:
             new_set.require_new(environment, file)
         team.require_agreement(environment, log, confirm)
-        has_room = _needs_restart(environment) and apply.check_before_stop(
+        has_room = needs_restart(environment.provider) and apply.check_before_stop(
             ScriptRun(environment, required_roles(), on_step, log, may_evict=may_evict)
         )
         removal = replacement.begin(environment, log)
@@ -180,14 +180,9 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
     return problems
 
 
-def _needs_restart(environment: Environment) -> bool:
-    """Say whether the provider has to stop all running servers for this inventory."""
-    return isinstance(environment.provider, Restarting) and environment.provider.needs_restart()
-
-
 def _start_nodes(environment: Environment, log: Log) -> None:
     """Start the nodes, and remember their provider."""
-    if _needs_restart(environment):
+    if needs_restart(environment.provider):
         identity.require_own(environment)
         with replacement.as_running(environment) as running:
             persist.persist_all(running, log)

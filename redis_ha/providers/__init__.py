@@ -251,6 +251,11 @@ def change_of(provider: Provider) -> InventoryChange:
     return change
 
 
+def needs_restart(provider: Provider) -> bool:
+    """Say whether `up` has to stop all running servers for this inventory."""
+    return isinstance(provider, Restarting) and provider.needs_restart()
+
+
 def loses_cache(provider: Provider) -> bool:
     """Say whether a simulated power loss discards unflushed writes."""
     return isinstance(provider, PowerControl) and provider.loses_cache

@@ -16,7 +16,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import Restarting
+from redis_ha.providers import needs_restart
 from redis_ha.provision import stored_data, unmanaged
 from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
@@ -106,8 +106,7 @@ def _restarted_as_replicas(stages: Sequence[Stage], staying_master: str) -> set[
 
 def _announce_restart(run: ScriptRun) -> None:
     """Say that `up` restarts all local processes, which `provision` cannot do."""
-    provider = run.environment.provider
-    if not (run.has_servers and isinstance(provider, Restarting) and provider.needs_restart()):
+    if not (run.has_servers and needs_restart(run.environment.provider)):
         return
     run.log(RESTART_ALL)
     if run.is_check:
