@@ -17,7 +17,7 @@ from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, NodeLister, needs_restart, no_log
+from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, needs_restart, no_log
 from redis_ha.provision import (
     application_servers,
     apply,
@@ -114,7 +114,7 @@ def up(
         if file:
             new_set.require_new(environment, file)
         team.require_agreement(environment, log, confirm)
-        has_room = needs_restart(environment.provider) and apply.check_before_stop(
+        has_room = _stops_local_servers(environment) and apply.check_before_stop(
             ScriptRun(environment, required_roles(), on_step, log, may_evict=may_evict)
         )
         removal = replacement.begin(environment, log)
@@ -178,6 +178,13 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
         return {}
     problems, provider.problems = provider.problems, {}
     return problems
+
+
+def _stops_local_servers(environment: Environment) -> bool:
+    """Say whether local servers stop before they are provisioned: all, or those that leave."""
+    provider = environment.provider
+    is_local = not any(node.is_machine for node in environment.nodes.values())
+    return is_local and (needs_restart(provider) or bool(change_of(provider).leaving))
 
 
 def _start_nodes(environment: Environment, log: Log) -> None:

@@ -125,7 +125,7 @@ def provision(
 
 
 def check_before_stop(run: ScriptRun) -> bool:
-    """Check new settings on the running servers, before their provider stops all of them.
+    """Check new settings on the running servers, before their provider stops any of them.
 
     A refusal after that would leave them stopped.
 

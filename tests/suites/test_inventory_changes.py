@@ -143,6 +143,19 @@ def test_settings_are_checked_before_all_servers_restart(nodes: Nodes) -> None:
 
 
 @pytest.mark.night
+@pytest.mark.only_on("local", reason="machines that leave are stopped before the check")
+def test_settings_are_checked_before_a_node_is_removed(nodes: Nodes) -> None:
+    nodes.write("key", database=3)
+    before, old = nodes.servers(), nodes.topology
+    new = consistent(replace(old, nodes=old.nodes[1:]))
+    result = nodes.up(new.with_tables(replace(new.redis, databases=1)))
+    assert (result.status, "removes databases with keys (3)" in result.error) == (REFUSED, True)
+    assert nodes.servers() == before
+    change(nodes, new.with_tables(replace(new.redis, databases=4)), is_down=False)
+    assert nodes.topology.redis.databases == 4
+
+
+@pytest.mark.night
 @pytest.mark.only_on("local", reason="only the folder of a local node has its name")
 def test_a_stopped_node_is_renamed_before_it_gets_fewer_databases(nodes: Nodes) -> None:
     old = nodes.topology
