@@ -194,22 +194,30 @@ class NodeLister(Protocol):
         """Return all existing nodes, whether they run or not."""
 
 
-def with_applied_roles(nodes: Iterable[ExistingNode], folder: Path) -> tuple[ExistingNode, ...]:
+def with_applied_roles(
+    nodes: Iterable[ExistingNode], folder: Path, network: IPv4Network | None = None
+) -> tuple[ExistingNode, ...]:
     """Return the nodes, without a Redis where the inventory that was applied last has none.
 
     Such a node may still have old data.
 
     Args:
         folder: the state folder of the environment.
+        network: that of nodes that can be renamed. They are matched by address, because they get
+            their new names before the inventory counts as applied.
     """
     try:
         applied = json.loads((folder / state.APPLIED).read_text(encoding="utf-8"))["nodes"]
     except (OSError, ValueError, KeyError):  # no inventory was applied, or an old version did it
         return tuple(nodes)
-    others = {node["name"] for node in applied if "redis" not in node["roles"]}
-    return tuple(
-        replace(node, has_redis=node.has_redis and node.name not in others) for node in nodes
-    )
+    others = [spec for spec in applied if "redis" not in spec["roles"]]
+
+    def is_other(node: ExistingNode) -> bool:
+        if network is None:
+            return node.name in {spec["name"] for spec in others}
+        return node.address in {str(network.network_address + spec["host"]) for spec in others}
+
+    return tuple(replace(node, has_redis=node.has_redis and not is_other(node)) for node in nodes)
 
 
 @dataclass(frozen=True)

@@ -282,7 +282,7 @@ class LocalProvider:
             ExistingNode(name, address, any((self._folder / name / DATA).glob("*/*.manifest")))
             for name, address in addresses.items()
         )
-        return with_applied_roles(nodes, self._folder)
+        return with_applied_roles(nodes, self._folder, self._topology.table(Local).network)
 
     def _rename(self, names: Mapping[str, str], log: Log) -> None:
         """Rename the folders of renamed nodes in two steps, because two nodes may swap names.

@@ -178,6 +178,17 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
 
 
 @pytest.mark.night
+@pytest.mark.only_on("local", reason="containers and virtual machines keep their names")
+def test_the_only_redis_node_can_swap_names_with_a_proxy(nodes: Nodes) -> None:
+    nodes.write("key", database=0)
+    server, proxy = nodes.topology.nodes[0], replace(nodes.topology.nodes[1], roles=("proxy",))
+    swapped = replace(server, name=proxy.name), replace(proxy, name=server.name)
+    for specs in ((server, proxy), swapped):
+        change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=True)
+        assert nodes.topology.nodes == specs
+
+
+@pytest.mark.night
 def test_a_new_master_name_with_another_port_replaces_the_old_one(nodes: Nodes) -> None:
     old = nodes.topology
     new = old.with_tables(replace(old.redis, port=6380), replace(old.sentinel, master_name="shop"))

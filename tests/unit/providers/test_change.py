@@ -1,6 +1,7 @@
 """Differences between the existing nodes and a changed inventory."""
 
 import json
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import pytest
@@ -78,3 +79,13 @@ def test_node_that_lost_its_redis_has_no_current_data(tmp_path: Path) -> None:
     (tmp_path / "applied.json").write_text(json.dumps({"nodes": applied}))
     existing = with_applied_roles(nodes, tmp_path)
     assert [node.has_redis for node in existing] == [False, True, True]
+
+
+def test_renamed_nodes_keep_the_applied_roles_of_their_addresses(tmp_path: Path) -> None:
+    applied = [
+        {"name": "one", "host": 11, "roles": ["proxy"]},
+        {"name": "two", "host": 12, "roles": ["redis"]},
+    ]
+    (tmp_path / "applied.json").write_text(json.dumps({"nodes": applied}))
+    existing = with_applied_roles(places(two=11, one=12), tmp_path, IPv4Network("10.0.0.0/24"))
+    assert [node.has_redis for node in existing] == [False, True]
