@@ -107,8 +107,14 @@ class Application:
                 self._wake_idle_clients()
         for future in futures:
             future.result()
-        with self._route.client() as client:
-            self.harm.doubled = sum(runs != "1" for runs in client.hvals(self.runs))
+        # After a stall that was too long, a failover may still be under way.
+        runs = wait_until(self._read_runs, what=f"{self._route.name} answers", timeout_s=TIMEOUT_S)
+        self.harm.doubled = sum(number != "1" for number in runs)
+
+    def _read_runs(self) -> list[str] | None:
+        with suppress(redis.ConnectionError), self._route.client() as client:
+            return client.hvals(self.runs)
+        return None
 
     def _has_begun(self) -> bool:
         return self.harm.writes > 0 and self._waiting == {"subscriber", "worker"}
