@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -15,6 +15,7 @@ from tests.suites.support.bare_proxy import NETWORK, NODES, REDIS_PORT, BareProx
 from tests.suites.support.local_set import started
 from tests.suites.support.lost_machine import frozen
 from tests.suites.support.proxy_writers import Connection
+from tests.suites.support.slow_network import delayed
 
 SENTINELS = tuple(f"sentinel-{name}" for name in NODES)
 STALL_S = 1.0
@@ -166,6 +167,20 @@ def test_a_tls_handshake_with_a_silent_master_ends_with_the_failover(
             with suppress(ConnectionError):  # but no timeout
                 Connection(address, environment.secrets.redis, timeout_s=12).close()
             time_limit(now_s() - start_s, 3.7)
+
+
+@pytest.mark.night
+def test_slow_tls_handshakes_with_the_sentinels_close_nothing(tmp_path: Path) -> None:
+    """Each takes longer than the interval of the checks, as it does for a busy proxy."""
+    server, tables = servers.SERVERS[-1], applications.PROXY_NODE + applications.ACCESS["tls"]
+    server.provide()
+    with started(tmp_path / "slow.toml", TLS_NETWORK, tables, server.variables) as nodes:
+        environment = nodes.environment
+        address = environment.node("web1").address, REDIS_PORT
+        connection = Connection(address, environment.secrets.redis)
+        with closing(connection), delayed(environment, round_trip_s=0.3):
+            pause_until(now_s() + 5)
+            assert connection.send("PING") == "PONG"
 
 
 def test_the_proxy_listens_on_its_extra_address(tmp_path: Path) -> None:

@@ -72,6 +72,7 @@ def variables(
         "servers": _servers(environment),
         "sentinels": _sentinels(environment),
         "kinds": proxy_service.kinds(environment.tls),
+        "slow_suffix": proxy_service.SLOW_SUFFIX,
         "majority": proxy_service.majority(topology),
         "fatal": proxy_service.critical_nodes(topology),
         "way_out": "a third machine with a Sentinel is the way out",

@@ -43,6 +43,8 @@ FIXES = {
 TLS_SUFFIX = "_tls"
 """During a change to TLS or back the proxy has two entries for each server. The one with TLS has
 this suffix."""
+SLOW_SUFFIX = "_slow"
+"""With TLS each Sentinel has a second entry, whose check waits longer for the handshake."""
 
 
 def kinds(tls: Tls) -> list[dict[str, Any]]:
@@ -249,14 +251,14 @@ def _status(rows: Rows, head: list[str]) -> ProxyStatus:
         writable=frozenset(_node_of(name) for name in names if _servers_up(rows, f"master_{name}")),
         is_ready=has_started or (bool(masters) and first_checks["status"] == "DOWN"),
         unreachable=_unreachable(rows, "master_"),
-        unreachable_sentinels=len(_unreachable(rows, "sentinel_", "named_")),
+        unreachable_sentinels=len({*map(_node_of, _unreachable(rows, "sentinel_", "named_"))}),
         is_late=bool(masters) and not {*masters} & {*_servers_up(rows, "redis")},
         is_outdated="file older" in head,
     )
 
 
 def _node_of(server: str) -> str:
-    return server.removesuffix(TLS_SUFFIX)
+    return server.removesuffix(TLS_SUFFIX).removesuffix(SLOW_SUFFIX)
 
 
 def _servers_up(rows: Rows, name: str) -> list[str]:

@@ -181,7 +181,8 @@ def test_status_page_has_the_unreachable_servers() -> None:
     for line in lines[1:]:
         name = ",".join(line.split(",")[:2])
         rows.append(f"{line}{checks.get(name, 'L7RSP')},")
-    status = proxy_service.parse_status(rows)
+    second_check = next(row for row in rows if row.startswith("sentinel_redis2,redis2,"))
+    status = proxy_service.parse_status([*rows, second_check.replace(",redis2,", ",redis2_slow,")])
     assert status.unreachable == frozenset({"redis1"})
     assert status.unreachable_sentinels == 1
 
