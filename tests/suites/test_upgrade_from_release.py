@@ -40,6 +40,7 @@ RELEASES = (
     "98fba64d77f1fa2a52f95d57a325de53500e6b25",
     "07adac83dc35677bea621be77a232dfe5e86efcc",
     "15990acd8154ff9450a7a7d58b92844265c097c8",
+    "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
 )
 OLD_FILES = (
     OLD_NOTE,
