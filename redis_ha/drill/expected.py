@@ -11,6 +11,7 @@ from redis_ha.cluster.judging.failover_time import FailoverInputs
 from redis_ha.cluster.reading.sentinel import INFO_S
 from redis_ha.drill.history import Seconds
 from redis_ha.drill.timeline import Phases
+from redis_ha.guard.timing import Timing
 from redis_ha.roles.redis import SHORTEST_LAG_S
 
 if TYPE_CHECKING:
@@ -71,12 +72,12 @@ def stops_s(injection: Injection) -> float:
     Its guard stops it early only if the fault also takes the Sentinels' support.
     """
     if not (injection.is_silent or injection.cuts):  # Redis notices closed connections at once
-        return failover_time.stop_time_s(SHORTEST_LAG_S, is_fenced=False)
+        return Timing(injection.down_after_s, SHORTEST_LAG_S).stop_s(is_fenced=False)
     lost = injection.targets if injection.takes_sentinels else ()
     silent = injection.sentinels(_sides(injection)[1] if injection.cuts else lost)
     is_cut_off = silent >= injection.quorum or 2 * silent >= injection.sentinels()
     is_fenced = injection.guards_fence and is_cut_off
-    return failover_time.stop_time_s(injection.max_lag_s, is_fenced=is_fenced)
+    return Timing(injection.down_after_s, injection.max_lag_s).stop_s(is_fenced=is_fenced)
 
 
 def _without_majority(injection: Injection) -> Expected:

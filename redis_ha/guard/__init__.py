@@ -5,6 +5,7 @@ held.
 
     loop                      look, decide, act
     fence                     beside the loop: stop a master that is cut off
+    timing                    the times that follow from the settings
     survey, view              what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions

@@ -1,0 +1,55 @@
+"""The times that follow from `down-after-milliseconds` (D) and `min-replicas-max-lag`.
+
+The fence, the proxy, predictions, `doctor` and the verdict of drills all take them from here.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+SHORTEST_DOWN_AFTER_S = 2
+"""A shorter D makes the fence no faster, because replicas acknowledge only once a second."""
+MARGIN_S = 0.5
+"""A short disturbance ends this long before D, and the fence acts at most this long after D."""
+LAG_ROUNDING_S = 2
+"""Redis stops a master this much later than `min-replicas-max-lag`: it checks the lag once a
+second, in whole seconds."""
+SHORTEST_PROXY_PATIENCE_S = 1.0
+TURNS_PER_CHECK = 3
+"""A health check of the proxy waits for the command that is running. It then needs one turn of
+Redis's event loop to be accepted, and one for its reply."""
+
+
+class Timing(NamedTuple):
+    """The times of a set, in seconds."""
+
+    down_after_s: float
+    max_lag_s: int
+
+    @property
+    def is_tolerant(self) -> bool:
+        """Whether D is long enough for the fence to ride out short disturbances."""
+        return self.down_after_s >= SHORTEST_DOWN_AFTER_S
+
+    @property
+    def short_stall_s(self) -> float:
+        """The longest stall, pause or command that clients do not notice as an error."""
+        return self.down_after_s - MARGIN_S if self.is_tolerant else 0
+
+    @property
+    def short_outage_s(self) -> float:
+        """The same for the network. TCP's backoff can double the time that a replica is silent."""
+        return min(self.short_stall_s, self.max_lag_s / 2)
+
+    @property
+    def proxy_patience_s(self) -> float:
+        """How long the proxy keeps its connections to a master that does not answer its checks."""
+        return max(
+            SHORTEST_PROXY_PATIENCE_S, self.down_after_s, TURNS_PER_CHECK * self.short_stall_s
+        )
+
+    def stop_s(self, *, is_fenced: bool) -> float:
+        """Return the time within which a master that is cut off stops accepting writes."""
+        by_redis_s = self.max_lag_s + LAG_ROUNDING_S
+        by_fence_s = max(self.down_after_s, SHORTEST_DOWN_AFTER_S) + MARGIN_S
+        return min(by_redis_s, by_fence_s) if is_fenced else by_redis_s
