@@ -400,7 +400,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
                 }
 
                 return Queue::wait(static fn (): array => $run(self::WAIT_S))
-                    ?? throw new Unavailable("{$failure->getMessage()}, and too many PHP processes wait already: enlarge the pool");
+                    ?? throw new Unavailable("{$failure->getMessage()}, for longer than a failover takes");
             }
         } catch (Unavailable | CommandFailed $failure) {
             throw new NotAvailable("Sessions are not available: {$failure->getMessage()}", 1766577601);
