@@ -112,23 +112,20 @@ def up(
     from redis_ha.encryption import Key
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import lifecycle
+    from redis_ha.provision.request import ProvisionRequest
 
+    request = ProvisionRequest(
+        data_from=environment.node(data_from).name if data_from else None,
+        in_place=in_place,
+        may_evict=evict,
+        confirm=output.confirm(yes=yes),
+        confirm_tls=lambda _: confirm == environment.topology.name,
+    )
+    backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ else None
     steps = output.Steps()
-    with (
-        downgrading(is_wanted=downgrade),
-        unfinished_undo.confirming(environment, yes=yes),
-    ):
+    with downgrading(is_wanted=downgrade), unfinished_undo.confirming(environment, yes=yes):
         result = lifecycle.up(
-            environment,
-            steps.add,
-            progress,
-            data_from=environment.node(data_from).name if data_from else None,
-            backup=(Path(from_).expanduser(), Key(key, key_command)) if from_ else None,
-            in_place=in_place,
-            may_evict=evict,
-            confirm=output.confirm(yes=yes),
-            confirm_tls=lambda _: confirm == environment.topology.name,
-            display=steps,
+            environment, steps.add, progress, request, backup=backup, display=steps
         )
     note(steps.summary)
     alarms = [data.alarm for data in guards.read_replaced(environment) if data.is_alarm]

@@ -66,6 +66,7 @@ def provision(
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import saved_plan
     from redis_ha.provision import application_servers, apply
+    from redis_ha.provision.request import ProvisionRequest
 
     approved = _approved_plan(plan, save, check=check, in_place=in_place)
     in_place = approved.in_place if approved else in_place
@@ -91,7 +92,7 @@ def provision(
             made.write(Path(save).expanduser())
             lines += [*made.steps, f"plan: {save}"]
         elif not change.renamed:  # otherwise their files are still under the old names
-            request = apply.Request(
+            request = ProvisionRequest(
                 is_check=check,
                 in_place=in_place,
                 may_evict=evict,

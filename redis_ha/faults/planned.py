@@ -18,6 +18,7 @@ from redis_ha.faults.target import REDIS, Target
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import no_log
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.roles.redis import Redis
 from redis_ha.wait import now_s
 
@@ -162,5 +163,5 @@ def _provision(environment: Environment) -> None:
         master.info.get("maxmemory", 0) for master in query.read_snapshot(environment).masters
     )
     may_evict = all(0 < limit <= highest for limit in limits)
-    request = apply.Request(may_evict=may_evict)
+    request = ProvisionRequest(may_evict=may_evict)
     apply.provision(environment, plan.with_dependencies(REDIS), lambda _: None, request=request)

@@ -19,6 +19,7 @@ from redis_ha.provision import unmanaged as provision_unmanaged
 from redis_ha.provision.access import users
 from redis_ha.provision.current_master import find_master
 from redis_ha.provision.files import NodeFile
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.runtime_drift import RuntimeDrift
 from redis_ha.provision.scripts import StepResult
 from redis_ha.provision.unmanaged import UserSource
@@ -112,7 +113,7 @@ def _check(environment: Environment, snapshot: Snapshot) -> tuple[dict[str, list
     steps: list[StepResult] = []
     lines: list[str] = []
     roles = plan.available_roles(environment)
-    request = apply.Request(is_check=True)
+    request = ProvisionRequest(is_check=True)
     try:
         apply.provision(environment, roles, steps.append, lines.append, request, snapshot=snapshot)
     except RedisHaError as error:  # the files may show the reason

@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
+from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import handover, living, persist, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
@@ -29,7 +30,8 @@ from redis_ha.provision import (
 )
 from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team
-from redis_ha.provision.plan import Confirm, never_confirm, required_roles
+from redis_ha.provision.plan import required_roles
+from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun
 
 Display = AbstractContextManager[object]
@@ -79,78 +81,42 @@ def up(
     environment: Environment,
     on_step: OnStep,
     log: Log = no_log,
+    request: ProvisionRequest = DEFAULT_REQUEST,
     *,
-    data_from: str | None = None,
     backup: tuple[Path, Key] | None = None,
-    in_place: bool = False,
-    may_evict: bool = False,
-    confirm: Confirm = never_confirm,
-    confirm_tls: Confirm = never_confirm,
     only_required: bool = False,
     display: Display = NO_DISPLAY,
 ) -> UpResult:
-    """Start the nodes, revert what killed commands have left, and apply the inventory.
+    """Check the inventory, then start the nodes and apply it.
 
     Args:
-        data_from, in_place, may_evict, confirm, confirm_tls: as in `apply.Request`.
         backup: the data for new nodes, and the key if they are encrypted.
         only_required: leave out the optional roles. A change of users or TLS needs them to end.
 
     Raises:
         RedisHaError: the cluster is not up; `apply.provision` lists the reasons.
     """
-    if backup and data_from:
+    if backup and request.data_from:
         raise RedisHaError("name only one of `--from` and `--data-from`")
-    _check_start(environment, confirm, only_required=only_required)
+    run = ScriptRun(environment, required_roles(), on_step, log, request)
+    _check_start(run, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
     with opened as file, environment.changing(), display:
-        if file:
-            new_set.begin(environment, file)
-        # Whoever starts from a backup says that the old machines are gone.
-        replacement.require_known_machines(environment, lambda text: bool(file) or confirm(text))
-        unusable = _check_machines(environment, on_step, log)
-        environment = environment.without(unusable)
-        application_servers.require_no_lockout(environment)
-        if file:
-            new_set.require_new(environment, file)
-        team.require_agreement(environment, log, confirm)
-        has_room = _stops_local_servers(environment) and apply.check_before_stop(
-            ScriptRun(environment, required_roles(), on_step, log, may_evict=may_evict)
-        )
-        removal = replacement.begin(environment, log)
-        _start_nodes(environment, log)
-        is_undone = recover.undo(environment, log, may_postpone=True)
-        environment = environment.with_handover_of_nodes()
-        if file:
-            data_from = new_set.place(ScriptRun(environment, required_roles(), on_step, log), file)
-        else:
-            new_set.require_finished(environment)
-        request = apply.Request(
-            data_from=data_from, in_place=in_place, may_evict=may_evict, has_room=has_room
-        )
-        snapshot = apply.provision_required(environment, on_step, log, request)
-        if not is_undone:
-            recover.undo(environment, log)
-        snapshot = replacement.finish(environment, removal, snapshot, log)
-        environment.journal.forget()
-        records.finish(environment)
+        unusable = _check_machines(run, file)
+        run.environment = environment.without(unusable)
+        _check_inventory(run, file)
+        removal = _change_nodes(run)
+        snapshot = _provision_servers(run, file, removal)
         if only_required:
             new_set.finish(environment)
             return UpResult(snapshot, {}, [], unusable)
-        request = apply.Request(confirm=confirm, confirm_tls=confirm_tls)
-        missing = apply.provision_optional(environment, on_step, log, snapshot, request)
-        new_set.finish(environment)
-        credentials.report_outdated(environment, log)
-        snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
-        states = processes.follow_processes(environment, snapshot, missing)
-    _take_login_problems(environment)  # later logins have found the same ones
-    problems = [*processes.process_problems(states), *_essential(environment, missing)]
-    return UpResult(snapshot, missing, problems, unusable)
+        return _provision_services(run, snapshot, unusable)
 
 
-def _check_start(environment: Environment, confirm: Confirm, *, only_required: bool) -> None:
+def _check_start(run: ScriptRun, *, only_required: bool) -> None:
     """Ask the operator, and log in, before the lock is taken and the progress is shown."""
-    inventory_changes.confirm_new_environment(environment, confirm)
+    environment = run.environment
+    inventory_changes.confirm_new_environment(environment, run.request.confirm)
     if isinstance(environment.provider, ExistingMachines):
         environment.provider.log_in()
     if not only_required:
@@ -164,11 +130,71 @@ def _require_sources(environment: Environment) -> None:
             require_sources(environment)
 
 
-def _check_machines(environment: Environment, on_step: OnStep, log: Log) -> dict[str, str]:
+def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
     """Check existing machines; return why some without a server cannot be used, by name."""
+    environment = run.environment
+    if file:
+        new_set.begin(environment, file)
+    # Starting from a backup confirms that the old machines are gone.
+    replacement.require_known_machines(environment, bool if file else run.request.confirm)
     if not isinstance(environment.provider, ExistingMachines):
         return {}
-    return machines.check_machines(environment, _take_login_problems(environment), on_step, log)
+    problems = _take_login_problems(environment)
+    return machines.check_machines(environment, problems, run.on_step, run.log)
+
+
+def _check_inventory(run: ScriptRun, file: Source | None) -> None:
+    """Refuse an inventory that cannot be applied, before any node is changed."""
+    environment = run.environment
+    application_servers.require_no_lockout(environment)
+    if file:
+        new_set.require_new(environment, file)
+    team.require_agreement(environment, run.log, run.request.confirm)
+    if _stops_local_servers(environment):
+        run.request = replace(run.request, has_room=apply.check_before_stop(run))
+
+
+def _change_nodes(run: ScriptRun) -> replacement.Removal:
+    """Stop the nodes that have left the inventory, and start the others."""
+    removal = replacement.begin(run.environment, run.log)
+    _start_nodes(run.environment, run.log)
+    return removal
+
+
+def _provision_servers(
+    run: ScriptRun, file: Source | None, removal: replacement.Removal
+) -> Snapshot:
+    """Revert what killed commands have left, and provision Redis and the Sentinels."""
+    log, request = run.log, run.request
+    is_undone = recover.undo(run.environment, log, may_postpone=True)
+    environment = run.environment = run.environment.with_handover_of_nodes()
+    if file:
+        request = replace(request, data_from=new_set.place(run, file))
+    else:
+        new_set.require_finished(environment)
+    snapshot = apply.provision_required(environment, run.on_step, log, request)
+    if not is_undone:
+        recover.undo(environment, log)
+    snapshot = replacement.finish(environment, removal, snapshot, log)
+    environment.journal.forget()
+    records.finish(environment)
+    return snapshot
+
+
+def _provision_services(
+    run: ScriptRun, snapshot: Snapshot, unusable: Mapping[str, str]
+) -> UpResult:
+    """Provision the optional roles, and check that all processes keep running."""
+    environment = run.environment
+    request = replace(run.request, data_from=None)  # the servers have their data by now
+    missing = apply.provision_optional(environment, run.on_step, run.log, snapshot, request)
+    new_set.finish(environment)
+    credentials.report_outdated(environment, run.log)
+    snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
+    states = processes.follow_processes(environment, snapshot, missing)
+    _take_login_problems(environment)  # later logins have found the same ones
+    problems = [*processes.process_problems(states), *_essential(environment, missing)]
+    return UpResult(snapshot, missing, problems, unusable)
 
 
 def _take_login_problems(environment: Environment) -> dict[str, str]:

@@ -19,6 +19,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import apply, current_master, files, records, runtime_drift
 from redis_ha.provision.access import users
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.role import Role
 
@@ -96,7 +97,7 @@ def make(
         if step.result == "due":
             due.add(f"{step.node}: {step.step}")
 
-    request = apply.Request(is_check=True, is_planned=True, in_place=in_place)
+    request = ProvisionRequest(is_check=True, is_planned=True, in_place=in_place)
     apply.provision(environment, roles, add, lines.append, request)
     recorded = records.read(environment)
     plan = SavedPlan(

@@ -47,6 +47,7 @@ from redis_ha.provision.access import certificates, firewall, team, tls, users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
+from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.role import Role
@@ -56,33 +57,7 @@ PERSIST_STEP = "memory"
 """The step in which servers save settings that they have only in memory."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class Request:
-    """What the operator has asked for, and agreed to.
-
-    Args:
-        is_check: change nothing, and log the planned changes in order.
-        is_planned: the run makes a saved plan, or applies one.
-        in_place: restart the master without a switchover; writers wait until it has loaded its
-            data.
-        may_evict: apply a `maxmemory` that is below the memory in use.
-        has_room: the keys were found to fit the new settings before the servers stopped.
-        data_from: the node whose data to keep if the newest data cannot be determined.
-        confirm: asks for confirmation of a change that affects users; not called by a check.
-        confirm_tls: the same for a change of TLS that shuts other clients out.
-    """
-
-    is_check: bool = False
-    is_planned: bool = False
-    in_place: bool = False
-    may_evict: bool = False
-    has_room: bool = False
-    data_from: str | None = None
-    confirm: Confirm = never_confirm
-    confirm_tls: Confirm = never_confirm
-
-
-DEFAULT_REQUEST = Request()
+Request = ProvisionRequest
 
 
 def provision(
@@ -90,7 +65,7 @@ def provision(
     roles: Sequence[Role],
     on_step: OnStep,
     log: Log = no_log,
-    request: Request = DEFAULT_REQUEST,
+    request: ProvisionRequest = DEFAULT_REQUEST,
     *,
     snapshot: Snapshot | None = None,
 ) -> Snapshot | None:
@@ -119,7 +94,7 @@ def provision(
     run = _start_run(environment, roles, on_step, log, request)
     only_shows = request.is_check or request.is_planned  # a reviewer has approved the saved plan
     team.require_agreement(run.environment, log, _logged(log) if only_shows else request.confirm)
-    snapshot = _apply(run, request, snapshot)
+    snapshot = _apply(run, snapshot)
     _record(run)
     return snapshot
 
@@ -148,22 +123,16 @@ def check_before_stop(run: ScriptRun) -> bool:
 
 
 def _start_run(
-    environment: Environment, roles: Sequence[Role], on_step: OnStep, log: Log, request: Request
+    environment: Environment,
+    roles: Sequence[Role],
+    on_step: OnStep,
+    log: Log,
+    request: ProvisionRequest,
 ) -> ScriptRun:
     """Check the request and the state folder, and return the run."""
     _check_request(environment, roles, request)
-    environment = environment.with_handover_of_nodes()
-    run = ScriptRun(
-        environment=environment.accepting_expired(),  # this run replaces them
-        roles=roles,
-        on_step=on_step,
-        log=log,
-        is_check=request.is_check,
-        in_place=request.in_place,
-        may_evict=request.may_evict,
-        has_room=request.has_room,
-        data_from=request.data_from,
-    )
+    environment = environment.with_handover_of_nodes().accepting_expired()  # this run replaces them
+    run = ScriptRun(environment, roles, on_step, log, request, data_from=request.data_from)
     if _uses_state(run):
         _require_own(run)
     return run
@@ -176,7 +145,7 @@ def _uses_state(run: ScriptRun) -> bool:
 
 
 def _apply(
-    run: ScriptRun, request: Request, snapshot: Snapshot | None = None, *, changes_tls: bool = True
+    run: ScriptRun, snapshot: Snapshot | None = None, *, changes_tls: bool = True
 ) -> Snapshot | None:
     """Prepare, check and make the change; return as `provision` does.
 
@@ -186,10 +155,10 @@ def _apply(
     uses_state = _uses_state(run)  # before the passwords are saved
     is_complete = {*plan.available_roles(run.environment)} <= {*run.roles}
     _warn_about_memory(run)
-    has_old_ports = _apply_firewall(run, is_planned=request.is_planned)
+    has_old_ports = _apply_firewall(run)
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
-        confirm = _logged(run.log) if run.is_check else request.confirm_tls
+        confirm = _logged(run.log) if run.is_check else run.request.confirm_tls
         tls.confirm_clients(run.environment, snapshot, confirm)
     with max_lag.raised_last(run, snapshot, _install_changed):
         snapshot = _prepare(run, snapshot)
@@ -201,11 +170,13 @@ def _apply(
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
     if not run.is_check:
-        _clean_up(run, has_old_ports=has_old_ports, is_planned=request.is_planned)
+        _clean_up(run, has_old_ports=has_old_ports)
     return None if run.has_changed else snapshot
 
 
-def _check_request(environment: Environment, roles: Sequence[Role], request: Request) -> None:
+def _check_request(
+    environment: Environment, roles: Sequence[Role], request: ProvisionRequest
+) -> None:
     """Make the checks that need no server."""
     for role in roles:
         if role.optional and (reason := plan.role_obstacle(environment, role)):
@@ -231,23 +202,27 @@ def _warn_about_memory(run: ScriptRun) -> None:
         run.log(f"warning: {warning}")
 
 
-def _apply_firewall(run: ScriptRun, *, is_planned: bool) -> bool:
+def _apply_firewall(run: ScriptRun) -> bool:
     """Change the firewall before any server is asked: its old rules may lock this machine out.
 
     Returns:
         Whether it also closes ports that have left the inventory.
     """
     return firewall.concerns(run.roles, run.environment) and firewall.apply(
-        run.environment, run.on_step, run.log, is_check=run.is_check, is_planned=is_planned
+        run.environment,
+        run.on_step,
+        run.log,
+        is_check=run.is_check,
+        is_planned=run.request.is_planned,
     )
 
 
-def _clean_up(run: ScriptRun, *, has_old_ports: bool, is_planned: bool) -> None:
+def _clean_up(run: ScriptRun, *, has_old_ports: bool) -> None:
     """Set what restarted Sentinels have lost, and release the ports that servers have left."""
     if run.has_servers:
         periods.shorten(run.environment)
     if has_old_ports:
-        _apply_firewall(run, is_planned=is_planned)
+        _apply_firewall(run)
 
 
 def _record(run: ScriptRun) -> None:
@@ -414,7 +389,10 @@ def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
 
 
 def provision_required(
-    environment: Environment, on_step: OnStep, log: Log = no_log, request: Request = DEFAULT_REQUEST
+    environment: Environment,
+    on_step: OnStep,
+    log: Log = no_log,
+    request: ProvisionRequest = DEFAULT_REQUEST,
 ) -> Snapshot:
     """Provision the required roles, and return the state of the cluster when it is healthy.
 
@@ -426,12 +404,16 @@ def provision_required(
         TimedOut: all servers run, but the cluster is not healthy.
     """
     run = _start_run(environment, plan.required_roles(), on_step, log, request)
-    snapshot = _apply(run, request, changes_tls=False)  # `provision_optional` does that
+    snapshot = _apply(run, changes_tls=False)  # `provision_optional` does that
     return restart.reset_sentinels(environment, wait_healthy(environment, snapshot=snapshot), log)
 
 
 def provision_optional(
-    environment: Environment, on_step: OnStep, log: Log, snapshot: Snapshot, request: Request
+    environment: Environment,
+    on_step: OnStep,
+    log: Log,
+    snapshot: Snapshot,
+    request: ProvisionRequest,
 ) -> dict[str, str]:
     """Provision the optional roles; return the reason for each one that failed, by its name.
 
@@ -442,7 +424,7 @@ def provision_optional(
     tls.confirm_clients(environment, snapshot, request.confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            _apply(_start_run(environment, [role], on_step, log, request), request, snapshot)
+            _apply(_start_run(environment, [role], on_step, log, request), snapshot)
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:

@@ -95,9 +95,9 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
         NotApplicable: keys would be lost; nothing was changed.
     """
     reductions = _reductions(run, snapshot, files)
-    memory = () if run.may_evict else reductions.memory
+    memory = () if run.request.may_evict else reductions.memory
     nodes = [*dict.fromkeys((*reductions.databases, *memory))]
-    if run.has_room or not nodes:
+    if run.request.has_room or not nodes:
         return snapshot
     is_silent = not any(server.info for server in snapshot.nodes)
     started = _to_start(nodes, _configs(files)) if is_silent else []

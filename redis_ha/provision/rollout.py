@@ -58,7 +58,7 @@ def install(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node was not in sync again after its change.
     """
-    in_place = run.in_place or not _has_successor(run.environment, master)
+    in_place = run.request.in_place or not _has_successor(run.environment, master)
     stages = plan_stages(
         _tasks(run, files, master),
         master,

@@ -15,6 +15,7 @@ from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.hooks import Payload
 from redis_ha.provision.plan import Stage, Task, optional_roles, role_obstacle
+from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
 from redis_ha.roles.process import Program
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
@@ -109,11 +110,6 @@ class ScriptRun:
     """One provisioning run.
 
     Args:
-        is_check: change nothing, and report the changes that are due.
-        in_place: restart the master without a switchover.
-        may_evict: apply a `maxmemory` that is below the memory in use.
-        has_room: the keys are known to fit the new settings, so no server starts to show them.
-        data_from: the node whose data to keep if the newest data cannot be determined.
         only_on: the nodes to change, None for all.
         has_changed: whether this run has changed anything so far.
     """
@@ -122,13 +118,15 @@ class ScriptRun:
     roles: Sequence[Role]
     on_step: OnStep
     log: Log
-    is_check: bool = False
-    in_place: bool = False
-    may_evict: bool = False
-    has_room: bool = False
+    request: ProvisionRequest = DEFAULT_REQUEST
     data_from: str | None = None
     only_on: frozenset[str] | None = None
     has_changed: bool = field(default=False, init=False)
+
+    @property
+    def is_check(self) -> bool:
+        """Return True if the run only reports the changes that are due."""
+        return self.request.is_check
 
     @property
     def nodes(self) -> list[Node]:

@@ -16,6 +16,7 @@ from redis_ha.nodes.environment import Environment, opened
 from redis_ha.operations import lifecycle
 from redis_ha.providers import PROVIDERS
 from redis_ha.provision import apply
+from redis_ha.provision.request import ProvisionRequest
 from tests import periods
 from tests.contract.inv import Inv
 from tests.suites.support.other_machine import CLIENT, OUTSIDER, Container
@@ -52,7 +53,9 @@ def environment(request: pytest.FixtureRequest) -> Iterator[Environment]:
     with opened(*options) as environment:
         was_up = environment.provider.is_up()
         try:
-            lifecycle.up(environment, print, print, confirm=lambda _: True, only_required=True)
+            lifecycle.up(
+                environment, print, print, ProvisionRequest(confirm=bool), only_required=True
+            )
             with environment.changing():
                 yield environment
         finally:

@@ -24,6 +24,7 @@ from redis_ha.operations import checks, drift
 from redis_ha.providers import supervisor
 from redis_ha.provision import apply, plan
 from redis_ha.provision import files as provision_files
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import StepResult
 from redis_ha.wait import poll, wait_until
 from tests.alike import addressed, elsewhere
@@ -330,6 +331,6 @@ def test_provision_check_causes_no_full_synchronization(environment: Environment
         environment.with_tables(redis),
         plan.required_roles(),
         lambda _: None,
-        request=apply.Request(is_check=True),
+        request=ProvisionRequest(is_check=True),
     )
     assert full_syncs(environment) == counts

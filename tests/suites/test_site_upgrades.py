@@ -17,6 +17,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3.role import CONSOLE, NAME, VISITOR, Typo3
 from redis_ha.optional.web import service as web_service
 from redis_ha.provision import apply
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.wait import ticks
 from tests.suites.support.typo3_user import Typo3User
 
@@ -46,7 +47,10 @@ def upgrade_to(environment: Environment, version: str, *, agreed: bool = False) 
     other = replace(environment, topology=topology)
     for name in ("web", NAME):
         apply.provision(
-            other, [roles.registry()[name]], print, request=apply.Request(confirm=lambda _: agreed)
+            other,
+            [roles.registry()[name]],
+            print,
+            request=ProvisionRequest(confirm=lambda _: agreed),
         )
 
 

@@ -8,6 +8,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import drift
 from redis_ha.operations.drift import FileDrift
 from redis_ha.provision import apply, runtime_drift
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import StepResult
 from redis_ha.roles import guard, redis, registry
 
@@ -24,7 +25,7 @@ def provision_servers(
         roles,
         steps.append,
         log.append,
-        apply.Request(is_check=is_check, in_place=in_place),
+        ProvisionRequest(is_check=is_check, in_place=in_place),
     )
     return [f"{step.node} {step.step}" for step in steps if step.result != "ok"], log
 

@@ -10,6 +10,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import PowerControl
 from redis_ha.provision import apply, plan
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.wait import now_s, pause_until
 
 SHUTDOWN_S = 8
@@ -40,7 +41,7 @@ def provision(environment: Environment) -> list[str]:
         plan.available_roles(environment),
         lambda step: results.append(step.result),
         print,
-        apply.Request(confirm_tls=lambda _: True),
+        ProvisionRequest(confirm_tls=lambda _: True),
     )
     return results
 

@@ -18,6 +18,7 @@ from redis_ha.operations import checks, lifecycle, renewal, rotation
 from redis_ha.operations.status import heal
 from redis_ha.provision import uninstall
 from redis_ha.provision.access import certificates, firewall
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.builders import changed
 from tests.unit.procedures import sets
 from tests.unit.procedures.steps import Machines, change_redis
@@ -36,11 +37,11 @@ def opened(fake):
 def run(fake, procedure, *arguments, **options):
     """Run a procedure as its task does."""
     living = require_servers(opened(fake))
-    return procedure(living, *arguments, fake.on_step, fake.log, **options)
+    return procedure(living, *arguments, fake.on_step, fake.log, ProvisionRequest(**options))
 
 
 def up(fake, **options):
-    return lifecycle.up(opened(fake), fake.on_step, fake.log, **options)
+    return lifecycle.up(opened(fake), fake.on_step, fake.log, ProvisionRequest(**options))
 
 
 def rotate(fake, only="", **options):

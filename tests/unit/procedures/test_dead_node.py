@@ -8,6 +8,7 @@ from redis_ha.cluster.changing import living
 from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.journal import Change
 from redis_ha.provision import apply, plan
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.builders import changed
 from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
@@ -81,7 +82,7 @@ def test_unfinished_change_on_a_dead_node_is_kept(fake, monkeypatch):
 def check(fake):
     environment = living.without_dead_nodes(fake.environment, fake.log)
     roles = plan.available_roles(environment)
-    apply.provision(environment, roles, fake.on_step, fake.log, apply.Request(is_check=True))
+    apply.provision(environment, roles, fake.on_step, fake.log, ProvisionRequest(is_check=True))
     return {step.node for step in fake.steps if step.result == "due"}
 
 

@@ -14,6 +14,7 @@ from redis_ha.nodes import audit
 from redis_ha.operations import lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import inventory_changes, upgrade
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import Machines
 
@@ -22,7 +23,7 @@ SWITCHOVER = ["redis2", "redis3", "promotes redis2", "redis1"]
 
 
 def up(fake, **options):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log, **options)
+    return lifecycle.up(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
 
 
 def test_up_starts_a_set_and_then_changes_nothing(empty):

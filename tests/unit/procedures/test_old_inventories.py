@@ -27,6 +27,7 @@ from redis_ha.operations.secrets_recovery import recover
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision import apply, machines, plan, records
 from redis_ha.provision.access import firewall
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.roles import guard
 from redis_ha.templates import PROJECT
 from tests.unit.procedures import earlier_release, sets
@@ -94,11 +95,11 @@ class Operator:
 
     def up(self, **options):
         has_proxy = bool(self.topology.nodes_with("proxy"))  # a fake machine cannot run one
-        self.run(lifecycle.up, only_required=has_proxy, **options)
+        self.run(lifecycle.up, request=ProvisionRequest(**options), only_required=has_proxy)
 
     def provision(self, **options):
         roles = plan.available_roles(self.environment)
-        self.run(apply.provision, roles, request=apply.Request(**options))
+        self.run(apply.provision, roles, request=ProvisionRequest(**options))
 
     def plan(self):
         roles = plan.available_roles(self.environment)

@@ -9,6 +9,7 @@ from redis_ha.errors import ConfirmationNeeded, NotApplicable
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 from tests.unit.procedures.sets import KEYS
@@ -117,7 +118,7 @@ def move_all(fake):
 
 
 def up_confirmed(fake):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log, confirm=lambda _: True)
+    return lifecycle.up(fake.environment, fake.on_step, fake.log, ProvisionRequest(confirm=bool))
 
 
 @pytest.mark.parametrize("command", [up, up_confirmed, FakeSet.provision])

@@ -22,6 +22,7 @@ from redis_ha.operations.secrets_recovery import recover
 from redis_ha.operations.status import read_status
 from redis_ha.provision import apply, inventory_changes, plan, records
 from redis_ha.provision.access import firewall
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
 from tests.unit.procedures.steps import Machines
@@ -52,7 +53,7 @@ class Operator:
 
     def provision(self, **options):
         roles = plan.available_roles(self.environment)
-        self.run(apply.provision, roles, request=apply.Request(**options))
+        self.run(apply.provision, roles, request=ProvisionRequest(**options))
 
     def plan(self):
         roles = plan.available_roles(self.environment)

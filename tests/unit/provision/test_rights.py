@@ -8,6 +8,7 @@ import pytest
 from redis_ha import inventory
 from redis_ha.cluster.state import MissingPermission, Snapshot
 from redis_ha.provision import live_settings, plan
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun, StepResult
 from tests.unit import builders, resp
 from tests.unit.builders import redis_view, snapshot
@@ -49,7 +50,9 @@ def test_default_user_gets_missing_rights_back(
         topology = builders.changed(default, redis=builders.changed(default.redis, port=port))
         hosts = [builders.folder_host(spec, tmp_path, "127.0.0.1") for spec in topology.nodes]
         built = builders.environment(hosts, topology, tmp_path)
-        run = ScriptRun(built, plan.required_roles(), steps.append, print, is_check)
+        run = ScriptRun(
+            built, plan.required_roles(), steps.append, print, ProvisionRequest(is_check=is_check)
+        )
         live_settings.restore_default_user(run, state, {}, "redis1")
     assert commands == expected
     assert [(step.node, step.step, step.result) for step in steps] == [

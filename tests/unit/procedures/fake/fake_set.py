@@ -13,6 +13,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations.status import read_status
 from redis_ha.providers import Choice, no_log
 from redis_ha.provision import apply, plan, upgrade
+from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures.fake import connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.node import FakeNode
@@ -122,7 +123,9 @@ class FakeSet:
     def provision(self, **options):
         environment = self.environment
         roles = plan.available_roles(environment)
-        return apply.provision(environment, roles, self.on_step, self.log, apply.Request(**options))
+        return apply.provision(
+            environment, roles, self.on_step, self.log, ProvisionRequest(**options)
+        )
 
     def restart_rolling(self):
         restart.restart_rolling(self.environment, self.log)

@@ -1,0 +1,34 @@
+"""The options of `up` and `provision`."""
+
+from dataclasses import dataclass
+
+from redis_ha.provision.plan import Confirm, never_confirm
+
+
+@dataclass(frozen=True, kw_only=True)
+class ProvisionRequest:
+    """What the operator has asked for, and agreed to.
+
+    Args:
+        is_check: change nothing, and log the planned changes in order.
+        is_planned: the run makes a saved plan, or applies one.
+        in_place: restart the master without a switchover; writers wait until it has loaded its
+            data.
+        may_evict: apply a `maxmemory` that is below the memory in use.
+        has_room: the keys were found to fit the new settings before the servers stopped.
+        data_from: the node whose data to keep if the newest data cannot be determined.
+        confirm: asks for confirmation of a change that affects users; not called by a check.
+        confirm_tls: the same for a change of TLS that shuts other clients out.
+    """
+
+    is_check: bool = False
+    is_planned: bool = False
+    in_place: bool = False
+    may_evict: bool = False
+    has_room: bool = False
+    data_from: str | None = None
+    confirm: Confirm = never_confirm
+    confirm_tls: Confirm = never_confirm
+
+
+DEFAULT_REQUEST = ProvisionRequest()
