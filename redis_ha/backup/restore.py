@@ -22,6 +22,7 @@ from redis_ha.providers import Log
 from redis_ha.provision import apply, first_master, plan, stored_data
 from redis_ha.provision.access import team
 from redis_ha.provision.files import DATA
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.guard import CHOSEN
 from redis_ha.roles.redis import NAME as REDIS
@@ -56,7 +57,7 @@ def planned(
     name, master = environment.topology.name, _master(environment, query.read_snapshot(environment))
 
     def apply(on_step: OnStep, log: Log) -> Done:
-        run = ScriptRun(environment, plan.required_roles(), on_step, log, data_from=master.name)
+        run = ScriptRun(environment, plan.required_roles(), on_step, log)
         snapshot = replace_data(run, master, backup_loader(run, master, file))
         return Done(f"{name} has the data of {source.name(file)}", snapshot)
 
@@ -194,7 +195,7 @@ def _start_with(
     if all(for_each(environment.redis_nodes, first).values()):
         _start_all(environment)
     delete_upload(master)
-    request = apply.Request(data_from=master.name)
+    request = ProvisionRequest(data_from=master.name)
     return apply.provision_required(environment, run.on_step, run.log, request)
 
 
@@ -252,7 +253,7 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
             first_master.select(run, environment.node(before.master))
         if all_follow(before, master):
             _start_all(environment)
-        request = apply.Request(data_from=before.master)
+        request = ProvisionRequest(data_from=before.master)
         apply.provision_required(environment, run.on_step, run.log, request)
     except RedisHaError as error:
         return f"it has its old data again, but: {error}"

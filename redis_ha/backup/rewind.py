@@ -30,7 +30,7 @@ def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
     node = environment.node(chain.node)
 
     def apply(on_step: OnStep, log: Log) -> Done:
-        run = ScriptRun(environment, required_roles(), on_step, log, data_from=node.name)
+        run = ScriptRun(environment, required_roles(), on_step, log)
         load = restore.loader(run, node, manifest=MANIFEST)
         return Done(f"{name} has {description}", restore.replace_data(run, node, load))
 

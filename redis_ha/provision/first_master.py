@@ -113,16 +113,17 @@ def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
     """Return the master for the files; nothing is changed.
 
     Raises:
-        DataUnclear: data without a mark may be the newest, and `run.data_from` names no node.
+        DataUnclear: data without a mark may be the newest, and the request names no node.
     """
     environment = run.environment
     named = current_master.find_master(environment, snapshot)
-    if not run.has_servers or (snapshot.masters and not run.data_from) or _is_whole(snapshot):
+    data_from = run.request.data_from
+    if not run.has_servers or (snapshot.masters and not data_from) or _is_whole(snapshot):
         return DataChoice(named)
     results = for_each(environment.redis_nodes, lambda node: read_stored(environment, node))
     stored = [result for result in results.values() if result.exists]
-    if run.data_from:
-        return _selected(run.data_from, stored, snapshot)
+    if data_from:
+        return _selected(data_from, stored, snapshot)
     if not _is_clear(named, list(results.values())):
         raise DataUnclear(f"{UNCLEAR}, so no server was started or changed; {_choices(stored)}")
     return DataChoice(_unknown_successor(guards.read_guarded(environment, snapshot)) or named)
