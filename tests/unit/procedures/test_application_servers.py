@@ -37,7 +37,7 @@ def opened(fake):
 def run(fake, procedure, *arguments, **options):
     """Run a procedure as its task does."""
     living = require_servers(opened(fake))
-    return procedure(living, *arguments, fake.on_step, fake.log, ProvisionRequest(**options))
+    return procedure(living, *arguments, fake.on_step, fake.log, **options)
 
 
 def up(fake, **options):
