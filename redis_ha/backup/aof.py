@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 MULTI, EXEC = b"*1\r\n$5\r\nMULTI\r\n", b"*1\r\n$4\r\nEXEC\r\n"
 LENGTH = re.compile(rb"\$(\d+)\r\n")
+BEGINNING = r"1\r\n\$5\r\nMULTI"
+"""The pattern of MULTI for `scan`."""
 RESIDENT_BYTES = 1 << 24
 """A scan releases the pages of a file each time it has read this much."""
 Words = list[bytes]
@@ -102,7 +104,7 @@ def scan(
     path: str | os.PathLike[str],
     pattern: str,
     *,
-    in_transactions: str = "",
+    in_transactions: tuple[str, int] = ("", 0),
     position: int = 0,
     database: int = 0,
 ) -> Iterator[Entry]:
@@ -111,11 +113,14 @@ def scan(
     Args:
         pattern: matches a command from behind its `*` to the end of an argument, in any letter
             case. For example, `2\r\n\$3\r\nDEL` matches each DEL of one key.
-        in_transactions: such a pattern for commands that are wanted only if a transaction has
-            several of them. It may also yield the only one of a transaction.
+        in_transactions: such a pattern for commands that are wanted only if a transaction has a
+            given number of them, or a command of `pattern`. It may also yield some others.
         position, database: the beginning of a command, and the database that is selected there.
     """
-    inner = f"{pattern}|{in_transactions}" if in_transactions else pattern
+    counted, least = in_transactions
+    inner = f"{pattern}|{counted}" if counted else pattern
+    # Stopping before each MULTI gives the faster pattern a chance to pass that transaction.
+    rest = f"{inner}|{BEGINNING}" if counted else pattern
     inside, outside = (re.compile(rf"\*(?i:{one})\r".encode()) for one in (inner, pattern))
     released, transaction = position, None
     with mapped(path) as data, suppress(Damaged):
@@ -132,13 +137,15 @@ def scan(
                 database = int(words[1]) if name == b"SELECT" else database
                 transaction = {b"MULTI": start, b"EXEC": None}.get(name, transaction)
             elif match := (
-                (transaction is None and _all_but(pattern, in_transactions).match(data, position))
-                or _all_but(inner, "").match(data, position)
+                (transaction is None and _all_but(pattern, counted, least).match(data, position))
+                or _all_but(rest).match(data, position)
             ):
                 position, database = match.end(), int(match[1] or database)
                 transaction = _transaction_at_end(match) if match[2] else transaction
             elif match := LENGTH.match(data, position):
                 position = min(match.end() + int(match[1]) + 2, len(data))
+            elif data[position : position + len(MULTI)].upper() == MULTI:
+                transaction, position = position, position + len(MULTI)
             else:
                 return
 
@@ -148,24 +155,23 @@ def _transaction_at_end(match: re.Match[bytes]) -> int | None:
 
 
 @cache
-def _all_but(pattern: str, in_transactions: str) -> re.Pattern[bytes]:
+def _all_but(pattern: str, counted: str = "", least: int = 0) -> re.Pattern[bytes]:
     """Return a pattern that passes other commands. A loop in Python would take ten times as long.
 
     It stops before a long argument. It captures the last database that the commands select, and the
-    last MULTI or EXEC. With `in_transactions`, it passes a transaction only as a whole, and only if
-    that has at most one such command.
+    last MULTI or EXEC. With `counted`, it enters a transaction only if that has fewer than `least`
+    such commands.
     """
     select = r"2\r\n\$6\r\n(?i:SELECT)\r\n\$\d+\r\n(\d+)"
     border = r"1\r\n\$[45]\r\n((?i:MULTI|EXEC))"
-    whole = ""
-    if in_transactions:
-        multi = r"1\r\n\$5\r\n(?i:MULTI)"
-        pattern += f"|{multi}"
-        ending = rf"{pattern}|{in_transactions}|1\r\n\$4\r\nEXEC|2\r\n\$6\r\nSELECT"
-        others = rf"(?:(?:\${_lengths()}|\*(?!(?i:{ending})\r)\d+)\r\n){{0,1000}}"
-        part = rf"\*(?:{multi}|(?=(?i:{in_transactions})\r)\d+)\r\n{others}"
-        whole = rf"|(?=\*{multi})(?:{part}){{1,2}}\*1\r\n\$4\r\nEXEC"
-    line = rf"\${_lengths()}|\*(?!(?i:{pattern})\r)(?:{select}|{border}|\d+)|#[^\r]*{whole}"
+    allowed = rf"(?!(?i:{pattern})\r)"
+    if counted:
+        ending = rf"{pattern}|{counted}|{BEGINNING}|1\r\n\$4\r\nEXEC"
+        others = rf"\r\n(?:(?:\${_lengths()}|\*(?!(?i:{ending})\r)\d+)\r\n){{0,1000}}\*"
+        part = rf"(?:{BEGINNING}|(?=(?i:{counted})\r)\d+){others}"
+        small = rf"(?:{part}){{1,{least}}}1\r\n\$4\r\nEXEC"
+        allowed += rf"(?:(?!(?i:{BEGINNING})\r)|(?={small}))"
+    line = rf"\${_lengths()}|\*{allowed}(?:{select}|{border}|\d+)|#[^\r]*"
     return re.compile(rf"(?:(?:{line})\r\n){{1,1000}}".encode(), re.DOTALL)
 
 

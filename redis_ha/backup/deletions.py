@@ -3,29 +3,30 @@
 This module runs on nodes: Python 3.9, standard library only.
 
 Ids are stored in the records of undos, and operators keep them across upgrades. So an id must never
-come to mean other commands.
+come to mean other commands: rules that group commands differently need new ids.
 """
 
 from __future__ import annotations
 
 import hashlib
 import re
-from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections import OrderedDict
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 DELETIONS = ("DEL", "UNLINK")
 LARGE_KEYS = 99
-"""A command or a run with fewer keys is not listed."""
+"""A command or a run with fewer different keys is not listed."""
 RUN_PAUSE_S = 3
 """The longest time between two commands of a run."""
+SAMPLE_KEYS = 1000
+"""A run recognizes repeats of about this many keys. Remembering all would take too much memory."""
+OPEN_RUNS = 20_000
+"""The number of recent runs that a command can continue."""
 NAMESPACE = re.compile(rb".*[^0-9A-Za-z\x80-\xff]|\D*", re.DOTALL)
 """A prefix up to its last separator. Without one, it ends before its first digit."""
-LEGACY_RECORD = "run-"
-"""In the records of release 0.5.0, this precedes the id of the last command of a portion."""
-LEGACY_SEPARATOR, LEGACY_OPEN_RUNS = re.compile(rb"[0-9A-Za-z][^0-9A-Za-z]"), 100
-Records = Mapping[str, tuple[str, int]]
-"""The names in the records of undos, each with the file and the position of its first record."""
+Sample = Sequence[bytes]
+"""The first `SAMPLE_KEYS` keys of a command."""
 
 
 class Command(NamedTuple):
@@ -33,7 +34,8 @@ class Command(NamedTuple):
 
     Args:
         keys: the number of its arguments.
-        is_hidden: it deletes only keys of this tool, or is part of an unfinished transaction.
+        is_hidden: it deletes only keys of this tool, or is part of a routine or unfinished
+            transaction.
         prefix: what the keys of a deletion have in common.
         is_batch: it stands for all single-key deletions that a transaction makes in one database.
             It starts with the first of them, and ends with the last.
@@ -70,38 +72,82 @@ class Part(NamedTuple):
     id: str
     command: Command
     is_marked: bool
-    at_s: float = 0
-    earlier: Command | None = None
+    at_s: float
+    earlier: Command | None
+
+
+class Rules(NamedTuple):
+    """How a release finds and names deletions.
+
+    Args:
+        transaction_keys: a transaction that deletes fewer keys is routine, and is ignored.
+        batch: the text in the ids of batches.
+        group: yields the run of each part, which is then its last one.
+        run_id: the text behind the id of a run, with the ids of its first and its last part.
+        portion: the name of a portion of a run in the records of its undo, in the same form.
+        resumes_at_marks: the runs after a pause do not depend on the commands before it.
+    """
+
+    transaction_keys: int
+    batch: str
+    group: Callable[[Iterable[tuple[Part, Sample]]], Iterator[Run]]
+    run_id: str
+    portion: str
+    resumes_at_marks: bool = True
 
 
 class Deletion(NamedTuple):
-    """One command, or a run of commands.
+    """One command, or a run of commands. `history_files.Content.parts_of` reads them all.
 
     Args:
-        is_legacy: it is a run of release 0.5.0, whose commands may have different namespaces.
+        large: the commands of a run that are deletions by themselves.
     """
 
     id: str
-    parts: Sequence[Part]
-    is_legacy: bool = False
+    first: Part
+    last: Part
+    keys: int
+    prefix: bytes
+    rules: Rules
+    large: Sequence[Part] = ()
 
     @classmethod
-    def of(cls, parts: Sequence[Part]) -> Deletion:
-        return cls(_run_id(parts[0], parts[-1]), parts)
-
-    @property
-    def keys(self) -> int:
-        return sum(part.command.keys for part in self.parts)
-
-    @property
-    def prefix(self) -> bytes:
-        return namespace(common_prefix([part.command.prefix for part in self.parts]))
+    def of(cls, part: Part, rules: Rules) -> Deletion:
+        return cls(part.id, part, part, part.command.keys, namespace(part.command.prefix), rules)
 
     @property
     def large_parts(self) -> list[Deletion]:
-        """Return the commands of a run that are deletions by themselves."""
-        large = (part for part in self.parts if part.command.is_large and part.id != self.id)
-        return [Deletion.of([part]) for part in large]
+        return [Deletion.of(part, self.rules) for part in self.large if part.id != self.id]
+
+
+class Run:
+    """A summary of the commands that a run has so far. An application's run may never end."""
+
+    __slots__ = ("first", "keys", "large", "last", "prefix", "seen")
+
+    def __init__(self, first: Part) -> None:
+        self.first = self.last = first
+        self.keys, self.prefix = 0, first.command.prefix
+        self.large: list[Part] = []
+        self.seen: set[bytes] = set()
+
+    def add(self, part: Part, sample: Sample) -> None:
+        new = {*sample} - self.seen
+        self.keys += part.command.keys - (len(sample) - len(new))
+        if len(self.seen) < SAMPLE_KEYS:
+            self.seen |= new
+        self.last, self.prefix = part, common_prefix((self.prefix, part.command.prefix))
+        if part.command.is_large:
+            self.large.append(part)
+
+    def id(self, rules: Rules) -> str:
+        if self.first is self.last:
+            return self.first.id
+        return digest(rules.run_id.format(self.first.id, self.last.id))
+
+    def deletion(self, rules: Rules) -> Deletion:
+        summary = self.first, self.last, self.keys, namespace(self.prefix)
+        return Deletion(self.id(rules), *summary, rules, (*self.large,))
 
 
 def common_prefix(keys: Sequence[bytes]) -> bytes:
@@ -118,113 +164,46 @@ def namespace(prefix: bytes) -> bytes:
     return match[0] if match else b""
 
 
-def _id(text: str) -> str:
+def digest(text: str) -> str:
+    """Return the id for a text."""
     return hashlib.sha256(text.encode()).hexdigest()[:10]
 
 
-def _run_id(first: Part, last: Part) -> str:
-    """It names both ends, so it does not select the commands that continue the run later."""
-    return first.id if first is last else _id(f"run {first.id} {last.id}")
-
-
-def named(commands: Iterable[Command], mark: str, *, is_marked: bool) -> list[Part]:
-    """Number commands backwards from their mark: a node may have the first ones in its base.
-
-    Each kind has its own numbers, because earlier releases did not know all kinds.
-    """
-    parts: list[Part] = []
-    numbers: Counter[str] = Counter()
-    for command in reversed(
-        [command for command in commands if command.keys > 1 or command.is_flush]
-    ):
-        kind = "batch " if command.is_batch else "" if command.is_large else "small "
-        parts.append(Part(_id(f"{mark} {kind}{numbers[kind]}"), command, is_marked))
-        numbers[kind] += 1
-    return parts[::-1]
-
-
-def runs(parts: Iterable[Part]) -> list[list[Part]]:
-    """Group commands by their database and namespace, the oldest first. A flush ends all runs."""
-    all_runs: list[list[Part]] = []
-    open_runs: dict[tuple[int, bytes], list[Part]] = {}
-    for part in parts:
-        if part.command.is_flush:
-            open_runs.clear()
-        database, prefix = part.command.database, namespace(part.command.prefix)
-        run = open_runs.get((database, prefix))
-        if run and prefix and run[-1].at_s >= part.at_s - RUN_PAUSE_S:
-            run.append(part)
-        else:
-            open_runs[database, prefix] = [part]
-            all_runs.append(open_runs[database, prefix])
-    return all_runs
-
-
-def listed(parts: Iterable[Part]) -> list[Deletion]:
-    """Return the deletions that are large enough, the oldest first."""
-    return [
-        Deletion.of(run)
-        for run in runs(parts)
-        if run[0].command.is_flush or sum(part.command.keys for part in run) >= LARGE_KEYS
-    ]
-
-
-def selected(parts: Sequence[Part], ids: Collection[str], records: Records) -> list[Deletion]:
-    """Return the deletions with some ids. The id of a run selects no later command."""
-    found = {}
-    for whole in listed(parts) if ids else ():
-        found.update({part.id: part for part in whole.large_parts if part.id in ids})
-        for end, last in enumerate(whole.parts, 1):
-            if (name := _run_id(whole.parts[0], last)) in ids:
-                found[name] = Deletion(name, whole.parts[:end])
-    if records and found.keys() != {*ids}:
-        return [*found.values(), *_resumed_legacy_runs(parts, ids, records)]
-    return [*found.values()]
-
-
-def _resumed_legacy_runs(
-    parts: Sequence[Part], ids: Collection[str], records: Records
-) -> Iterator[Deletion]:
-    """Yield the runs of an undo that 0.5.0 has begun.
-
-    Their ids name no end, so only the records of that undo show which commands it meant.
-    """
-    begun = [records[name] for name in ids if name in records]
-    waiting = []
-    for run in (run for run in legacy_runs(parts) if run.id in ids):
-        names = [LEGACY_RECORD + part.id for part in run.parts]
-        if ends := [end for end, name in enumerate(names, 1) if name in records]:
-            begun.append(records[names[ends[-1] - 1]])
-            yield run._replace(parts=run.parts[: ends[-1]])
-        else:
-            waiting.append(run)
-    for run in waiting if begun else ():
-        last = run.parts[-1].command
-        if (last.file, last.end) <= min(begun):
-            yield run
-
-
-def legacy_runs(parts: Iterable[Part]) -> list[Deletion]:
-    """Return the runs of several commands as release 0.5.0 formed them."""
-    all_runs: list[list[Part]] = []
-    recent: list[tuple[bytes, list[Part]]] = []
-    for part in (part for part in parts if not part.command.is_batch):
+def runs(parts: Iterable[tuple[Part, Sample]]) -> Iterator[Run]:
+    """Group commands by their database and namespace. A flush ends all runs."""
+    open_runs: OrderedDict[tuple[int, bytes], Run] = OrderedDict()  # the least recent one first
+    for part, sample in parts:
         since_s = float("inf") if part.command.is_flush else part.at_s - RUN_PAUSE_S
-        recent = [pair for pair in recent[-LEGACY_OPEN_RUNS:] if pair[1][-1].at_s >= since_s]
-        for number, (prefix, run) in enumerate(recent):
-            if common := _legacy_prefix(prefix, run[-1].command, part.command):
-                run.append(part)
-                recent = [*recent[:number], *recent[number + 1 :], (common, run)]
-                break
+        while open_runs and (
+            next(iter(open_runs.values())).last.at_s < since_s or len(open_runs) > OPEN_RUNS
+        ):
+            open_runs.popitem(last=False)[1].seen.clear()
+        place = part.command.database, namespace(part.command.prefix)
+        run = open_runs.pop(place, None) or Run(part)
+        run.add(part, sample)
+        if place[1]:
+            open_runs[place] = run
         else:
-            all_runs.append([part])
-            recent.append((part.command.prefix, all_runs[-1]))
-    return [Deletion(_id(f"run {run[0].id}"), run, is_legacy=True) for run in all_runs if run[1:]]
+            run.seen.clear()
+        yield run
 
 
-def _legacy_prefix(prefix: bytes, last: Command, command: Command) -> bytes:
-    """Return the prefix of a run of 0.5.0 with one more command; empty if that does not join it."""
-    common = common_prefix((prefix, command.prefix))
-    words = [one for one in (prefix, command.prefix) if not LEGACY_SEPARATOR.search(one)]
-    is_shared = LEGACY_SEPARATOR.search(common) or common in words or words[1:]
-    return common if is_shared and command.database == last.database else b""
+CURRENT = Rules(10, "transaction", runs, "commands {} {}", "{}_{}")
+"""The id of a run names both ends, so it does not select commands that continue the run later."""
+
+
+def survey(
+    growing: Iterable[Run], rules: Rules, ids: Collection[str]
+) -> tuple[list[Deletion], list[Deletion]]:
+    """Return the deletions that are large enough, the oldest first, and those with some ids."""
+    listed, selected = {}, []
+    for run in growing:
+        part = run.last
+        if run.keys >= LARGE_KEYS or part.command.is_flush:
+            listed[run.first.id] = run
+        if part.id in ids and part.command.is_large:
+            selected.append(Deletion.of(part, rules))
+        if ids and part is not run.first and run.id(rules) in ids:
+            selected.append(run.deletion(rules))
+    oldest_first = sorted(listed.values(), key=lambda run: run.first.command)
+    return [run.deletion(rules) for run in oldest_first], selected

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from redis_ha.backup import history_files
-from redis_ha.backup.history_files import Files
+from redis_ha.backup.history_reader import Files
 from redis_ha.guard import disk
 from redis_ha.guard.history import UNDO_FOLDER, link
 

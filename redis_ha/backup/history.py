@@ -28,6 +28,8 @@ OFF = (
     "the history is off, so only the present append-only files are left, until Redis rewrites "
     f"them; `backup.history_hours` and `{CMD} up` keep them"
 )
+KILLED = "the process was killed; the node may have run out of memory"
+ID = re.compile(r"[0-9a-f]{10}")
 UNITS_S = {"seconds": 1, "secs": 1, "minutes": 60, "mins": 60, "hours": 3600, "days": 86400}
 AGO = re.compile(r"(\d{1,6}(?:\.\d+)?) ?([a-z]+)(?: ago)?")
 CLOCK = re.compile(r"(?:(today|yesterday) )?(\d\d?)(:\d\d.*)")
@@ -38,6 +40,7 @@ class Deletion:
     """A flush, a large deletion, or a run of deletions. Its id is the same on all nodes.
 
     Args:
+        end_s: the time of the last command of a run, None for a single command.
         database: None for all.
         keys: how many it names, None for a flush.
         is_marked: a mark follows it. Until then its id is not final.
@@ -57,16 +60,26 @@ class Deletion:
     prefix: str = ""
     ends: tuple[str, ...] = ()
     parts: tuple["Deletion", ...] = ()
+    end_s: float | None = None
 
     @property
     def row(self) -> tuple[object, ...]:
         time_text = "uncertain" if self.is_uncertain else shown(self.at_s)
-        shown_prefix = printable(shorten(self.prefix))
-        return self.id, time_text, self.command, self.database, self.keys, shown_prefix
+        prefix = printable(shorten(self.prefix))
+        return self.id, time_text, self._end, self.command, self.database, self.keys, prefix
+
+    @property
+    def _end(self) -> str:
+        """Return when a run ended, with the date only if it began on another day."""
+        if self.end_s is None or self.is_uncertain:
+            return ""
+        day, time_of_day, _ = shown(self.end_s).split()
+        return time_of_day if shown(self.at_s).startswith(day) else f"{day} {time_of_day}"
 
     def as_json(self) -> dict[str, Any]:
         fields = {"command": self.command, "database": self.database, "keys": self.keys}
-        when = {"time": iso(self.at_s), "uncertain": self.is_uncertain}
+        end = iso(self.end_s or self.at_s)
+        when = {"time": iso(self.at_s), "end": end, "uncertain": self.is_uncertain}
         parts = [part.as_json() for part in self.parts]
         return {"id": self.id, **when, **fields, "prefix": self.prefix, "parts": parts}
 
@@ -77,6 +90,8 @@ class Deletion:
 
     def __str__(self) -> str:
         place = "" if self.database is None else f" in database {self.database}"
+        if self._end:
+            return f"{self.command}{place} from {shown(self.at_s)} to {self._end}"
         time_text = "" if self.is_uncertain else f" of {shown(self.at_s)}"
         return f"{self.command}{place}{time_text}"
 
@@ -165,7 +180,7 @@ def run_on(environment: Environment, node: Node, **request: object) -> str:
     """Return the reply of `history_files` on a node."""
     result = trial.run_module(node, "history_files", {**paths_on(environment, node), **request})
     if not result.ok:
-        reason = last_line(result.stderr).removeprefix("OSError: ")
+        reason = last_line(result.stderr).removeprefix("OSError: ") or KILLED
         raise RedisHaError(f"cannot use the history: {reason}", node=node.name)
     return last_line(result.stdout)
 
@@ -272,7 +287,7 @@ def parse_time(text: str, now: datetime) -> float:
     """Return the time that a person means. Without a zone it is that of this machine.
 
     Raises:
-        RedisHaError: it is no time.
+        RedisHaError: the text cannot be parsed.
     """
     words = re.sub(r" ?(utc|z)$", "+00:00", " ".join(text.lower().split()))
     if ago := AGO.fullmatch(words):
@@ -285,6 +300,6 @@ def parse_time(text: str, now: datetime) -> float:
     with suppress(ValueError, OverflowError):
         return datetime.fromisoformat(re.sub(r" (?=[+-])", "", words)).timestamp()
     raise RedisHaError(
-        f"`{printable(text)}` is no time",
+        f"cannot parse `{printable(text)}` as a time",
         fix="write `14:05`, `yesterday 14:05:30`, `2026-03-01 14:05 +0100`, or `10 minutes ago`",
     )

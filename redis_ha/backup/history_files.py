@@ -1,50 +1,44 @@
 """Read the chains that `guard.history` keeps, and build data from one.
 
-This module runs on nodes: Python 3.9, standard library only. The marks of the master's guard are
-the clock: they follow each write within a fraction of a second, and are the same on all nodes.
+This module runs on nodes: Python 3.9, standard library only.
 """
 
 from __future__ import annotations
 
-import math
 import re
 import shutil
 import time
-from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
 from typing import Any
 
-from redis_ha.backup import aof, deletions, transactions
+from redis_ha.backup import aof, deletions, legacy_runs, temporary_server, transactions
 from redis_ha.backup.clock import Clock
-from redis_ha.backup.deletions import DELETIONS, RUN_PAUSE_S, Command, Deletion, Part
+from redis_ha.backup.deletions import CURRENT, RUN_PAUSE_S, Command, Deletion, Part, Rules, Run
+from redis_ha.backup.history_reader import (
+    DELETING_ONE,
+    DELETING_SEVERAL,
+    MARKS,
+    OWN_KEYS,
+    Files,
+    Gaps,
+    Reader,
+    mark_of,
+    starts,
+)
+from redis_ha.backup.legacy_runs import RELEASE_0_5, RELEASE_0_6
 from redis_ha.guard import disk
 from redis_ha.guard.history import UNDO_FOLDER
-from redis_ha.guard.mark import CODE, Mark
+from redis_ha.guard.mark import Mark
 
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
 MANIFEST = f"file {BASE} seq 1 type b\nfile {COMMANDS} seq 1 type i\n"
 PRESENT = "present"
 """The name of the chain that has only the files which Redis uses now."""
 CHUNK = 1 << 24
-Files = dict[str, Path]
-"""The files of a chain by name: `N.incr` has commands, and `N.base` the data before them."""
-Gaps = dict[str, dict[int, int]]
-"""For each file with commands, the starts and the ends of its unfinished transactions."""
-RECORD = b"redis-ha:undo"
-"""The key to which an undo writes its progress."""
-MARKS = r"4\r\n\$8\r\nFUNCTION"
-FLUSHES = r"\d\r\n\$[78]\r\n(?:FLUSHDB|FLUSHALL)"
-DELETING_ONE = r"2\r\n\$[36]\r\n(?:DEL|UNLINK)"
-DELETING_SEVERAL = r"(?:[3-9]|\d\d+)\r\n\$[36]\r\n(?:DEL|UNLINK)"
-RECORDS = rf"\d+\r\n\$5\r\nRPUSH\r\n\${len(RECORD)}\r\n{RECORD.decode()}"
-"""These are patterns for `aof.scan`."""
-MARK_CODE = re.compile(re.escape(CODE.encode()) % rb"([\w.-]+)")
-BORDER = re.compile(rb"\*1\r\n\$[45]\r\n(MULTI|EXEC)\r\n")
-OWN_KEYS = (b"redis-ha:", b"redis-ha-")
-"""The prefixes of the keys of drills and of other tests by this tool."""
+BORDER = re.compile(rb"\*1\r\n\$(?:5\r\n(MULTI)|4\r\nEXEC)\r\n")
 
 
 def incremental(number: int) -> str:
@@ -102,88 +96,41 @@ class Content:
     """What the commands of a chain show.
 
     Attributes:
-        parts: the commands that delete several keys, the oldest first.
-        records: as `deletions.Records`.
-        last_mark: the last one before the time `before_s`.
+        listed: the deletions that are large enough, the oldest first.
+        selected: the deletions with the `ids`.
+        records, clock, last_mark: as in `Reader`.
     """
 
-    def __init__(self, files: Files, before_s: float = 0) -> None:
-        self.parts: list[Part] = []
-        self.records: dict[str, tuple[str, int]] = {}
-        self.last_mark: Command | None = None
-        self.clock, self.gaps = Clock(files[min(files)].stat().st_mtime), _gaps(files)
-        self._before_s, self._mark, self._flushes = before_s, "", 0
-        self._unnamed: dict[object, Command] = {}
-        self._undated: list[Part] = []
-        self._recent_marks: deque[tuple[float, Command | None]] = deque([(-math.inf, None)])
-        pattern = f"{MARKS}|{FLUSHES}|{DELETING_SEVERAL}|{RECORDS}"
-        for name in self.gaps:
-            for entry in aof.scan(files[name], pattern, in_transactions=DELETING_ONE):
-                self._read(name, entry)
-        self._name(f"after {self._mark}", is_marked=False)
-        for part in self._undated:
-            self.parts.append(part._replace(at_s=files[part.command.file].stat().st_mtime))
+    def __init__(self, files: Files, ids: Collection[str] = (), before_s: float = 0) -> None:
+        self.files, self.gaps = files, _gaps(files)
+        reader = Reader(files, self.gaps, CURRENT, before_s=before_s)
+        self.listed, self.selected = deletions.survey(CURRENT.group(reader.parts()), CURRENT, ids)
+        self.records, self.clock, self.last_mark = reader.records, reader.clock, reader.last_mark
+        # The runs of earlier releases include routine deletions, so they start no new undo.
+        if self.records and (unknown := self._unknown(ids)):
+            self.selected += deletions.survey(self.runs(RELEASE_0_6), RELEASE_0_6, unknown)[1]
+        if self.records and (unknown := self._unknown(ids)):
+            resumed = legacy_runs.resumed_0_5(self.runs(RELEASE_0_5), ids, self.records)
+            self.selected += [deletion for deletion in resumed if deletion.id in unknown]
 
-    def _read(self, file: str, entry: aof.Entry) -> None:
-        name = entry.words[0].decode().upper()
-        if name == "FUNCTION":
-            if mark := _mark_of(entry):
-                self._read_mark(mark, Command(file, entry.start, entry.end, name, entry.database))
-        elif name == "RPUSH":
-            self.records.setdefault(entry.words[2].decode(errors="replace"), (file, entry.start))
-        else:
-            self._read_deletion(_deleting(file, name, entry, self.gaps[file]), entry.transaction)
+    def _unknown(self, ids: Collection[str]) -> set[str]:
+        return {*ids} - {deletion.id for deletion in self.selected}
 
-    def _read_deletion(self, command: Command, transaction: int | None) -> None:
-        self._flushes += command.is_flush
-        if command.is_flush or command.keys > 1:
-            self._unnamed[command.file, command.start] = command
-        elif command.is_in_transaction and not command.is_hidden:
-            place = command.file, transaction, command.database, self._flushes
-            if batch := self._unnamed.get(place):
-                prefix = deletions.common_prefix((batch.prefix, command.prefix))
-                keys = batch.keys + 1
-                command = batch._replace(end=command.end, keys=keys, prefix=prefix, is_batch=True)
-            self._unnamed[place] = command
+    def runs(self, rules: Rules, after: Command | None = None) -> Iterator[Run]:
+        """Read the files again, and yield the run of each part."""
+        return rules.group(Reader(self.files, self.gaps, rules, after=after).parts())
 
-    def _name(self, mark: str, *, is_marked: bool) -> None:
-        if self._unnamed:
-            parts = deletions.named(self._unnamed.values(), mark, is_marked=is_marked)
-            self._undated += [part for part in parts if not part.command.is_hidden]
-            self._unnamed.clear()
-
-    def _read_mark(self, mark: str, command: Command) -> None:
-        self._mark, recent = mark, self._recent_marks
-        self._name(mark, is_marked=True)
-        if not (at_s := _read_time(mark, self.clock)):
-            return
-        recent.append((at_s, command))
-        while recent[1][0] < at_s - RUN_PAUSE_S:
-            recent.popleft()
-        self.parts += [part._replace(at_s=at_s, earlier=recent[0][1]) for part in self._undated]
-        self._undated.clear()
-        if at_s < self._before_s:
-            self.last_mark = command
-
-
-def _mark_of(entry: aof.Entry) -> str:
-    """Return the text of the mark that a FUNCTION writes; empty for other functions."""
-    match = MARK_CODE.fullmatch(entry.words[-1])
-    return match[1].decode() if match else ""
-
-
-def _deleting(file: str, name: str, entry: aof.Entry, gaps: Mapping[int, int]) -> Command:
-    """Return a flush, a DEL or an UNLINK."""
-    keys = entry.words[1:] if name in DELETIONS else []
-    is_own = bool(keys) and all(key.startswith(OWN_KEYS) for key in keys)
-    is_lost = bool(gaps) and any(start <= entry.start < end for start, end in gaps.items())
-    # After a gap, all commands seem to be in its transaction.
-    is_in_transaction = entry.transaction is not None and entry.transaction not in gaps
-    prefix = deletions.common_prefix(keys) if keys else b""
-    place = file, entry.start, entry.end
-    return Command(
-        *place, name, entry.database, len(keys), is_in_transaction, is_own or is_lost, prefix
-    )
+    def parts_of(self, deletion: Deletion) -> list[Part]:
+        """Return all commands of a deletion."""
+        first, rules, parts = deletion.first, deletion.rules, []
+        if first is deletion.last:
+            return [first]
+        for run in self.runs(rules, first.earlier if rules.resumes_at_marks else None):
+            if run.first.command == first.command:
+                parts.append(run.last)
+                if run.last.command == deletion.last.command:
+                    return parts
+        raise FileNotFoundError("the history no longer has these commands")
 
 
 def with_keys(files: Files, commands: Iterable[Command]) -> Iterator[tuple[Command, aof.Words]]:
@@ -215,15 +162,15 @@ def deleted_meanwhile(
     Args:
         undone: the files and the ends of the commands to leave out.
     """
-    first, prefix = deletion.parts[0], deletion.prefix
-    until_ms = (deletion.parts[-1].at_s + RUN_PAUSE_S) * 1000
+    first, prefix = deletion.first, deletion.prefix
+    until_ms = (deletion.last.at_s + RUN_PAUSE_S) * 1000
     keys: set[bytes] = set()
     undated: list[bytes] = []
     for file, entry in _scan_after(files, first.earlier):
         if entry.words[0].upper() != b"FUNCTION":
             if entry.database == first.command.database and (file, entry.end) not in undone:
                 undated += [key for key in entry.words[1:] if key.startswith(prefix)]
-        elif mark := Mark.parse(_mark_of(entry)):
+        elif mark := Mark.parse(mark_of(entry)):
             if mark.time_ms > until_ms:
                 break
             keys.update(undated)
@@ -234,11 +181,9 @@ def deleted_meanwhile(
 def _scan_after(files: Files, mark: Command | None) -> Iterator[tuple[str, aof.Entry]]:
     """Yield the marks and the deletions of keys, after a mark or from the beginning."""
     pattern = f"{MARKS}|{DELETING_ONE}|{DELETING_SEVERAL}"
-    position, database = (mark.end, mark.database) if mark else (0, 0)
-    for name in commands_from(files, mark.file if mark else min(files)):
+    for name, position, database in starts(commands_from(files, min(files)), mark):
         for entry in aof.scan(files[name], pattern, position=position, database=database):
             yield name, entry
-        position = database = 0
 
 
 def _gaps(files: Files) -> Gaps:
@@ -256,20 +201,16 @@ def _gaps(files: Files) -> Gaps:
 def _unfinished(path: Path) -> list[transactions.Transaction]:
     """Parse a file a second time only if MULTI and EXEC do not alternate in it."""
     with aof.mapped(path) as data:
-        lengths = bytes(map(len, BORDER.findall(data)))
-    is_paired = lengths == bytes([len("MULTI"), len("EXEC")]) * (len(lengths) // 2)
+        is_paired = _alternate(BORDER.finditer(data))
     return [] if is_paired else transactions.unfinished(path)
 
 
-def _read_time(text: str, clock: Clock) -> float | None:
-    """Return the time of a mark. The first mark of a master only continues an earlier time."""
-    if not (mark := Mark.parse(text)):
-        return None
-    if mark.is_first:
-        clock.skip(mark.time_ms)
-        return None
-    clock.add(mark.time_ms)
-    return mark.time_ms / 1000
+def _alternate(borders: Iterator[re.Match[bytes]]) -> bool:
+    for multi in borders:
+        following = next(borders, None)
+        if not multi.lastindex or not following or following.lastindex:
+            return False
+    return True
 
 
 def describe(
@@ -290,22 +231,23 @@ def describe(
     }
     if now_s is None:
         return chain
-    started_s, content = time.monotonic(), Content(files)
+    started_s, content = time.monotonic(), Content(files, ids)
     return {
         **chain,
         "uncertain": content.clock.uncertain(now_s + time.monotonic() - started_s),
-        "deletions": [*map(_as_json, deletions.listed(content.parts))],
-        "selected": [*map(_as_json, deletions.selected(content.parts, ids, content.records))],
+        "deletions": [*map(_as_json, content.listed)],
+        "selected": [*map(_as_json, content.selected)],
     }
 
 
 def _as_json(deletion: Deletion) -> dict[str, Any]:
     """Return the fields of `history.Deletion`."""
-    first, last = deletion.parts[0], deletion.parts[-1]
+    first, last = deletion.first, deletion.last
     command = first.command
     return {
         "id": deletion.id,
         "at_s": first.at_s,
+        "end_s": None if first is last else last.at_s,
         "command": command.name,
         "database": None if command.name == "FLUSHALL" else command.database,
         "keys": None if command.is_flush else deletion.keys,
@@ -381,7 +323,7 @@ def list_chains(
 
 def write_until(files: Files, at_s: float, folder: Path) -> int:
     """Write a base and the commands up to the last mark before a time; return their size."""
-    content = Content(files, at_s)
+    content = Content(files, before_s=at_s)
     mark = content.last_mark
     write_before(files, mark and mark._replace(start=mark.end), folder, content.gaps)
     return sum(file.stat().st_size for file in folder.iterdir())
@@ -402,6 +344,7 @@ def main(
         ids: those of the deletions that the chains should select.
         until: the name of a chain, a time, and the folder for the data of that time.
     """
+    temporary_server.die_first()
     if until:
         chain, at_s, folder = until
         return write_until(files_of(Path(history), Path(manifest), chain), at_s, Path(folder))

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from redis_ha.backup.history import Deletion
 from redis_ha.backup.trial import Counts
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
@@ -45,6 +46,7 @@ class Plan:
         question: the consequence that the operator confirms.
         keys_now, keys_afterwards: None if no server can tell.
         groups: what an undo does with the deleted keys.
+        deletions: what an undo takes back.
     """
 
     question: str
@@ -54,6 +56,7 @@ class Plan:
     keys_afterwards: Counts | None
     warnings: Sequence[str] = (SESSIONS,)
     groups: Sequence[Group] = ()
+    deletions: Sequence[Deletion] = ()
 
     @property
     def databases(self) -> list[tuple[int, int | None, int | None]]:

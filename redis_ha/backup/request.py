@@ -15,14 +15,15 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import other_instances
+from redis_ha.text import printable
 
 
 @dataclass(frozen=True)
-class Request:
+class RestoreRequest:
     """The options of `restore`, as they were typed.
 
     Raises:
-        RedisHaError: they name no form, or several.
+        RedisHaError: they name no form, or several, or an id is malformed.
     """
 
     file: str
@@ -38,11 +39,16 @@ class Request:
             raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
         if self.without and not self.ids:
             raise RedisHaError(f"`--without` names no id; `{CMD} history` lists them")
+        if malformed := [name for name in self.ids if not history.ID.fullmatch(name)]:
+            raise RedisHaError(
+                f"the history has no `{printable(malformed[0])}`: an id has ten hexadecimal digits",
+                fix=f"`{CMD} history` lists the ids",
+            )
 
     @property
     def ids(self) -> list[str]:
         """Return the ids of the deletions to undo."""
-        return self.without.replace(",", " ").split()
+        return self.without.lower().replace(",", " ").split()
 
     @contextmanager
     def planned(self, environment: Environment, log: Log, *, is_check: bool) -> Iterator[Plan]:
@@ -55,7 +61,7 @@ class Request:
         with ExitStack() as stack:
             if not (self.file and is_check):
                 stack.enter_context(environment.changing())
-            other_instances.require_separate(environment)
+            other_instances.require_separate(environment, touches_data=not self.without)
             if self.file:
                 file = stack.enter_context(source.opened(Path(self.file).expanduser(), self.key))
                 planning = restore.planned(environment, file, log, is_check=is_check)

@@ -26,7 +26,8 @@ from redis_ha.text import last_line
 
 PACKAGE = Path(__file__).parents[1]
 NODE_MODULES = (
-    *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "history_files")),
+    *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "legacy_runs")),
+    *("backup/history_files.py", "backup/history_reader.py"),
     *("backup/aof.py", "backup/transactions.py", "backup/temporary_server.py", "backup/merge/*.py"),
     *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )

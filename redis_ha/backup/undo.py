@@ -164,7 +164,7 @@ class Undo:
                 log(f"at least {progress.done:,} keys are done")
                 raise
         if not result.ok:
-            reason = last_line(result.stderr) or "it was killed"
+            reason = last_line(result.stderr) or history.KILLED
             return Report(error=reason, least_done=progress.done)
         return TypeAdapter(Report).validate_json(last_line(result.stdout))
 
@@ -210,6 +210,7 @@ def planned(environment: Environment, ids: Sequence[str], log: Log) -> Iterator[
         master = environment.node(health.require_master(query.read_snapshot(environment)))
         chain = _chain(chains, deletions, master)
         files.keep_only_on({one.node for one in chains if one.can_undo(ids)})
+        log(f"{chain.node}: loading the data into a temporary server")
         yield _plan(Undo(environment, deletions, chain, master, files), log)
 
 
@@ -228,7 +229,8 @@ def _plan(undo: Undo, log: Log) -> Plan:
     )
     warnings = [*WARNINGS, *_warnings(environment, report), *_left(report)]
     question = f"this adds the deleted keys to the data of {environment.topology.name}"
-    return Plan(question, steps, undo.apply, now, afterwards, warnings, report.groups)
+    notes = warnings, report.groups, undo.deletions
+    return Plan(question, steps, undo.apply, now, afterwards, *notes)
 
 
 def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:

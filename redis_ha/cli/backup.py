@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from redis_ha.backup.history import Chain, Deletion
     from redis_ha.backup.plan import Plan
-    from redis_ha.backup.request import Request
+    from redis_ha.backup.request import RestoreRequest
     from redis_ha.nodes.environment import Environment
     from redis_ha.provision.plan import Confirm
 
@@ -29,6 +29,7 @@ KEY_OPTIONS = {
     ),
     "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
 }
+DELETION_COLUMNS = ("=id", "=time", "=ended", "command", ">database", ">keys", "prefix")
 PARTS_SHOWN = 3
 """`history` shows this many of the large commands of a run."""
 
@@ -83,7 +84,7 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
         ),
         **KEY_OPTIONS,
         "check": "load the data into a temporary server and show the steps, without changes",
-        "yes": "do not ask for confirmation",
+        "yes": "do not ask for confirmation; also enough on production servers",
         "confirm": CONFIRM,
     },
     words=("file",),
@@ -103,14 +104,15 @@ def restore(
     """Replace all data by a backup, or undo a mistake.
 
     It shows what it will do, and asks, unless you give --yes.
-    On production servers it never asks, and needs --confirm.
+    On production servers it never asks. It needs either --confirm and
+    `restore` in `hosts.allow`, or only --yes, which prints a warning.
     Replaced data stay on the nodes, and come back if the set does not come up.
     With --without no server stops: the deleted keys join the present ones.
     """
-    from redis_ha.backup.request import Request
+    from redis_ha.backup.request import RestoreRequest
     from redis_ha.encryption import Key
 
-    request = Request(file, until, without, Key(key, key_command))
+    request = RestoreRequest(file, until, without, Key(key, key_command))
     if check:
         _preview(environment, request)
     elif is_production(environment) and not (yes or confirm):
@@ -121,21 +123,24 @@ def restore(
 
 
 @contextmanager
-def _shown_plan(environment: Environment, request: Request, *, is_check: bool) -> Iterator[Plan]:
+def _shown_plan(
+    environment: Environment, request: RestoreRequest, *, is_check: bool
+) -> Iterator[Plan]:
     """Print the plan of a `restore`, and yield it."""
     with ExitStack() as stack:
-        with output.spinner("loading the data into a temporary server"):
+        loading = "loading the data into a temporary server"
+        with output.spinner(loading if request.file else "reading the history"):
             plan = stack.enter_context(request.planned(environment, note, is_check=is_check))
         _show_plan(plan)
         yield plan
 
 
-def _preview(environment: Environment, request: Request) -> None:
+def _preview(environment: Environment, request: RestoreRequest) -> None:
     with _shown_plan(environment, request, is_check=True):
         pass
 
 
-def _restore(environment: Environment, request: Request, confirm: Confirm) -> None:
+def _restore(environment: Environment, request: RestoreRequest, confirm: Confirm) -> None:
     with _shown_plan(environment, request, is_check=False) as plan:
         if not confirm(plan.question):
             raise RedisHaError("nothing was changed; with `--yes` the command does not ask")
@@ -152,8 +157,8 @@ def history(environment: Environment, json: bool = False) -> None:
     """List flushes and large deletions that can be undone.
 
     The nodes keep their writes for `backup.history_hours`, or else until Redis
-    rewrites its files. A large deletion has 99 keys or more: one command,
-    one transaction, or a run of commands whose keys have the same prefix.
+    rewrites its files. A large deletion has 99 different keys or more: one
+    command, one transaction, or a run of commands whose keys have the same prefix.
     """
     from redis_ha.backup import history as kept
     from redis_ha.cluster.changing import living
@@ -182,8 +187,7 @@ def _show_history(chains: Sequence[Chain]) -> None:
         for row in _deletion_rows(deletion, "--without" if deletion.id in continued else "--until")
     ]
     if rows:
-        columns = ("=id", "=time", "command", ">database", ">keys", "prefix", "=undo")
-        output.show(output.table("", columns, rows))
+        output.show(output.table("", (*DELETION_COLUMNS, "=undo"), rows))
         say(f"`{CMD} restore --without ID` keeps the later writes, and `--until TIME` drops them")
     if any(deletion.parts for deletion in deletions):
         say("an indented id undoes only that command of the run above it; `--json` lists them all")
@@ -197,6 +201,8 @@ def _deletion_rows(deletion: Deletion, form: str) -> Iterator[tuple[object, ...]
 
 
 def _show_plan(plan: Plan) -> None:
+    if plan.deletions:
+        output.show(output.table("", DELETION_COLUMNS, (one.row for one in plan.deletions)))
     if plan.groups:
         rows = ((group.meaning, group.count, ", ".join(group.examples)) for group in plan.groups)
         output.show(output.table("", ("the key since the deletion", ">keys", "examples"), rows))

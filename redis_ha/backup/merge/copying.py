@@ -11,7 +11,7 @@ from contextlib import suppress
 from secrets import token_hex
 from typing import NamedTuple
 
-from redis_ha.backup.history_files import RECORD
+from redis_ha.backup.history_reader import RECORD
 
 from . import later_writes, rules
 from .changes import Changes, KeyWrites

@@ -13,7 +13,7 @@ from typing import IO
 
 from redis_ha.backup import history_files
 from redis_ha.backup.aof import MULTI, Words, read_commands
-from redis_ha.backup.history_files import RECORD, Files, Gaps
+from redis_ha.backup.history_reader import RECORD, Files, Gaps
 
 from .changes import Changes
 from .portions import Portion, places

@@ -11,10 +11,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from redis_ha.backup import deletions, history_files, temporary_server
+from redis_ha.backup import history_files, temporary_server
 from redis_ha.backup.deletions import Command, Deletion
 from redis_ha.backup.held_files import Source
-from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST, Files, Gaps
+from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST
+from redis_ha.backup.history_reader import Files, Gaps
 
 from .changes import Changes
 from .copying import WRITES, Undo
@@ -38,7 +39,7 @@ Names = dict[int, set[bytes]]
 """Keys by their database."""
 
 
-class Request(NamedTuple):
+class MergeRequest(NamedTuple):
     """What to undo.
 
     Args:
@@ -64,7 +65,7 @@ class Request(NamedTuple):
 class Run:
     """One run of the program."""
 
-    def __init__(self, request: Request, master: Master) -> None:
+    def __init__(self, request: MergeRequest, master: Master) -> None:
         self._request, self._master = request, master
         self._counts: Counter[str] = Counter()
         self._examples: dict[str, list[tuple[int, str]]] = {}
@@ -90,13 +91,14 @@ class Run:
         """Preview or undo the deletions of the request."""
         if not (files := self._source.files()):
             raise FileNotFoundError(RELEASED)
-        content, ids = history_files.Content(files), {*self._request.ids}
+        ids = {*self._request.ids}
+        content = history_files.Content(files, ids)
         self._gaps = content.gaps
-        if len(wanted := deletions.selected(content.parts, ids, content.records)) < len(ids):
+        if len(content.selected) < len(ids):
             raise FileNotFoundError("the history no longer has these commands")
-        found = portions(files, content, wanted)
+        found = portions(content)
         self._undo_portions(found)
-        self._count_left(wanted, [portion for portion in found if portion.is_wanted])
+        self._count_left(content.selected, [portion for portion in found if portion.is_wanted])
 
     def _undo_portions(self, found: Sequence[Portion]) -> None:
         """Undo the latest portion first: the data before it have the writes since the others.
@@ -125,7 +127,7 @@ class Run:
         files, own = self._source.files(), places(undone)
         keys: dict[tuple[int, bytes], set[bytes]] = {}
         for deletion in (deletion for deletion in wanted if deletion.prefix):
-            place = deletion.parts[0].command.database, deletion.prefix
+            place = deletion.first.command.database, deletion.prefix
             keys.setdefault(place, set()).update(
                 history_files.deleted_meanwhile(files, deletion, own)
             )
@@ -239,8 +241,8 @@ def _batches(names: list[bytes]) -> Iterator[list[bytes]]:
 
 
 def main(**fields: Any) -> dict[str, Any]:
-    """Return the report for the fields of a `Request`. After a failure it has what is done."""
-    request = Request(**fields)
+    """Return the report for the fields of a `MergeRequest`. After a failure it has what is done."""
+    request = MergeRequest(**fields)
     temporary_server.die_first()
     gc.set_threshold(*GC_THRESHOLDS)
     with ExitStack() as stack:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from redis_ha.backup import deletions, history_files
-from redis_ha.backup.deletions import LEGACY_RECORD, Command, Deletion, Part
-from redis_ha.backup.history_files import Content, Files
+from redis_ha.backup import history_files
+from redis_ha.backup.deletions import CURRENT, Command, Part, Rules
+from redis_ha.backup.history_files import Content
+from redis_ha.backup.history_reader import Files
+from redis_ha.backup.legacy_runs import RELEASE_0_5, RELEASE_0_6
 
-TO = ".."
-"""Stands between the ids of the first and the last command in the name of a portion."""
+Named = Iterator[tuple[str, Sequence[Part]]]
+"""The names of portions, each with its commands."""
 
 
 class Portion(NamedTuple):
@@ -33,71 +36,77 @@ def places(portions: Iterable[Portion]) -> set[tuple[str, int]]:
     return {(command.file, command.end) for portion in portions for command in portion.commands}
 
 
-def portions(files: Files, content: Content, wanted: Sequence[Deletion]) -> list[Portion]:
-    """Return the portions that are wanted or begun, the latest first."""
+def portions(content: Content) -> list[Portion]:
+    """Return the portions that are selected or begun, the latest first."""
+    files = content.files
     new = {
-        _name(deletion, parts): parts
-        for deletion in _without_overlaps(wanted)
-        for parts in _without_repeats(files, deletion)
+        _name(rules, parts): parts
+        for rules, run in _without_overlaps(content)
+        for parts in _without_repeats(files, run)
     }
-    named = {**dict(_begun(files, content)), **new}
-    names: dict[str, set[str]] = {}
+    named = {**dict(_begun(content, {*content.records} - {*new})), **new}
+    names: dict[Command, set[str]] = {}
     for name, parts in named.items():
         for part in parts:
-            names.setdefault(part.id, set()).add(name)
+            names.setdefault(part.command, set()).add(name)
     found = []
     for name, parts in named.items():
         commands = history_files.with_keys(files, (part.command for part in parts))
-        sharing = frozenset(other for part in parts for other in names[part.id])
+        sharing = frozenset(other for part in parts for other in names[part.command])
         found.append(Portion(name, sorted(one for one, _ in commands), sharing, name in new))
     # A portion that only counts as undone matters to all that begin before its end.
     return sorted(found, key=lambda one: one.commands[0 if one.is_wanted else -1], reverse=True)
 
 
-def _name(deletion: Deletion, parts: Sequence[Part]) -> str:
-    if deletion.is_legacy:
-        return LEGACY_RECORD + parts[-1].id
-    return parts[0].id + TO + parts[-1].id if parts[1:] else parts[0].id
+def _name(rules: Rules, parts: Sequence[Part]) -> str:
+    if parts[1:] or rules is RELEASE_0_5:
+        return rules.portion.format(parts[0].id, parts[-1].id)
+    return parts[0].id
 
 
-def _begun(files: Files, content: Content) -> Iterator[tuple[str, Sequence[Part]]]:
-    """Yield the names in the records of earlier undos, each with its commands."""
-    positions = {
-        part.id: (run, number)
-        for run in (deletions.runs(content.parts) if content.records else ())
-        for number, part in enumerate(run)
-    }
-    for name in content.records:
-        ids = name.split(TO)
-        if ids[-1] in positions:
-            run, last = positions[ids[-1]]
-            _, first = positions.get(ids[0], (run, 0))  # the history may have lost the beginning
-            yield name, run[first : last + 1]
-    if any(name.startswith(LEGACY_RECORD) for name in content.records):
-        yield from _begun_by_legacy(files, content)
+def _begun(content: Content, names: set[str]) -> Named:
+    """Yield names from the records of earlier undos, which any release may have written."""
+    for rules in (CURRENT, RELEASE_0_6, RELEASE_0_5):
+        found = dict(_recorded(content, rules, names))
+        names = names - {*found}
+        yield from found.items()
 
 
-def _begun_by_legacy(files: Files, content: Content) -> Iterator[tuple[str, Sequence[Part]]]:
-    for run in deletions.legacy_runs(content.parts):
-        if any(LEGACY_RECORD + part.id in content.records for part in run.parts):
-            for parts in _without_repeats(files, run):
-                for end, part in enumerate(parts, 1):
-                    if LEGACY_RECORD + part.id in content.records:
-                        yield LEGACY_RECORD + part.id, parts[:end]
+def _recorded(content: Content, rules: Rules, names: Iterable[str]) -> Named:
+    """Yield the names that some rules have made, if the history still has their commands."""
+    form = re.compile(rules.portion.replace(".", r"\.").format(*["([0-9a-f]+)"] * 2))
+    ranges = {name: match.groups() for name in names if (match := form.fullmatch(name))}
+    singles = {name for name in names if name.isalnum() and rules is not RELEASE_0_5}
+    ends, longest = {ids[-1] for ids in ranges.values()}, {}
+    for run in content.runs(rules) if ranges or singles else ():
+        if run.last.id in singles:
+            yield run.last.id, [run.last]
+        if run.last.id in ends:
+            longest[run.first.id] = run.deletion(rules)
+    for whole in map(content.parts_of, longest.values()):
+        # The names of 0.5.0 have no beginning, which is that of their portion.
+        for parts in _without_repeats(content.files, whole) if rules is RELEASE_0_5 else [whole]:
+            numbers = {part.id: number for number, part in enumerate(parts)}
+            for name, ids in ranges.items():
+                if ids[-1] in numbers:
+                    # The history may have lost the beginning.
+                    first = numbers.get(ids[0], 0) if ids[1:] else 0
+                    yield name, parts[first : numbers[ids[-1]] + 1]
 
 
-def _without_overlaps(wanted: Sequence[Deletion]) -> Iterator[Deletion]:
-    """Leave out each deletion whose commands are all in a larger one."""
-    covered: set[str] = set()
-    for deletion in sorted(wanted, key=lambda deletion: len(deletion.parts), reverse=True):
-        if not covered.issuperset(ids := [part.id for part in deletion.parts]):
-            covered.update(ids)
-            yield deletion
+def _without_overlaps(content: Content) -> Iterator[tuple[Rules, Sequence[Part]]]:
+    """Yield the selected deletions, except those whose commands are all in a larger one."""
+    covered: set[Command] = set()
+    runs = [(deletion.rules, content.parts_of(deletion)) for deletion in content.selected]
+    for rules, parts in sorted(runs, key=lambda run: len(run[1]), reverse=True):
+        if not covered.issuperset(commands := [part.command for part in parts]):
+            covered.update(commands)
+            yield rules, parts
 
 
-def _without_repeats(files: Files, deletion: Deletion) -> Iterator[Sequence[Part]]:
+def _without_repeats(files: Files, parts: Sequence[Part]) -> Iterator[Sequence[Part]]:
     """A key that a run deletes twice may have had two values."""
-    parts, first = deletion.parts, 0
+    first = 0
     named: set[bytes] = set()
     for number, part in enumerate(parts if parts[1:] else ()):
         keys = [key for _, keys in history_files.with_keys(files, [part.command]) for key in keys]

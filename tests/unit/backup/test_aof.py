@@ -71,20 +71,26 @@ def test_scan_finds_the_same_commands_as_the_reader_wherever_a_file_ends(tmp_pat
         assert [entry.words for entry in scan(tmp_path, content[:size], DELETION)] == expected
 
 
-def test_scan_finds_the_commands_that_a_transaction_has_several_of(tmp_path):
-    chance, content, expected = random.Random(1), b"", {}
-    choices = [("DEL", "a"), ("DEL", TRAFFIC), *COMMANDS[:2], COMMANDS[4], COMMANDS[8]]
-    for _ in range(500):
-        commands = chance.choices(choices, k=chance.randrange(5))
-        if chance.random() < 0.5:
+@pytest.mark.parametrize("least", [2, 4])
+def test_scan_finds_the_commands_that_a_transaction_has_enough_of(tmp_path, least):
+    chance, content, database = random.Random(1), b"", 0
+    expected, databases = Counter(), {}
+    choices = [("DEL", "a"), ("DEL", TRAFFIC), *COMMANDS[:2], *COMMANDS[4:6], COMMANDS[8]]
+    for _ in range(1000):
+        commands = chance.choices(choices, [9, 9, 2, 5, 1, 2, 1], k=chance.randrange(8))
+        if chance.random() < 0.8:
             expected[len(content)] = sum(words[0] == "DEL" for words in commands)
             commands = [("MULTI",), *commands, ("EXEC",)]
-        content += encode(commands)
+        for words in commands:
+            databases[len(content)] = database
+            database = int(words[1]) if words[0] == b"SELECT" else database
+            content += encode([words])
     (path := tmp_path / "a.aof").write_bytes(content)
-    entries = aof.scan(path, r"3\r\n\$3\r\nDEL", in_transactions=DELETION)
+    entries = [*aof.scan(path, r"3\r\n\$3\r\nDEL", in_transactions=(DELETION, least))]
     found = Counter(entry.transaction for entry in entries if len(entry.words) == 2)
-    assert found.items() <= expected.items()
-    assert found.items() >= {pair for pair in expected.items() if pair[1] > 1} != set()
+    assert found < expected
+    assert found.items() >= {pair for pair in expected.items() if pair[1] >= least} != set()
+    assert all(entry.database == databases[entry.start] for entry in entries)
 
 
 def test_scan_ends_at_damage(tmp_path):

@@ -4,14 +4,18 @@ import os
 import random
 import re
 import shutil
+import sys
 import time
+import tracemalloc
 from datetime import datetime
 from types import SimpleNamespace
 
 import pytest
 from pydantic import TypeAdapter
 
-from redis_ha.backup import held_files, history, history_files, rewind
+from redis_ha import proc
+from redis_ha.backup import deletions, held_files, history, history_files, history_reader, rewind
+from redis_ha.backup.plan import Plan
 from redis_ha.cli import backup
 from redis_ha.errors import RedisHaError
 from redis_ha.guard import disk
@@ -176,6 +180,8 @@ def transaction(*commands):
 
 FIRST, SECOND = pages("cart:", 2)
 SINGLES = pages("cart:", 100, 1)
+OTHERS = [command("DEL", f"cart:other{number}") for number in range(10)]
+PAIR = command("DEL", "cart:x", "cart:y")
 
 
 @pytest.mark.parametrize(
@@ -201,6 +207,15 @@ SINGLES = pages("cart:", 100, 1)
         ([part for single in SINGLES for part in transaction(single)], []),
         ([*transaction(command("SET", "a", 1)), *SINGLES], []),
         (transaction(*pages("redis-ha:drill:", 100, 1)), []),
+        ([*transaction(*OTHERS[:9]), FIRST, *transaction(*OTHERS[:2]), SECOND], [(100, "cart:")]),
+        ([FIRST, *transaction(*OTHERS[:7], PAIR), SECOND], [(100, "cart:")]),
+        ([FIRST, *transaction(*OTHERS[:5] * 3), SECOND], [(100, "cart:")]),
+        ([FIRST, *transaction(*OTHERS), SECOND], [(110, "cart:")]),
+        ([FIRST, *transaction(*OTHERS[:8], PAIR), SECOND], [(110, "cart:")]),
+        ([part for page in pages("cart:", 60, 2) for part in transaction(page)], []),
+        (transaction(PAIR, command("FLUSHDB")), [(None, "")]),
+        ([PAIR] * 60, []),
+        ([FIRST, *[PAIR] * 60, FIRST, SECOND], [(102, "cart:")]),
     ],
     ids=[
         *("pages", "no separator", "few", "expiry", "no prefix", "other prefix"),
@@ -208,6 +223,8 @@ SINGLES = pages("cart:", 100, 1)
         *("shorter prefix", "longer prefix", "other word", "other word with umlauts"),
         *("transaction", "transaction without a prefix", "transaction and page"),
         *("one key in each transaction", "expiry after a transaction", "transaction of a drill"),
+        *("routine transactions", "nine keys", "five keys thrice", "ten singles", "ten keys"),
+        *("only routine", "flush in a transaction", "same keys", "repeats count once"),
     ],
 )
 def test_deletion_by_a_pattern_is_one_deletion(data, commands, listed):
@@ -234,10 +251,70 @@ def test_large_command_is_listed_below_the_run_of_an_application(data, capsys):
     )
 
 
+def test_history_and_plan_show_when_a_run_began_and_ended(data, capsys):
+    data.write(FIRST, mark(110), SECOND, mark(112), command("FLUSHDB"), mark(120))
+    chains = TypeAdapter(list[history.Chain]).validate_python(data.chains)
+    run, flush = history.deletions(chains)
+    began, ended = history.shown(110), history.shown(112).split()[1]
+    assert str(run) == f"UNLINK in database 0 from {began} to {ended}"
+    assert str(flush) == f"FLUSHDB in database 0 of {history.shown(120)}"
+    assert [run.as_json()[field] for field in ("time", "end")] == [*map(history.iso, (110, 112))]
+    backup._show_history(chains)
+    backup._show_plan(Plan("", (), None, {}, {}, deletions=[run, flush]))
+    assert len(re.findall(rf"{re.escape(began)} +{ended} ", capsys.readouterr().out)) == 2
+
+
+ORDINARY = {
+    "transactions": lambda n: transaction(command("DEL", f"a:{n}"), command("DEL", f"a:{n}:b")),
+    "long values": lambda n: transaction(command("SET", "a", "x" * 1000), *OTHERS[:2]),
+    "one endless run": lambda n: [command("DEL", f"a:{n}", f"a:{n}:b")],
+    "short runs": lambda n: [command("DEL", f"a:{n}:a", f"a:{n}:b")],
+}
+
+
+@pytest.mark.parametrize("has_marks", [True, False], ids=["guard", "stopped guard"])
+@pytest.mark.parametrize("load", ORDINARY)
+def test_memory_does_not_grow_with_ordinary_commands(data, monkeypatch, load, has_marks):
+    monkeypatch.setattr(history_reader, "BACKLOG_KEYS", 100)
+    monkeypatch.setattr(deletions, "OPEN_RUNS", 100)
+
+    def peak_bytes(numbers):
+        for number in numbers:
+            is_due = has_marks and not number % 20
+            data.write(*ORDINARY[load](number), *[mark(200 + number / 20)] * is_due)
+        assert data.chains  # this compiles the patterns
+        tracemalloc.start()
+        try:
+            assert data.chains
+            return tracemalloc.get_traced_memory()[1]
+        finally:
+            tracemalloc.stop()
+
+    small = peak_bytes(range(600))
+    assert peak_bytes(range(600, 2400)) < small + 30_000
+
+
+def test_commands_that_do_not_fit_into_the_backlog_keep_their_ids(data, monkeypatch):
+    first = command(*Mark("abc", 2, 2, 110_001, "eee", 1, 110_000).command)
+    data.write(*pages("a:", 5, 100), mark(110), *pages("b:", 4), first, *transaction(*SINGLES))
+    data.write(mark(120), *pages("c:", 3, 100))
+    expected = data.chains[0]["deletions"]
+    monkeypatch.setattr(history_reader, "BACKLOG_KEYS", 150)
+    assert (data.chains[0]["deletions"], len(expected)) == (expected, 4)
+
+
+def test_kernel_kills_the_reader_before_redis(data):
+    program = (
+        "import sys; from redis_ha.backup import history_files; history_files.main(*sys.argv[1:]); "
+        "print(open('/proc/self/oom_score_adj').read())"
+    )
+    assert proc.run(sys.executable, "-c", program, *data.paths).stdout.strip() == "1000"
+
+
 def test_run_that_goes_on_while_the_nodes_are_read_is_listed_once(data):
     data.write(FIRST, SECOND, mark(110))
     earlier = data.chains
-    data.write(*pages("cart:", 1), mark(111))
+    data.write(pages("cart:", 3)[-1], mark(111))
     chains = TypeAdapter(list[history.Chain]).validate_python([*earlier, *data.chains])
     assert [deletion.keys for deletion in history.deletions(chains)] == [150]
 
@@ -387,5 +464,5 @@ def test_times_are_taken_as_people_type_them(text, meant):
 
 @pytest.mark.parametrize("text", ["soon", "25:00", "3 months ago", "14", "2026-13-01"])
 def test_other_texts_are_no_times(text):
-    with pytest.raises(RedisHaError, match="is no time"):
+    with pytest.raises(RedisHaError, match="cannot parse"):
         history.parse_time(text, NOW)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from redis_ha.backup import restore
-from redis_ha.backup.request import Request
+from redis_ha.backup.request import RestoreRequest
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError
 from tests.unit import builders
@@ -56,6 +56,12 @@ def test_new_data_stay_after_a_change_of_master() -> None:
 
 
 def test_empty_ids_are_dropped_and_one_has_to_remain():
-    assert Request("", "", " a1,,b2, ", Key()).ids == ["a1", "b2"]
+    assert RestoreRequest("", "", f" {'a1' * 5},,{'B2' * 5}, ", Key()).ids == ["a1" * 5, "b2" * 5]
     with pytest.raises(RedisHaError, match="names no id"):
-        Request("", "", " , ", Key())
+        RestoreRequest("", "", " , ", Key())
+
+
+@pytest.mark.parametrize("name", ["ef8737ad8", "ef8737ad8o", "FLUSHDB"])
+def test_malformed_id_is_refused_before_any_node_is_read(name):
+    with pytest.raises(RedisHaError, match="an id has ten hexadecimal digits"):
+        RestoreRequest("", "", f"d4075f590d,{name}", Key())

@@ -309,6 +309,22 @@ def test_ended_sessions_do_not_come_back_with_a_large_deletion(bench):
     assert {*bench("KEYS", "*")} == {*CARTS}
 
 
+def test_logouts_with_the_prefix_of_a_run_stay_logged_out(bench):
+    ended = [(f"sess:e{number}", f"sess:e{number}:meta") for number in range(40)]
+    living = [f"sess:{number}" for number in range(200)]
+    fill(bench, [*living, *(key for keys in ended for key in keys)])
+    for number, keys in enumerate(ended):
+        bench.run("MULTI", *(f"DEL {key}" for key in keys), "EXEC")
+        if number in (30, 31):
+            bench("UNLINK", *living[number % 2 :: 2][:50])
+            bench("UNLINK", *living[number % 2 :: 2][50:])
+        bench.mark()
+    (run,) = bench.chain()["deletions"]
+    assert (run["keys"], run["end_s"] - run["at_s"]) == (200, 1)
+    bench.undo()
+    assert {*bench("KEYS", "*")} == {*living}
+
+
 def test_pages_with_one_key_are_counted_as_left(bench):
     fill(bench, [*CARTS, *(f"page:{number}" for number in range(10_000)), "shop:cart:x"])
     bench.run("DEL shop:cart:x", "SELECT 1", "SET shop:cart:y 1")

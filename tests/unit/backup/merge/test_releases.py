@@ -16,6 +16,7 @@ pytestmark = pytest.mark.slow
 COMMITS = {
     "0.4.0": "07adac83dc35677bea621be77a232dfe5e86efcc",
     "0.5.0": "15990acd8154ff9450a7a7d58b92844265c097c8",
+    "0.6.0": "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
 }
 PROGRAM = Path(__file__).with_name("run_release.py")
 UNKNOWN = "the history no longer has these commands"
@@ -103,6 +104,7 @@ def test_ids_of_large_commands_and_flushes_select_the_same_commands(bench, relea
     bench("FLUSHDB")
     old = releases[version].chain()["deletions"]
     selected = bench.chain([deletion["id"] for deletion in old])["selected"]
+    old = [deletion for deletion in old if deletion["keys"] != 300]  # only 0.6.0 lists scripts
     assert [deletion["keys"] for deletion in old] == [100, 120, None]
     assert [(one["id"], one["keys"]) for one in selected] == [
         (one["id"], one["keys"]) for one in old
@@ -155,3 +157,48 @@ def test_unfinished_undo_of_0_5_0_keeps_the_runs_that_it_has_not_reached(bench, 
     assert bench.undo(ids[:1])["error"] == UNKNOWN
     bench.undo(ids)
     assert values(bench, [*orders, *CARTS]) == {"101"}
+
+
+def log_out(bench, name):
+    """Return two keys with the prefix of the carts, which one transaction has deleted."""
+    keys = f"shop:cart:{name}", f"shop:cart:{name}:meta"
+    bench("MSET", keys[0], "ended", keys[1], "ended")
+    bench.run("MULTI", *(f"DEL {key}" for key in keys), "EXEC")
+    return keys
+
+
+def test_id_of_a_run_of_0_6_0_is_refused_before_its_undo_has_begun(bench, releases):
+    delete_counters(bench, CARTS[:60])
+    session = log_out(bench, "a")
+    delete_counters(bench, CARTS[60:120])
+    ids = releases["0.6.0"].ids()
+    assert (len(ids), bench.undo(ids)["error"]) == (1, UNKNOWN)
+    assert (values(bench, CARTS[:120]), values(bench, session)) == ({"1"}, {None})
+
+
+@pytest.mark.parametrize("has_new_ids", [False, True], ids=["old ids", "new ids"])
+def test_unfinished_undo_of_0_6_0_with_routine_transactions(bench, releases, has_new_ids):
+    """The old id still means the sessions too. They sort last, so they are not back yet."""
+    first = log_out(bench, "a")
+    delete_counters(bench, CARTS[:600], 50)
+    second = log_out(bench, "b")
+    delete_counters(bench, CARTS[600:], 50)
+    ids = releases["0.6.0"].ids()
+    releases["0.6.0"].undo(ids, transactions=1)
+    later = log_out(bench, "c")
+    assert values(bench, CARTS) == {"1", "101"}
+    assert "error" not in bench.undo(bench.deletions() if has_new_ids else ids)
+    assert (values(bench, CARTS), values(bench, later)) == ({"101"}, {None})
+    assert values(bench, [*first, *second]) == {None if has_new_ids else "ended"}
+
+
+@pytest.mark.parametrize("has_new_ids", [False, True], ids=["old ids", "new ids"])
+def test_unfinished_undo_of_a_transaction_by_0_6_0(bench, releases, has_new_ids):
+    bench("MSET", *(word for key in CARTS for word in (key, 100)))
+    bench.run("MULTI", *(f"DEL {key}" for key in CARTS), "EXEC", *(f"INCR {key}" for key in CARTS))
+    bench.run("MSET a 1 b 1", "MULTI", "DEL a", "DEL b", "EXEC")  # 0.6.0 numbers this one too
+    ids = releases["0.6.0"].ids()
+    releases["0.6.0"].undo(ids, transactions=1)
+    report = bench.undo(bench.deletions() if has_new_ids else ids)
+    assert (report["counts"], values(bench, CARTS)) == ({"earlier": 500, "merged": 700}, {"101"})
+    assert bench("EXISTS", "a", "b") == 0
