@@ -67,7 +67,13 @@ def missing_root() -> str | None:
     return None if os.geteuid() == 0 or has_sudo else "it mounts file systems: run it as root"
 
 
+def missing_root_process() -> str | None:
+    """Return why local nodes cannot get their own group IDs, None if they can."""
+    return None if os.geteuid() == 0 else "it separates the nodes' packets: run it as root"
+
+
 NEEDS: dict[str, Callable[[], str | None]] = {
+    "a root process": missing_root_process,
     "a site": cache(missing_site_programs),
     "Docker": cache(sessions.PROVIDER_OBSTACLES["docker"]),
     "MariaDB": cache(missing_mariadb),

@@ -1,4 +1,7 @@
-"""On a day without a failure, the clients of a set notice no more than those of a single Redis."""
+"""On a day without a failure, the clients of a set notice no more than those of a single Redis.
+
+These are the loads and commands. `test_ordinary_day_search.py` draws stalls and outages.
+"""
 
 import resource
 from collections.abc import Callable, Iterator
@@ -35,11 +38,6 @@ AFTER_S = 1.0
 
 Disturbance = Callable[[Day, Harms], None]
 DISTURBANCES: dict[str, Disturbance] = {
-    **{
-        f"{target} stalled for {seconds} s": partial(ordinary_day.stall, target, seconds)
-        for target in ordinary_day.STALLED
-        for seconds in (0.3, 1.0, LONGEST_STALL_S)
-    },
     "a value of 10 MB": partial(ordinary_day.large_value, 10),
     "a value of 100 MB": partial(ordinary_day.large_value, 100),
     "a bulk load of 200 MB": partial(ordinary_day.bulk_load, 200),
@@ -52,11 +50,7 @@ DISTURBANCES: dict[str, Disturbance] = {
     "backup": ordinary_day.backup,
     "status --watch": ordinary_day.status_watch,
 }
-SHORT_FORM = (
-    *(f"{target} stalled for 1.0 s" for target in ordinary_day.STALLED),
-    "a value of 10 MB",
-    "provision of a live setting",
-)
+SHORT_FORM = ("a value of 10 MB", "provision of a live setting")
 
 pytestmark = pytest.mark.timeout(900)
 

@@ -13,6 +13,9 @@ from typing import Any
 import redis
 
 from redis_ha.cluster.reading.client import connect
+from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy import service as proxy_service
+from redis_ha.optional.proxy.role import Proxy
 from redis_ha.wait import now_s, wait_until
 
 Address = tuple[str, int]
@@ -75,16 +78,42 @@ class Route:
             yield client.connection_pool.get_connection()
 
 
+def app_login(environment: Environment) -> dict[str, Any]:
+    app = environment.accounts.of("redis", "app")
+    return {"user": app.user or None, "password": app.password}
+
+
+def server_route(environment: Environment, name: str, role: str, user: str = "operator") -> Route:
+    """Return the route to the Redis or the first Sentinel of a node."""
+    node = environment.node(name)
+    port = environment.topology.redis.port if role == "redis" else node.spec.sentinels[0]
+    options = {
+        **environment.client_options(role),
+        **(app_login(environment) if user == "app" else {}),
+    }
+    return Route(f"{role} of {name}", lambda: (node.address, port), options)
+
+
+def proxy_route(environment: Environment) -> Route:
+    (node,) = environment.nodes_with("proxy")
+    address = (proxy_service.address(node), environment.topology.table(Proxy).port)
+    return Route("proxy", lambda: address, app_login(environment))
+
+
 def call(connection: redis.Connection, *words: object) -> Any:
     connection.send_command(*words)
     return connection.read_response()
 
 
 class Application:
-    """Four kinds of client on one route."""
+    """Four kinds of client on one route.
 
-    def __init__(self, route: Route) -> None:
-        self.harm = Harm()
+    Args:
+        is_idle: the writes change nothing, so nothing is replicated. Redis can still refuse them.
+    """
+
+    def __init__(self, route: Route, *, is_idle: bool = False) -> None:
+        self.harm, self._is_idle = Harm(), is_idle
         self._route, self._ended = route, Event()
         self._key = f"day:{token_hex(4)}"
         """The name of a channel, and the prefix of all keys."""
@@ -108,7 +137,12 @@ class Application:
         for future in futures:
             future.result()
         # After a stall that was too long, a failover may still be under way.
-        runs = wait_until(self._read_runs, what=f"{self._route.name} answers", timeout_s=TIMEOUT_S)
+        runs = wait_until(
+            self._read_runs,
+            accept=lambda runs: runs is not None,
+            what=f"{self._route.name} answers",
+            timeout_s=TIMEOUT_S,
+        )
         self.harm.doubled = sum(number != "1" for number in runs)
 
     def _read_runs(self) -> list[str] | None:
@@ -134,7 +168,10 @@ class Application:
                 self._write(connection, next(self._numbers))
 
     def _write(self, connection: redis.Connection, number: int) -> None:
-        call(connection, "HINCRBY", self.runs, number, 1)
+        if self._is_idle:
+            call(connection, "HDEL", self.runs, number)
+        else:
+            call(connection, "HINCRBY", self.runs, number, 1)
         self.harm.writes += 1
 
     def _subscribe(self) -> None:

@@ -60,10 +60,14 @@ def dropped(address: str) -> AbstractContextManager[None]:
     return nftables("lost", address, RULES.format(address=address))
 
 
+def table_name(purpose: str, address: str) -> str:
+    return f"redis_ha_{purpose}_{address.replace('.', '_')}"
+
+
 @contextmanager
 def nftables(purpose: str, address: str, rules: str) -> Iterator[None]:
     """Add a table for the block. The address sets it apart from those of other tests."""
-    name = f"redis_ha_{purpose}_{address.replace('.', '_')}"
+    name = table_name(purpose, address)
     proc.run(*NFT, "--file", "-", input_text=f"table ip {name} {{{rules}}}\n")
     try:
         yield

@@ -14,11 +14,18 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import all_servers, send
 from redis_ha.nodes import Node
 from redis_ha.nodes.tls import NODE_CERTIFICATE
-from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import Proxy
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.contract.existing_servers import start_server
-from tests.suites.support.everyday_clients import TIMEOUT_S, Address, Harm, Route, call
+from tests.suites.support.everyday_clients import (
+    TIMEOUT_S,
+    Address,
+    Harm,
+    Route,
+    app_login,
+    call,
+    proxy_route,
+    server_route,
+)
 from tests.suites.support.local_set import LocalSet
 
 DIRECT, PROXY, SINGLE = ROUTES = ("direct", "proxy", "single")
@@ -40,14 +47,11 @@ class Day:
     @property
     def routes(self) -> dict[str, Route]:
         environment = self.nodes.environment
-        app, tls = environment.accounts.of("redis", "app"), environment.tls.client_options()
-        login = {"user": app.user or None, "password": app.password}
-        (node,) = environment.nodes_with("proxy")
-        proxy = (proxy_service.address(node), environment.topology.table(Proxy).port)
+        login, tls = app_login(environment), environment.tls.client_options()
         return {
             DIRECT: Route(DIRECT, self._ask_sentinel, {**login, **tls}),
-            PROXY: Route(PROXY, lambda: proxy, login),
-            SINGLE: Route(SINGLE, lambda: self.single_address, {"password": app.password, **tls}),
+            PROXY: proxy_route(environment),
+            SINGLE: Route(SINGLE, lambda: self.single_address, {**login, **tls, "user": None}),
         }
 
     @property
@@ -59,12 +63,12 @@ class Day:
         """Return the operator's route to each Redis and each Sentinel of the set."""
         environment = self.nodes.environment
         return [
-            self._operator(server.role, server.node, server.port)
+            server_route(environment, server.node.name, server.role)
             for server in all_servers(environment)
         ]
 
     def redis_of(self, node: Node) -> Route:
-        return self._operator("redis", node, self.nodes.environment.topology.redis.port)
+        return server_route(self.nodes.environment, node.name, "redis")
 
     def master_and_replicas(self) -> list[Node]:
         master = query.read_snapshot(self.nodes.environment).master
@@ -74,14 +78,10 @@ class Day:
         """Return the operator's routes to the master and to the single Redis."""
         return self.redis_of(self.master_and_replicas()[0]), self.routes[SINGLE]
 
-    def _operator(self, role: str, node: Node, port: int) -> Route:
-        options = self.nodes.environment.client_options(role)
-        return Route(f"{role} of {node.name}", lambda: (node.address, port), options)
-
     def _ask_sentinel(self) -> Address:
         environment = self.nodes.environment
         node, name = environment.sentinel_nodes[0], environment.topology.sentinel.master_name
-        with self._operator("sentinel", node, node.spec.sentinels[0]).client() as client:
+        with server_route(environment, node.name, "sentinel").client() as client:
             address, port = send(client, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
         return address, int(port)
 
@@ -132,27 +132,6 @@ def _master_pids(day: Day) -> list[int]:
 
 def _replica_pids(day: Day) -> list[int]:
     return [_pid(day.redis_of(node)) for node in day.master_and_replicas()[1:]]
-
-
-def _proxy_pids(day: Day) -> list[int]:
-    """Return the workers of HAProxy. Its first process only supervises them."""
-    (node,) = day.nodes.environment.nodes_with("proxy")
-    pid = node.units.pid("proxy")
-    workers = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    assert workers
-    return [*map(int, workers)]
-
-
-STALLED = {"the master": _master_pids, "both replicas": _replica_pids, "the proxy": _proxy_pids}
-
-
-def stall(target: str, seconds: float, day: Day, _: Harms) -> None:
-    """Pause processes three times, at different moments between two checks."""
-    pids = STALLED[target](day)
-    for _ in range(3):
-        with _paused(*pids):
-            pause_until(now_s() + seconds)
-        pause_until(now_s() + 1.13)
 
 
 def _on_each_route(action: Callable[[Route], None], day: Day, harms: Harms) -> None:

@@ -1,73 +1,127 @@
-"""Partitions between local nodes, with nftables. They need root.
+"""A network between local nodes, with round trips, outages and partitions. It needs root.
 
 All local processes connect from 127.0.0.1. So each node's processes get a group ID of their own, by
-which nftables gives their connections the node's address.
+which nftables gives their connections the node's address. The clients of a test keep 127.0.0.1, and
+always reach all nodes.
 """
 
 import os
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from itertools import product
 
-from tests.relay import relays
-from tests.soak.nodes import MACHINE, REDIS_PORT, SENTINEL_PORT, Nodes
-from tests.suites.support.lost_machine import nftables
-from tests.suites.support.slow_network import OFFSET
+from redis_ha import proc
+from redis_ha.roles import PROXY
+from tests.comparison.sets import RunningSet
+from tests.soak.nodes import MACHINE, REDIS_PORT, Nodes
+from tests.suites.support.lost_machine import NFT, nftables, table_name
+from tests.suites.support.packet_delay import PacketDelay
 
 FIRST_GROUP = 61_000
-TO_SERVER = "ct direction original ct reply ip daddr {source} ct original ip daddr {target}"
-TO_CLIENT = "ct direction reply ct original ip daddr {source} ct reply ip daddr {target}"
-"""These match the packets from one node to another, by the node that has connected."""
+PROCESSES = (*MACHINE, PROXY)
+CLIENT, SERVER = "ct reply ip daddr", "ct original ip daddr"
+"""The addresses of the node that has opened a connection, and of the one that has accepted it."""
+SETS = """
+set links { type ipv4_addr . ipv4_addr; flags timeout; }
+set redis_port { type ipv4_addr . ipv4_addr; flags timeout; }
+set unless_spared { type ipv4_addr . ipv4_addr; flags timeout; }
+set spared { type ipv4_addr . inet_service; }
+"""
+"""The first three hold the sender and the receiver of the packets to drop."""
+TO_REDIS = f"ct direction original meta l4proto tcp ct original proto-dst {REDIS_PORT}"
+DROPS = (
+    f"ct direction original {CLIENT} . {SERVER} @links drop",
+    f"ct direction reply {SERVER} . {CLIENT} @links drop",
+    f"{TO_REDIS} {CLIENT} . {SERVER} @redis_port drop",
+    f"{TO_REDIS} ip saddr . tcp sport @spared accept",
+    f"{TO_REDIS} {CLIENT} . {SERVER} @unless_spared drop",
+)
 DIRECTIONS = ("both", "in", "out", "port")
 """With `port`, the others cannot reach the node's Redis, and all other connections work."""
 
 
+@dataclass(frozen=True)
+class Network:
+    """The links between the nodes.
+
+    Cuts only change the elements of sets: removing a chain would drop all delayed packets.
+    """
+
+    addresses: Mapping[str, str]
+    table: str
+    delay: PacketDelay
+
+    def cut(self, name: str, others: Sequence[str], direction: str) -> AbstractContextManager[None]:
+        """Drop the packets between a node and some others during the block."""
+        kind = "redis_port" if direction == "port" else "links"
+        return self._holding(kind, self._links([name], others, direction))
+
+    @contextmanager
+    def cut_sparing(
+        self, master: str, others: Sequence[str], links: Sequence[str]
+    ) -> Iterator[None]:
+        """Like the direction `port`, but the connections from these `ADDRESS:PORT` keep working."""
+        with (
+            self._holding("spared", [link.replace(":", " . ") for link in links]),
+            self._holding("unless_spared", self._links([master], others, "in")),
+        ):
+            yield
+
+    def interrupt(self, names: Sequence[str], direction: str, seconds: float) -> None:
+        """Cut these nodes off from all others. The kernel ends the outage, so it is never late."""
+        links = self._links(names, [*self.addresses], direction)
+        timeout = f"timeout {round(seconds * 1000)}ms"
+        self._change("add", "links", [f"{link} {timeout}" for link in links])
+
+    def _links(self, names: Sequence[str], others: Sequence[str], direction: str) -> list[str]:
+        outbound = {(one, other) for one, other in product(names, others) if one != other}
+        inbound = {(other, one) for one, other in outbound}
+        pairs = {"both": inbound | outbound, "out": outbound}.get(direction, inbound)
+        return [" . ".join(self.addresses[name] for name in pair) for pair in pairs]
+
+    @contextmanager
+    def _holding(self, kind: str, elements: Sequence[str]) -> Iterator[None]:
+        self._change("add", kind, elements)
+        try:
+            yield
+        finally:
+            self._change("delete", kind, elements)
+
+    def _change(self, verb: str, kind: str, elements: Sequence[str]) -> None:
+        proc.run(*NFT, verb, "element", "ip", self.table, kind, f"{{ {', '.join(elements)} }}")
+
+
 @contextmanager
-def separate_machines(nodes: Nodes, round_trip_s: float) -> Iterator[None]:
-    """Restart all nodes with their own source addresses, and with a delay between them."""
+def separate_machines(running: RunningSet) -> Iterator[Network]:
+    """Restart all nodes with their own source addresses."""
     assert os.geteuid() == 0, "partitions of local nodes need root"
-    addresses = [*map(nodes.address, nodes.setup.machines)]
-    groups = dict(enumerate(addresses, FIRST_GROUP))
-    ports = (REDIS_PORT, SENTINEL_PORT) if round_trip_s else ()
-    network = f"ip daddr {nodes.network}.0/24"
-    delays = [
-        f"meta skgid {group} {network} ip daddr != {own} tcp dport {port} dnat to :{port + OFFSET}"
-        for group, own in groups.items()
-        for port in ports
+    nodes = running.nodes
+    addresses = {name: node.address for name, node in running.environment.nodes.items()}
+    sources = [
+        f"meta skgid {group} ip daddr {nodes.network}.0/24 ip daddr != {own} snat to {own}"
+        for group, own in enumerate(addresses.values(), FIRST_GROUP)
     ]
-    sources = [f"meta skgid {group} {network} snat to {own}" for group, own in groups.items()]
-    rules = _chain("nat", "output", -100, delays) + _chain("nat", "postrouting", 100, sources)
-    targets = {(host, port + OFFSET): (host, port) for host in addresses for port in ports}
-    with relays(targets, round_trip_s / 2), nftables("machines", addresses[0], rules):
-        _restart_in_groups(nodes)
-        yield
+    rules = SETS + _chain("nat", "postrouting", 100, sources) + _chain("filter", "input", 0, DROPS)
+    delay = PacketDelay(nodes.network)
+    with nftables("machines", nodes.network, rules), delay.running():
+        _restart_in_groups(nodes, [*addresses])
+        yield Network(addresses, table_name("machines", nodes.network), delay)
 
 
-def _restart_in_groups(nodes: Nodes) -> None:
-    path, names = nodes.folder / "supervisord.conf", nodes.setup.machines
+def _restart_in_groups(nodes: Nodes, names: list[str]) -> None:
+    path = nodes.folder / "supervisord.conf"
     text = path.read_text()
     for group, name in enumerate(names, FIRST_GROUP):
-        for role in MACHINE:
-            start = f"[program:{name}-{role}]\nprocess_name = {role}\ncommand = "
-            assert start in text
-            text = text.replace(start, f"{start}setpriv --regid={group} --clear-groups ")
+        start = rf"\[program:{name}-\w+\]\nprocess_name = \w+\ncommand = "
+        text, count = re.subn(start, rf"\g<0>setpriv --regid={group} --clear-groups ", text)
+        assert count
     path.write_text(text)
-    nodes.kill(names, *MACHINE)
+    nodes.kill(names, *PROCESSES)
     for name in names:
         nodes.change_command(name, "", "")  # supervisord reads the file again
-    nodes.start(names, *MACHINE)
-
-
-def cut(
-    nodes: Nodes, name: str, others: Sequence[str], direction: str
-) -> AbstractContextManager[None]:
-    """Drop the packets between a node and some others. The clients of a test reach all nodes."""
-    own, far = nodes.address(name), f"{{ {', '.join(map(nodes.address, others))} }}"
-    inbound = [match.format(source=far, target=own) for match in (TO_SERVER, TO_CLIENT)]
-    outbound = [match.format(source=own, target=far) for match in (TO_SERVER, TO_CLIENT)]
-    to_redis = [f"{inbound[0]} meta l4proto tcp ct original proto-dst {REDIS_PORT}"]
-    matches = dict(zip(DIRECTIONS, (inbound + outbound, inbound, outbound, to_redis), strict=True))
-    drops = [f"{match} drop" for match in matches[direction]]
-    return nftables("cut", own, _chain("filter", "input", 0, drops))
+    nodes.start(names, *PROCESSES)
 
 
 def _chain(kind: str, hook: str, priority: int, rules: Sequence[str]) -> str:
