@@ -30,6 +30,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--provider", choices=list(PROVIDERS), required=True)
     parser.addoption("--inventory", default="default")
     parser.addoption("--rounds", type=int, default=10, help="rounds of each fault in long suites")
+    parser.addoption("--minutes", type=float, default=60, help="duration of endurance tests")
     parser.addoption("--seed", type=int, default=0, help="seed of random changes")
     parser.addoption("--every", type=int, default=1, help="kill at every Nth journal entry only")
     parser.addoption("--keep", action="store_true", help="keep nodes that this run has started")
