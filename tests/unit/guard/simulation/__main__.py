@@ -1,7 +1,8 @@
 """Run the real guard against random sequences of faults.
 
 `python -m tests.unit.guard.simulation FIRST COUNT` runs the sequences with these seeds, for one
-hour at most. It prints the first violation with its steps and its log, and the others in one line.
+hour at most. Each seed also draws a day of short disturbances for the fence.
+It prints the first violation with its steps and its log, and the others in one line.
 Without FIRST, each day has other seeds, so that the guard is not fitted to a few.
 """
 
@@ -10,6 +11,7 @@ import time
 from collections import Counter, defaultdict
 from datetime import UTC, datetime
 
+from tests.unit.guard.simulation import ordinary_day
 from tests.unit.guard.simulation.checks import LIMITS, exceeded_limits
 from tests.unit.guard.simulation.sequences import play_random
 from tests.unit.guard.simulation.world import Violation
@@ -50,7 +52,7 @@ def main(first=None, count=SEEDS_A_DAY):
 
 def play(seed, *, is_verbose):
     try:
-        return play_random(seed).outcomes
+        return play_random(seed).outcomes + ordinary_day.play_random(seed)
     except Violation as violation:
         say(f"seed {seed}: {violation if is_verbose else str(violation).splitlines()[0]}")
         say(f"again: nox -s simulation -- {seed} 1")

@@ -28,6 +28,7 @@ LIMITS = {
     "lost: released": 0.001,
     "lost: unsaved copy": 0.001,
     "lost without an alarm": 0.001,
+    "overlap: forced": 0.002,
     "false alarm": 0.02,
     "up asked": 0.03,
 }

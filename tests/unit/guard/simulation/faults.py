@@ -213,6 +213,7 @@ def _cut(node, others):
         if other is not node:
             node.cut.add(other)
             other.cut.add(node)
+            node.cut_s = other.cut_s = node.world.clock.now
 
 
 def cut_off(node):
@@ -274,6 +275,7 @@ def hand_over(node):
 def force_failover(node):
     sentinel = node.sentinel
     if sentinel.is_alive:
+        node.world.overruled_s = node.world.clock.now
         sentinel.soon(sentinel.force_failover)
 
 
@@ -288,6 +290,7 @@ def tilt_sentinels(node):
 
 def reset_sentinels(node):
     """All lose their files, and get new ones that name this node."""
+    node.world.overruled_s = node.world.clock.now
     for each in node.world.sentinel_nodes:
         was_running = each.sentinel.is_alive
         _kill(each.sentinel)

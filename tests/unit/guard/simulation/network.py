@@ -3,22 +3,52 @@
 from collections import deque
 from itertools import count
 
-from redis_ha.guard.stream import Refused
+from redis_ha.guard.stream import CONNECT_S, Refused
 from tests.unit.guard.simulation.clock import Process, Signal, sleep
 
-RETRANSMIT_S = 0.2
+RETRANSMIT_S, LONGEST_RETRANSMIT_S = 0.2, 1.6
+"""TCP doubles its wait after each loss. The limit stands in for programs that reconnect."""
 CHANGES = {"REPLICAOF", "PUBLISH", "WAIT", "PAUSE", "KILL", "SET", "IS-MASTER-DOWN-BY-ADDR"}
 """A packet that begins with one of these commands is part of a change of master."""
 BLOCKED = object()
 """In place of a reply: the server runs the command again later."""
 
 
+class Route:
+    """One direction of a TCP connection. A lost packet holds up the later ones."""
+
+    def __init__(self, source, target):
+        self._source, self._target, self._clock = source, target, source.world.clock
+        self._delay_s = source.round_trip_s(target) / 2
+        self._packets = deque()
+
+    @property
+    def is_stalled(self):
+        return bool(self._packets)
+
+    def send(self, function, *arguments):
+        """Call a function when the packet arrives."""
+        self._packets.append((function, arguments))
+        if len(self._packets) == 1:
+            self._transmit(RETRANSMIT_S + 2 * self._delay_s)
+
+    def _transmit(self, wait_s):
+        if not self._source.has_power:
+            self._packets.clear()
+        elif not self._source.reaches(self._target):
+            self._clock.after(wait_s, self._transmit, min(2 * wait_s, LONGEST_RETRANSMIT_S))
+        else:
+            packets, self._packets = self._packets, deque()
+            for function, arguments in packets:
+                if self._delay_s:
+                    self._clock.after(self._delay_s, function, *arguments)
+                else:
+                    function(*arguments)
+
+
 def deliver(source, target, function, *arguments):
-    """Call a function in a process when the network lets a packet from a node pass."""
-    if source.reaches(target.node):
-        target.soon(function, *arguments)
-    elif target.is_alive and source.has_power:
-        target.clock.after(RETRANSMIT_S, deliver, source, target, function, *arguments)
+    """Send a single packet from a node, and call a function in the process that gets it."""
+    Route(source, target.node).send(target.soon, function, *arguments)
 
 
 class Server(Process):
@@ -57,9 +87,11 @@ class Stream:
         self._is_closed = False
         client.require_life()
         if not client.node.reaches(node):
-            sleep(1)
-        if not client.node.reaches(node):
+            sleep(CONNECT_S)  # the SYN is repeated only after a second
             raise TimeoutError("timed out")
+        if round_trip_s := client.node.round_trip_s(node):
+            sleep(round_trip_s * (2 if client.world.setup.has_tls else 1))
+        self._out, self._back = Route(client.node, node), Route(node, client.node)
         self.server = getattr(node, program)
         if not self.server.is_alive:
             raise ConnectionRefusedError("Connection refused")
@@ -71,7 +103,7 @@ class Stream:
         self.client.world.tap(self.client, commands, self.server)
         is_change = not CHANGES.isdisjoint(commands[-1][:2] + commands[0][:2])
         self.client.between_commands(is_change)
-        deliver(self.client.node, self.server, self._arrive, commands)
+        self._out.send(self.server.soon, self._arrive, commands)
         if is_change:
             self.client.between_commands(is_change)
 
@@ -89,14 +121,11 @@ class Stream:
             self._commands.popleft()
             self.blocked_since_s = None
             replies.append(reply)
-        self._to_client(self._replies.extend, replies)
+        self._back.send(self._wake_client, self._replies.extend, replies)
 
-    def _to_client(self, function, *arguments):
-        if self.server.node.reaches(self.client.node):
-            function(*arguments)
-            self._signal.notify()
-        elif self.client.is_alive and not self._is_closed:
-            self.client.clock.after(RETRANSMIT_S, self._to_client, function, *arguments)
+    def _wake_client(self, function, *arguments):
+        function(*arguments)
+        self._signal.notify()
 
     def receive(self, count, timeout_s):
         clock = self.client.clock
@@ -109,6 +138,11 @@ class Stream:
             self._signal.wait(deadline_s - clock.now + 1e-6)
         return [self._replies.popleft() for _ in range(count)]
 
+    def wait_readable(self, timeout_s):
+        if not (self._replies or self._is_closed):
+            self._signal.wait(timeout_s)
+        return bool(self._replies or self._is_closed)
+
     def wait_closed(self, timeout_s):
         if timeout_s and not self._is_closed:
             self._signal.wait(timeout_s)
@@ -116,13 +150,13 @@ class Stream:
 
     def close_by_server(self):
         self._forget()
-        self._to_client(setattr, self, "_is_closed", True)
+        self._back.send(self._wake_client, setattr, self, "_is_closed", True)
 
     def close(self):
         self._is_closed = True
         if self in self.client.streams:
             self.client.streams.remove(self)
-        deliver(self.client.node, self.server, self._forget)
+        self._out.send(self.server.soon, self._forget)
 
     def _forget(self):
         if self in self.server.streams:

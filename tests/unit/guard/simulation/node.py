@@ -14,7 +14,7 @@ from tests.unit.guard.simulation.clock import Process, Signal, sleep
 from tests.unit.guard.simulation.data import File
 from tests.unit.guard.simulation.network import Stream
 from tests.unit.guard.simulation.redis_server import Redis
-from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, Saved, Sentinel
+from tests.unit.guard.simulation.sentinel import Saved, Sentinel
 
 NO_HISTORY = SimpleNamespace(
     **dict.fromkeys(("follow", "prune", "interrupt", "holds_undo_files"), lambda *_: False)
@@ -30,6 +30,7 @@ class Node:
         lags: its replica keeps its link, and gets nothing.
         is_damaged: its disk has lost more than a power cut takes.
         hindered_s: the last time at which its Redis or its guard did not run at full speed.
+        cut_s: when it last lost a link.
         noted: the writes whose loss its guard has to notice.
     """
 
@@ -38,6 +39,7 @@ class Node:
         self.has_power, self.is_slow, self.lags, self.is_damaged = True, False, False, False
         self.is_disk_full, self.answers_since_s, self.hindered_s = False, 0, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
+        self.cut_s = 0
         self.file, self.files, self.saved = File(), {}, None
         self.kept_files, self.files_age_s, self.sync_s = KeptFiles(self), 0, 0
         self.noted, self.watched = 0, deque()
@@ -49,6 +51,9 @@ class Node:
 
     def reaches(self, other):
         return self.has_power and other.has_power and other not in self.cut
+
+    def round_trip_s(self, other):
+        return 0 if other is self else self.world.setup.round_trip_s
 
     def start_redis(self, loading_s=0):
         if not self.redis.is_alive and self.has_power:
@@ -83,7 +88,7 @@ class Node:
             servers=tuple(node.address for node in world.nodes),
             sentinels=tuple(f"{node.address}:26379" for node in world.sentinel_nodes),
             master_name="set",
-            down_after_ms=DOWN_AFTER_S * 1000,
+            down_after_ms=int(world.setup.down_after_s * 1000),
             redis=login,
             sentinel=login,
             replica_user="",

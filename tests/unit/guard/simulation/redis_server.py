@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation.data import WRITE_BYTES
-from tests.unit.guard.simulation.network import BLOCKED, Server, deliver
+from tests.unit.guard.simulation.network import BLOCKED, Route, Server, deliver
 
 REPL_TIMEOUT_S = 60
 NO_HISTORY = "0" * 40
@@ -23,6 +23,9 @@ class Link:
     ack_s: float = 0
     acked: int = 0
     offset: int = 0
+
+    def __post_init__(self):
+        self.route = Route(self.master.node, self.replica.node)
 
     @property
     def is_flowing(self):
@@ -124,7 +127,13 @@ class Redis(Server):
 
     def _feed(self, link):
         replica, state = link.replica, (link, self.data, self.offset)
-        if self.world.is_rough and self.world.random.random() < 0.1:
+        if link.route.is_stalled:
+            return
+        if not self.node.reaches(replica.node):
+            link.route.send(self.soon, self._feed, link)
+        elif round_trip_s := self.node.round_trip_s(replica.node):
+            replica.after(round_trip_s, replica.receive, *state)
+        elif self.world.is_rough and self.world.random.random() < 0.1:
             replica.after(self.world.random.uniform(0, 0.05), replica.receive, *state)
         elif replica.is_running:
             replica.receive(*state)

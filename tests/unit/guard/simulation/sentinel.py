@@ -1,6 +1,6 @@
 """A model of Sentinel with its timers, elections and TILT, after `sentinel.c` of Redis 7.0.
 
-It reads servers without a delay, and it knows all of them from its file.
+It reads servers without a delay, unless a packet is lost. It knows all of them from its file.
 """
 # ruff: noqa: C901, PLR0911 - one branch for each command
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from redis_ha.guard.stream import Refused
 from redis_ha.roles.sentinel import QUICK_INFO_MS
-from tests.unit.guard.simulation.network import Server, deliver
+from tests.unit.guard.simulation.network import Route, Server, deliver
 
 DOWN_AFTER_S, FAILOVER_TIMEOUT_S, TILT_S = 2, 10, 30
 PING_S, ASK_S, INFO_S, HELLO_S = 1, 1, 2, 2
@@ -31,8 +31,8 @@ class Saved:
 class Watched:
     """What a Sentinel knows about a server."""
 
-    def __init__(self, node, now, is_master):
-        self.node, self.pong_s, self.ping_s = node, now, now
+    def __init__(self, node, route, now, is_master):
+        self.node, self.route, self.pong_s, self.ping_s = node, route, now, now
         self.info_s = self.down_since_s = self.reconfigured_s = None
         self.is_master, self.role_s, self.up_since_s = is_master, now, now
         self.follows, self.follows_s, self.is_linked, self.link_down_s = None, now, False, 0
@@ -48,13 +48,17 @@ class Sentinel(Server):
         self._timer_s = self.clock.now
         is_quick = self.world.setup.hands_over and self.world.random.random() < 0.9
         self._ping_s, self._info_s = (SHORT_PING_S, SHORT_INFO_S) if is_quick else (PING_S, INFO_S)
+        self.down_after_s = self.world.setup.down_after_s
         self._quorum = self.world.setup.quorum or self.world.setup.majority
         self._watch(self.saved.master)
         self.after(self.world.random.uniform(0, 0.1), self._timer)
 
     def _watch(self, master):
         now = self.clock.now
-        self.servers = {node: Watched(node, now, node is master) for node in self.world.nodes}
+        self.servers = {
+            node: Watched(node, Route(self.node, node), now, node is master)
+            for node in self.world.nodes
+        }
         self.master = self.servers[master]
         self.state = self.promoted = self.leader = None
         self.start_s = self.state_s = self.asked_s = 0
@@ -106,12 +110,13 @@ class Sentinel(Server):
 
     def _ping(self, server, now):
         redis = server.node.redis
-        is_reached = self.node.reaches(server.node)
+        is_reached = self.node.reaches(server.node) and not server.route.is_stalled
         server.is_disconnected = is_reached and not redis.is_alive
         is_due = now - server.pong_s > self._ping_s
         if not is_reached or not redis.is_alive or redis.is_frozen:
             if server.ping_s is None and (server.is_disconnected or is_due):
                 server.ping_s = server.pong_s if server.is_disconnected else now
+                server.route.send(self._await_pong, server, redis)
             return
         if server.node.is_disk_full:
             server.ping_s = server.ping_s or now
@@ -120,6 +125,15 @@ class Sentinel(Server):
         is_urgent = server is not self.master and (self.state or server.link_down_s)
         if server.info_s is None or now - server.info_s > (1 if is_urgent else self._info_s):
             self._read_info(server, redis, now)
+
+    def _await_pong(self, server, redis):
+        """A server that is busy with one command after another replies between them."""
+        if redis.is_alive and redis.is_frozen:
+            redis.soon(self._pong, server)
+
+    def _pong(self, server):
+        if self.node.reaches(server.node) and not server.node.is_disk_full:
+            server.pong_s, server.ping_s = self.clock.now, None
 
     def _read_info(self, server, redis, now):
         server.info_s, server.link_down_s = now, 0
@@ -153,9 +167,9 @@ class Sentinel(Server):
             server.is_done = True
 
     def _check_down(self, server, now):
-        is_down = server.ping_s is not None and now - server.ping_s > DOWN_AFTER_S
+        is_down = server.ping_s is not None and now - server.ping_s > self.down_after_s
         if server is self.master and not server.is_master:
-            is_down = is_down or now - server.role_s > DOWN_AFTER_S + 2 * self._info_s
+            is_down = is_down or now - server.role_s > self.down_after_s + 2 * self._info_s
         if is_down:
             server.down_since_s = server.down_since_s or now
             server.up_since_s = now
@@ -266,7 +280,7 @@ class Sentinel(Server):
 
     def _best_replica(self):
         now = self.clock.now
-        longest_s = 10 * DOWN_AFTER_S + now - (self.master.down_since_s or now)
+        longest_s = 10 * self.down_after_s + now - (self.master.down_since_s or now)
         valid_s = VALID_PERIODS * self._ping_s if self.master.down_since_s else 3 * self._info_s
         candidates = [
             server
@@ -359,6 +373,6 @@ class Sentinel(Server):
     def _master_entry(self):
         fields = self._entry(self.master)
         fields += ["config-epoch", self.saved.epoch, "quorum", self._quorum]
-        fields += ["down-after-milliseconds", DOWN_AFTER_S * 1000]
+        fields += ["down-after-milliseconds", int(self.down_after_s * 1000)]
         fields += ["failover-timeout", FAILOVER_TIMEOUT_S * 1000]
         return [*fields, "failover-state", self.state] if self.state else fields

@@ -20,6 +20,7 @@ from tests.unit.guard.simulation.world import Setup, Violation, World
 SAVED = Path(__file__).parent.with_name("sequences")
 SETS = ((3, 1),) * 12 + ((5, 2), (5, 2), (3, 2), (2, 1), (2, 0), (1, 0), (3, 0), (5, 1), (4, 2))
 """The number of nodes, and `min-replicas-to-write`."""
+ROUND_TRIPS_S = (0, 0, 0.001, 0.005, 0.02, 0.05)
 FAULT_COUNT = 9
 WAITS_S = (0, 0, 0.1, 0.1, 0.5, 1, 2, 3, 3.5, 4, 8)
 COUNTDOWN_S = 4
@@ -137,14 +138,7 @@ class Run:
 
     @property
     def log(self):
-        """Return what has happened, with one line for writes that follow each other."""
-        lines = self.world.lines
-        following = [text for _, text in lines[1:]]
-        return "\n".join(
-            f"{at_s - 1000:7.3f} {text}"
-            for (at_s, text), after in zip(lines, [*following, ""], strict=True)
-            if not ("confirms" in text and after.startswith(text.rpartition(" ")[0]))
-        )
+        return self.world.report()
 
     def start(self):
         """Let the set become healthy."""
@@ -196,6 +190,7 @@ class Run:
         checks.check_writes(self.world, self.outcomes)
         checks.check_clients(self.watch)
         self.outcomes["hand-overs"] += self.world.handovers
+        self.outcomes.update(self.world.overlaps)
 
 
 def play(text, **options):
@@ -219,5 +214,6 @@ def draw_weights(random):
 def play_random(seed):
     """Draw a sequence and play it."""
     random = Random(seed)
-    run = Run(draw_setup(random))
+    network = Random(f"network {seed}")
+    run = Run(replace(draw_setup(random), round_trip_s=network.choice(ROUND_TRIPS_S)))
     return run.play(draw_steps(run.world, random, draw_weights(random)))

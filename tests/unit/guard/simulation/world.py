@@ -7,11 +7,10 @@ from random import Random
 from redis_ha.guard.mark import Mark
 from tests.unit.guard.simulation.clock import Clock
 from tests.unit.guard.simulation.node import Node
+from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
 
 NOTICED_S = 5
 """By Design, a guard notices the loss of a mark that it has watched for this long."""
-FENCED_S = 2.5
-"""By Guarantees, a guard stops a master that is cut off within this time."""
 
 
 class Violation(AssertionError):
@@ -30,6 +29,8 @@ class Setup:
         timing: the seed of all delays.
         witnesses: how many more Sentinels it has than it needs.
         quorum: 0 for the majority.
+        round_trip_s: between two nodes.
+        has_tls: a new connection takes one more round trip.
     """
 
     size: int = 3
@@ -43,6 +44,9 @@ class Setup:
     timing: int = 0
     witnesses: int = 0
     quorum: int = 0
+    down_after_s: float = DOWN_AFTER_S
+    round_trip_s: float = 0
+    has_tls: bool = False
 
     @property
     def sentinel_count(self):
@@ -55,6 +59,11 @@ class Setup:
     @property
     def max_lag_s(self):
         return 5 if self.hands_over else 1
+
+    @property
+    def fenced_s(self):
+        """By Guarantees, a guard stops a master that is cut off within this time."""
+        return max(self.down_after_s, 2) + 0.5
 
     @property
     def has_guarantee(self):
@@ -71,6 +80,8 @@ class World:
         overlooked: the writes of servers that answered while another one took over without them.
         errors: the error replies that the client of the Sentinels has got.
         served_s: when that client last got a confirmation.
+        overruled_s: when an operator last forced a failover or reset the Sentinels.
+        overlaps: the excused kinds of two masters that have occurred.
         tap: is called in a guard before it sends commands to a server, or logs a line.
     """
 
@@ -86,6 +97,7 @@ class World:
             self.handovers
         ) = 0
         self.excused, self.errors = Counter(), Counter()
+        self.overruled_s, self.overlaps = 0, set()
         self.countdown = self.interrupted = self.kept_connection = None
         self.tap = lambda program, commands, server: None
         self._ids, self._next_write, self._followed_write = 0, 1, 0
@@ -99,6 +111,16 @@ class World:
 
     def log(self, text):
         self.lines.append((self.clock.now, text))
+
+    def report(self):
+        """Return what has happened, with one line for writes that follow each other."""
+        lines = self.lines
+        following = [text for _, text in lines[1:]]
+        return "\n".join(
+            f"{at_s - 1000:7.3f} {text}"
+            for (at_s, text), after in zip(lines, [*following, ""], strict=True)
+            if not ("confirms" in text and after.startswith(text.rpartition(" ")[0]))
+        )
 
     def new_id(self):
         self._ids += 1
@@ -171,11 +193,22 @@ class World:
     def _check_fence(self, master):
         """By Guarantees, a guard stops its master before a successor takes writes."""
         node, setup, now = master.node, self.setup, self.clock.now
-        if not (setup.hands_over and setup.has_guarantee) or now - node.hindered_s < FENCED_S:
+        is_hindered = now - node.hindered_s < setup.fenced_s
+        if is_hindered or not (setup.hands_over and setup.has_guarantee):
             return
         rivals = (one.redis for one in self.masters if one.redis.promoted_s > master.promoted_s)
-        if any(not rival.refusal() for rival in rivals):
-            self.violations.append(f"{node} acknowledges a write beside its successor")
+        for rival in (rival for rival in rivals if not rival.refusal()):
+            if excuse := self._excuse_for_overlap(master, rival):
+                self.overlaps.add(excuse)
+            else:
+                self.violations.append(f"{node} acknowledges a write beside its successor")
+
+    def _excuse_for_overlap(self, master, rival):
+        """Return the limit of the fence that applies, by its name in Design."""
+        if self.clock.now - master.node.cut_s > self.setup.fenced_s:
+            return None
+        is_forced = 0 <= rival.promoted_s - self.overruled_s < FAILOVER_TIMEOUT_S
+        return "overlap: forced" if is_forced else None
 
     def confirm(self, master, writes):
         self.confirmed |= writes
