@@ -105,6 +105,12 @@ final class Server
         posix_kill(proc_get_status($this->process)['pid'], $signal);
     }
 
+    /** Let a stopped server continue while the test waits for it. */
+    public function resumeAfter(float $seconds): void
+    {
+        exec(sprintf('(sleep %.2F; kill -CONT %d) > /dev/null 2>&1 &', $seconds, proc_get_status($this->process)['pid']));
+    }
+
     public function isRunning(): bool
     {
         return $this->process !== null;

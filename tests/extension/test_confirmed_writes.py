@@ -18,7 +18,7 @@ PROLOGUE = r"""
 require '%(stand_in)s';
 RedisHa\Typo3Sentinel\Setup::apply(
     ['server' => '%(address)s', 'password' => '%(password)s']
-        + ['connectTimeoutS' => 60, 'readTimeoutS' => 60],
+        + ['connectTimeoutS' => 60, 'readTimeoutS' => 60, 'failoverWaitS' => %(wait_s)s],
     ['sessions' => 1],
 );
 $settings = RedisHa\Session\Settings::read();
@@ -59,6 +59,7 @@ class Site:
             "stand_in": Path(__file__).with_name("stand_in.php"),
             "address": f"{ADDRESS}:{master.port}",
             "password": master.password,
+            "wait_s": confirm_timeout_ms / 1000,
         }
         return subprocess.run(
             ("php", "-d", "display_errors=1", "-r", prologue + code),
@@ -103,7 +104,7 @@ def attempts(site: Site, write: str) -> list[str]:
 
 
 def test_a_write_succeeds_only_when_a_replica_has_it(tmp_path: Path) -> None:
-    # The extension retries for 5 s, so the cases run side by side, each with its own servers.
+    # The cases run side by side, each with its own servers.
     with ExitStack() as stack, ThreadPoolExecutor(len(WRITES)) as pool:
         sites = [stack.enter_context(logged_in(tmp_path / str(n))) for n in range(len(WRITES))]
         results = dict(zip(WRITES, pool.map(attempts, sites, WRITES.values()), strict=True))

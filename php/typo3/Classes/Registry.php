@@ -9,6 +9,7 @@ use Doctrine\DBAL\DriverManager;
 use Doctrine\DBAL\Exception as DatabaseException;
 use Doctrine\DBAL\Exception\ConnectionLost;
 use Doctrine\DBAL\Exception\UniqueConstraintViolationException;
+use RedisHa\Sentinel\System;
 use RuntimeException;
 use TYPO3\CMS\Core\Database\Connection;
 use TYPO3\CMS\Core\Database\ConnectionPool;
@@ -93,7 +94,7 @@ class Registry
             try {
                 return $statement($this->connection($isChange));
             } catch (ConnectionLost) {
-                unset($this->own[(int) getmypid()]); // The server closes connections that a worker has not used for a long time.
+                unset($this->own[System::processId()]); // The server closes connections that a worker has not used for a long time.
 
                 return $statement($this->connection($isChange));
             }
@@ -104,7 +105,7 @@ class Registry
 
     private function connection(bool $isChange): Connection
     {
-        $process = (int) getmypid();
+        $process = System::processId();
         if (isset($this->own[$process])) {
             return $this->own[$process];
         }

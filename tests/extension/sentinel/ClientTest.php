@@ -139,6 +139,26 @@ final class ClientTest extends TestCase
         $client->run([['SET', 'name', 'value']], replicas: 3, confirmS: 0.05);
     }
 
+    public function testASentinelThatStillNamesTheOldMasterIsOutvoted(): void
+    {
+        $old = new Server(sys_get_temp_dir() . '/redis-ha-old-' . bin2hex(random_bytes(4)), self::$set->password, ['min-replicas-to-write 1']);
+        $cutOff = new Server("{$old->folder}-sentinel", '', ['sentinel monitor ' . RedisSet::MASTER . " 127.0.0.1 {$old->port} 2"], true);
+        $addresses = array_map(static fn (Server $one): string => "127.0.0.1:{$one->port}", [$cutOff, ...array_slice(self::$set->sentinels, 1)]);
+        try {
+            $old->start();
+            $cutOff->start();
+            $client = new Client(self::$set->settings(sentinels: $addresses));
+            self::assertStringContainsString('has lost its replicas', $this->failure($client));
+
+            self::assertSame([true], $client->run([['SET', 'name', 'value']], waitS: 30.0, replicas: 1));
+
+            self::assertSame([true], (new Client($client->settings))->run([['PING']]), 'other processes follow');
+        } finally {
+            $cutOff->remove();
+            $old->remove();
+        }
+    }
+
     public function testAKilledMasterIsReplacedWhileTheWriterWaits(): void
     {
         $client = new Client(self::$set->settings());
@@ -194,7 +214,7 @@ final class ClientTest extends TestCase
         $this->expectException(Unavailable::class);
         $this->expectExceptionMessage('does not answer in time');
         self::$set->master()->signal(SIGSTOP);
-        $client->run([['INCR', 'count']], waitS: 5.0, repeat: false);
+        $client->run([['INCR', 'count']], waitS: 1.0, repeat: false);
     }
 
     public function testCommandsAreMadeAnewForEachServer(): void

@@ -93,6 +93,19 @@ final class TlsTest extends TestCase
         $this->client($tls, self::$redis->port, connectS: 0.3)->run([['PING']]);
     }
 
+    public function testAHandshakeGetsMoreTimeThanAConnection(): void
+    {
+        $silent = stream_socket_server('tcp://127.0.0.1:0');
+        $start = microtime(true);
+        try {
+            $this->client(true, (int) explode(':', stream_socket_get_name($silent, false))[1], connectS: 0.2)->run([['PING']]);
+            self::fail('silence is taken for a handshake');
+        } catch (Unavailable $failure) {
+            self::assertStringContainsString('the TLS handshake timed out', $failure->getMessage());
+            self::assertGreaterThan(0.55, microtime(true) - $start);
+        }
+    }
+
     /** @param array<string, mixed>|bool $tls */
     private function client(array|bool $tls, ?int $port = null, float $connectS = 30.0): Client
     {

@@ -244,7 +244,7 @@ final class Entries
 
     private static function isRefusal(?RuntimeException $failure): bool
     {
-        return $failure instanceof Unavailable && !$failure->isPassing;
+        return $failure instanceof Unavailable && $failure->isRefusal;
     }
 
     /** @param list<string> $keys */

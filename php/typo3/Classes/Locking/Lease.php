@@ -7,7 +7,9 @@ namespace RedisHa\Typo3Sentinel\Locking;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Connection;
+use RedisHa\Sentinel\Deadline;
 use RedisHa\Sentinel\Replication;
+use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable;
 
 /**
@@ -87,7 +89,7 @@ final class Lease
     private readonly string $key;
     private readonly string $holder;
     private readonly string $commonName;
-    private readonly int|false $process;
+    private readonly int $process;
     private ?Connection $subscription = null;
     private bool $maySubscribe = true;
     private bool $isWatched = false;
@@ -108,16 +110,16 @@ final class Lease
         $this->key = 'lock:' . sha1($name);
         $this->holder = bin2hex(random_bytes(8));
         $this->commonName = sha1($name);
-        $this->process = getmypid();
+        $this->process = System::processId();
     }
 
     /**
      * Take the lock; false if another holder has it.
      *
-     * @param float $waitS how long to wait for a new master
+     * @param float|Deadline $waitS how long to wait for a new master
      * @throws Unavailable|CommandFailed
      */
-    public function take(float $waitS = 0.0): bool
+    public function take(float|Deadline $waitS = 0.0): bool
     {
         return $this->claim($waitS, mustHaveIt: false);
     }
@@ -127,12 +129,12 @@ final class Lease
      *
      * @throws Unavailable|CommandFailed
      */
-    public function renew(float $waitS = 0.0): bool
+    public function renew(float|Deadline $waitS = 0.0): bool
     {
         return $this->claim($waitS, mustHaveIt: true);
     }
 
-    /** Say whether the lock ends with its connection. It does not if the user may not subscribe. */
+    /** Return true if the lock ends with its connection. It does not if the user may not subscribe. */
     public function isWatched(): bool
     {
         return $this->isWatched;
@@ -149,10 +151,10 @@ final class Lease
     }
 
     /** Give the lock up; false if it was lost or inherited, or Redis is away. */
-    public function release(float $waitS = 0.0): bool
+    public function release(float|Deadline $waitS = 0.0): bool
     {
         try {
-            if ($this->process !== getmypid()) {
+            if ($this->process !== System::processId()) {
                 $this->leaveToParent();
 
                 return false;
@@ -167,7 +169,7 @@ final class Lease
         }
     }
 
-    private function claim(float $waitS, bool $mustHaveIt): bool
+    private function claim(float|Deadline $waitS, bool $mustHaveIt): bool
     {
         [$result] = $this->client->run(function (Replication $master) use ($mustHaveIt): array {
             $this->subscribe();

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace RedisHa\Typo3Sentinel\Locking;
 
 use RedisHa\Sentinel\Descriptor;
+use RedisHa\Sentinel\System;
 use TYPO3\CMS\Core\Locking\FileLockStrategy;
 
 /** TYPO3's lock in a file, but only the process that took it can release it. */
@@ -14,7 +15,7 @@ final class LockFile extends FileLockStrategy
 
     public function acquire($mode = self::LOCK_CAPABILITY_EXCLUSIVE): bool
     {
-        $this->process = getmypid();
+        $this->process = System::processId();
         $isTaken = parent::acquire($mode);
         if ($isTaken && is_resource($this->filePointer)) {
             Descriptor::closeOnExec($this->filePointer);
@@ -25,7 +26,7 @@ final class LockFile extends FileLockStrategy
 
     public function release(): bool
     {
-        if ($this->process !== getmypid() && is_resource($this->filePointer)) {
+        if ($this->process !== System::processId() && is_resource($this->filePointer)) {
             fclose($this->filePointer); // The lock stays until the parent closes its own copy.
         }
 

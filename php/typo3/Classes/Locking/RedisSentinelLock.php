@@ -5,6 +5,8 @@ declare(strict_types=1);
 namespace RedisHa\Typo3Sentinel\Locking;
 
 use RedisHa\Sentinel\CommandFailed;
+use RedisHa\Sentinel\Deadline;
+use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Setup;
@@ -21,7 +23,6 @@ use TYPO3\CMS\Core\Locking\ResourceMutex;
  */
 final class RedisSentinelLock implements LockingStrategyInterface
 {
-    private const MASTER_WAIT_S = 5.0;
     /** The scopes of ResourceMutex that spare TYPO3 from generating a page or an image twice. */
     private const SPARING_SCOPES = ['pages', 'TYPO3\CMS\Core\Resource\Service\ImageProcessingService'];
     /** Log files belong to one web server. */
@@ -74,10 +75,10 @@ final class RedisSentinelLock implements LockingStrategyInterface
         if ($this->isGuard || $this->isAcquired()) {
             return $this->isTaken = true;
         }
-        if ($this->isTaken || $this->process !== getmypid()) {
+        if ($this->isTaken || $this->process !== System::processId()) {
             $this->release(); // It was lost or inherited.
         }
-        $this->process = getmypid();
+        $this->process = System::processId();
         if ($this->file?->acquire($mode | self::LOCK_CAPABILITY_EXCLUSIVE) === false) {
             return false;
         }
@@ -114,7 +115,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
     public function destroy(): void
     {
         $this->release();
-        if ($this->process === false || $this->process === getmypid()) {
+        if ($this->process === false || $this->process === System::processId()) {
             $this->file?->destroy();
         }
     }
@@ -122,7 +123,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
     /** Ask Redis whether this process still has the lock. If so, its lifetime begins again. */
     public function isAcquired(): bool
     {
-        if (!$this->isGuard && $this->process !== getmypid()) {
+        if (!$this->isGuard && $this->process !== System::processId()) {
             return false;
         }
         try {
@@ -157,9 +158,9 @@ final class RedisSentinelLock implements LockingStrategyInterface
         }
     }
 
-    private function waitS(): float
+    private function waitS(): float|Deadline
     {
-        return $this->file === null ? self::MASTER_WAIT_S : 0.0;
+        return $this->file === null ? Clients::fromOptions([], 'locks')->deadline : 0.0;
     }
 
     private function releaseAtEnd(): void
@@ -190,7 +191,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
     /** Return the scope for which ResourceMutex creates this lock. LockFactory does not pass it on. */
     private static function mutexScope(): ?string
     {
-        foreach (debug_backtrace(0, 5) as $call) {
+        foreach (function_exists('debug_backtrace') ? debug_backtrace(0, 5) : [] as $call) {
             if (($call['class'] ?? '') === ResourceMutex::class && is_string($call['args'][0] ?? null)) {
                 return $call['args'][0];
             }

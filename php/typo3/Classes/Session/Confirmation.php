@@ -9,23 +9,23 @@ use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Memory;
 use RedisHa\Sentinel\Unavailable;
 
-/** How many replicas confirm a session: as many as the master demands for each write. */
+/** How many replicas confirm a session: as many as the master requires for each write. */
 final class Confirmation
 {
     private const SETTING = 'min-replicas-to-write';
     private const MEMORY_S = 60;
 
     /**
-     * @param int|null $demanded the master's setting, if the site knows it
+     * @param int|null $required the master's setting, if the site knows it
      * @throws Unavailable there is no master
      */
-    public static function replicas(Client $client, float $waitS, ?int $demanded = null): int
+    public static function replicas(Client $client, ?int $required = null): int
     {
-        if ($demanded !== null) {
-            $client->run([], waitS: $waitS);
+        if ($required !== null) {
+            $client->run([], waitS: $client->deadline);
 
-            // The master counts good replicas only if it demands some.
-            return $client->replication()->goodReplicas === null ? 0 : max(1, $demanded);
+            // The master counts good replicas only if it requires some.
+            return $client->replication()->goodReplicas === null ? 0 : max(1, $required);
         }
         $memory = new Memory("redis-sentinel {$client->settings->id()} ");
         $known = $memory->get(self::SETTING);
@@ -33,13 +33,13 @@ final class Confirmation
             return $known;
         }
         try {
-            [$reply] = $client->run([['CONFIG', 'GET', self::SETTING]], waitS: $waitS);
+            [$reply] = $client->run([['CONFIG', 'GET', self::SETTING]], waitS: $client->deadline);
             $count = is_array($reply) && is_numeric($reply[1] ?? null) ? (int) $reply[1] : 0;
         } catch (Unavailable | CommandFailed $failure) {
             if ($failure instanceof Unavailable && $failure->isPassing) {
                 throw $failure;
             }
-            $count = self::replicas($client, $waitS, 1); // This user may not read settings.
+            $count = self::replicas($client, 1); // This user may not read settings.
         }
         $memory->set(self::SETTING, $count, self::MEMORY_S);
 

@@ -24,14 +24,25 @@ use TYPO3\CMS\Core\Session\Backend\SessionBackendInterface;
  */
 class RedisSentinelSessions implements SessionBackendInterface, HashableSessionBackendInterface
 {
-    private const WAIT_S = 5.0;
     private const KEYS_AT_A_TIME = 1000;
+    /** A request deals with one or two sessions, but a worker may read any number. */
+    private const REMEMBERED_SESSIONS = 100;
 
-    /** KEYS: the session. ARGV: its data, whether this is another try. */
+    /**
+     * KEYS: the session, the receipt of this call. ARGV: its data, whether it may replace an anonymous session.
+     * A repeated call finds its receipt, and leaves the session alone: it may have changed or ended since.
+     */
     private const CREATE = <<<'LUA'
-        local present = redis.call('GET', KEYS[1])
-        if present and not (ARGV[2] == '1' and present == ARGV[1]) then return 0 end
-        redis.call('SET', KEYS[1], ARGV[1])
+        if redis.call('EXISTS', KEYS[2]) == 0 then
+          local present = redis.call('GET', KEYS[1])
+          if present then
+            local isJson, session = pcall(cjson.decode, present)
+            local isAnonymous = isJson and type(session) == 'table' and (tonumber(session.ses_userid) or 0) == 0
+            if not (isAnonymous and ARGV[2] == '1') then return 0 end
+          end
+          redis.call('SET', KEYS[1], ARGV[1])
+        end
+        redis.call('SET', KEYS[2], '', 'EX', 300)
         return 1
         LUA;
 
@@ -79,6 +90,9 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     private array $options = [];
     private ?Client $client = null;
     private ?int $userId = null;
+    /** @var array<string, int> by key, the user that each session had when this request first read or last wrote it */
+    private array $knownUsers = [];
+    private ?string $lastRemoved = null;
 
     /** @param array<mixed> $configuration */
     public function initialize(string $identifier, array $configuration): void
@@ -108,7 +122,11 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** @return array<mixed> */
     public function get(string $sessionId): array
     {
-        return $this->read($this->key($this->hash($sessionId)))[1];
+        $key = $this->key($this->hash($sessionId));
+        [, $session] = $this->read($key);
+        $this->rememberUser($key, $this->knownUsers[$key] ?? self::userOf($session));
+
+        return $session;
     }
 
     /**
@@ -123,13 +141,17 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         if ($data === false) {
             throw new SessionNotCreatedException('The session cannot be written as JSON.', 1481895647);
         }
-        $try = 0;
-        $create = function () use ($hash, $data, &$try): array {
-            return [['EVAL', self::CREATE, 1, $this->key($hash), $data, $try++ > 0 ? 1 : 0]];
-        };
-        if ($this->write($create) !== 1) {
+        $key = $this->key($hash);
+        $receipt = 'redis-sentinel:receipt:' . bin2hex(random_bytes(16));
+        // A login removes the session and creates it again. In between, a parallel request may create it without a user.
+        $isLogin = $key === $this->lastRemoved && self::userOf($session) !== 0;
+        if ($this->write(['EVAL', self::CREATE, 2, $key, $receipt, $data, (int) $isLogin], $tries) !== 1) {
             throw new SessionNotCreatedException('The session exists already.', 1481895647);
         }
+        if ($tries === 1) { // Otherwise an earlier try may still be on its way.
+            $this->discard($receipt);
+        }
+        $this->rememberUser($key, self::userOf($session) ?: $this->knownUsers[$key] ?? 0);
 
         return $session;
     }
@@ -142,22 +164,30 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     {
         $hash = $this->hash($sessionId);
         $key = $this->key($hash);
+        $base = null;
         do {
             try {
                 [$old, $present] = $this->read($key);
             } catch (SessionNotFoundException $exception) {
                 throw new SessionNotUpdatedException('There is no such session.', 1484389971, $exception);
             }
-            $session = $this->stamp(array_merge($present, $sessionData), $hash);
+            // If an earlier try may have run, a field that has changed since then is newer than this update.
+            $isUnchanged = static fn (int|string $field): bool => ($present[$field] ?? null) === ($base[$field] ?? null);
+            $sessionData = $base === null ? $sessionData : array_filter($sessionData, $isUnchanged, ARRAY_FILTER_USE_KEY);
+            $changes = $this->isOutdated($key, $sessionData, $present) ? [] : $sessionData;
+            $session = $this->stamp(array_merge($present, $changes), $hash);
             $data = Record::encode($session);
             if ($data === false) {
                 throw new SessionNotUpdatedException('The session cannot be written as JSON.', 1481896383);
             }
-            $update = ['EVAL', self::UPDATE, 1, $key, $data, sha1($old)];
-            $result = $this->write(static fn (): array => [$update]);
+            $result = $this->write(['EVAL', self::UPDATE, 1, $key, $data, sha1($old)], $tries);
+            $base = $tries > 1 ? $present : $base;
         } while ($result === 0);
         if ($result === -1) {
             throw new SessionNotUpdatedException('The session ended meanwhile.', 1484389971);
+        }
+        if (isset($changes['ses_userid'])) {
+            $this->rememberUser($key, self::userOf($session));
         }
 
         return $session;
@@ -166,15 +196,9 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** Remove a session. TYPO3 ends the other sessions of a user with their hashed IDs, so these work too. */
     public function remove(string $sessionId): bool
     {
-        $keys = [$this->key($this->hash($sessionId)), $this->key($sessionId)];
-        $try = 0;
-        $count = $this->write(static function () use ($keys, &$try): array {
-            $try++;
+        $this->lastRemoved = $this->key($this->hash($sessionId));
 
-            return [['EVAL', self::REMOVE, 2, ...$keys]];
-        });
-
-        return $count > 0 || $try > 1;
+        return $this->write(['EVAL', self::REMOVE, 2, $this->lastRemoved, $this->key($sessionId)], $tries) > 0 || $tries > 1;
     }
 
     /** Return a backend that lists only the sessions of one user. Those of all users may exceed `memory_limit`. */
@@ -190,10 +214,10 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     public function getAll(): array
     {
         return $this->onOneMaster(function (): array {
-            $sessions = $this->wait($this->scan(...));
+            $sessions = $this->scan();
             if ($this->userId !== null) {
                 // An earlier request may have removed some of the user's sessions on this master only.
-                $this->write(fn (): array => [$this->barrier()]);
+                $this->write($this->barrier());
             }
 
             return $sessions;
@@ -229,14 +253,14 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     }
 
     /** @return list<array<mixed>> */
-    private function scan(float $waitS): array
+    private function scan(): array
     {
         $sessions = [];
         $cursor = '0';
         do {
             $list = ['EVAL', self::LIST, 0, $cursor, Client::pattern($this->prefix), self::KEYS_AT_A_TIME];
             /** @var array{string, list<string|false>} $reply */
-            [$reply] = $this->client()->run([$list], $this->database, $waitS);
+            $reply = $this->ask($list);
             [$cursor, $texts] = $reply;
             foreach ($texts as $text) {
                 $session = Record::decode((string) $text);
@@ -252,9 +276,33 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** @param array<mixed> $session */
     private function isListed(array $session): bool
     {
-        $userId = $session['ses_userid'] ?? 0;
+        return $this->userId === null || self::userOf($session) === $this->userId;
+    }
 
-        return $this->userId === null || (is_numeric($userId) && (int) $userId === $this->userId);
+    /** @param array<mixed> $session */
+    private static function userOf(array $session): int
+    {
+        return is_numeric($session['ses_userid'] ?? null) ? (int) $session['ses_userid'] : 0;
+    }
+
+    private function rememberUser(string $key, int $userId): void
+    {
+        $this->knownUsers = array_slice([$key => $userId] + $this->knownUsers, 0, self::REMEMBERED_SESSIONS);
+    }
+
+    /**
+     * Return true if an update would undo a login, a logout or a user switch that happened after this request had read
+     * the session. TYPO3 writes back the user that it has read, with all data.
+     *
+     * @param array<mixed> $changes
+     * @param array<mixed> $present
+     */
+    private function isOutdated(string $key, array $changes, array $present): bool
+    {
+        $userId = self::userOf($present);
+        $hasChangedHands = isset($this->knownUsers[$key]) ? $this->knownUsers[$key] !== $userId : $userId === 0;
+
+        return $hasChangedHands && self::userOf($changes + $present) !== $userId;
     }
 
     /** @return array{int, int} the times before which sessions of users and of visitors have ended */
@@ -268,7 +316,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     {
         $count = 0;
         $this->onOneMaster(function () use ($ends, &$count): void {
-            $count += $this->clean($ends, fn (array $command): mixed => $this->write(fn (): array => [$command, $this->barrier()]));
+            $count += $this->clean($ends, fn (array $command): mixed => $this->write($command, andBarrier: true));
         });
 
         return $count;
@@ -321,13 +369,22 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return $this->client()->run([$command], $this->database)[0];
     }
 
+    private function discard(string $receipt): void
+    {
+        try {
+            $this->runAtOnce(['DEL', $receipt]);
+        } catch (Unavailable | CommandFailed) {
+            // It expires.
+        }
+    }
+
     private function masterId(): string
     {
-        return $this->wait(function (float $waitS): array {
-            $this->client()->run([], waitS: $waitS);
+        return $this->withClient(static function (Client $client): string {
+            $client->run([], waitS: $client->deadline);
 
-            return [$this->client()->replication()->id];
-        })[0];
+            return $client->replication()->id;
+        });
     }
 
     private function key(string $hash): string
@@ -338,7 +395,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     /** @return array{string, array<mixed>} the session as text and as data */
     private function read(string $key): array
     {
-        [$text] = $this->wait(fn (float $waitS): array => $this->client()->run([['GET', $key]], $this->database, $waitS));
+        $text = $this->ask(['GET', $key]);
         $session = is_string($text) ? Record::decode($text) : null;
         if (!is_string($text) || $session === null) {
             throw new SessionNotFoundException('There is no such session.', 1481885583);
@@ -364,44 +421,51 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     }
 
     /**
-     * Change something and wait until as many replicas have it as the master demands for a write.
+     * Run a command that changes nothing, and return its reply.
      *
-     * Each try that succeeds must have changed data, or there is nothing for the replicas to confirm.
-     *
-     * @param Closure(): list<list<int|float|string>> $commands
-     * @return mixed the reply to the first command
+     * @param list<int|string> $command
      */
-    private function write(Closure $commands): mixed
+    private function ask(array $command): mixed
     {
-        return $this->wait(function (float $waitS) use ($commands): array {
-            $demanded = $this->options['minReplicas'] ?? null;
-            $replicas = Confirmation::replicas($this->client(), $waitS, is_int($demanded) ? $demanded : null);
-
-            return $this->client()->run($commands, $this->database, $waitS, replicas: $replicas);
-        })[0];
+        return $this->withClient(fn (Client $client): mixed => $client->run([$command], $this->database, $client->deadline)[0]);
     }
 
     /**
-     * Do something at once, or wait for the next master.
+     * Run a command, wait for as many replicas as the master requires for a write, and return the reply.
      *
-     * @template T of array
-     * @param Closure(float): T $run gets how long to wait
-     * @return T
-     * @throws NotAvailable Redis is away for too long
+     * Each try that succeeds must have changed data, or there is nothing for the replicas to confirm.
+     *
+     * @param list<int|string> $command
+     * @param-out int $tries how often it was sent
+     * @param bool $andBarrier for a command that may change nothing
      */
-    private function wait(Closure $run): array
+    private function write(array $command, ?int &$tries = null, bool $andBarrier = false): mixed
+    {
+        $tries = 0;
+        $commands = function () use ($command, $andBarrier, &$tries): array {
+            $tries++;
+
+            return $andBarrier ? [$command, $this->barrier()] : [$command];
+        };
+
+        return $this->withClient(function (Client $client) use ($commands): mixed {
+            $required = $this->options['minReplicas'] ?? null;
+            $replicas = Confirmation::replicas($client, is_int($required) ? $required : null);
+
+            return $client->run($commands, $this->database, $client->deadline, replicas: $replicas)[0];
+        });
+    }
+
+    /**
+     * @template T
+     * @param Closure(Client): T $run
+     * @return T
+     * @throws NotAvailable Redis refuses, or is away for longer than a failover takes
+     */
+    private function withClient(Closure $run): mixed
     {
         try {
-            try {
-                return $run(0.0);
-            } catch (Unavailable $failure) {
-                if (!$failure->isPassing) {
-                    throw $failure;
-                }
-
-                return Queue::wait(static fn (): array => $run(self::WAIT_S))
-                    ?? throw new Unavailable("{$failure->getMessage()}, for longer than a failover takes");
-            }
+            return $run($this->client());
         } catch (Unavailable | CommandFailed $failure) {
             throw new NotAvailable("Sessions are not available: {$failure->getMessage()}", 1766577601);
         }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3Sentinel\Status;
 
+use RedisHa\Sentinel\System;
 use RedisHa\Typo3Sentinel\Registry;
 use RedisHa\Typo3Sentinel\Setup;
 use RuntimeException;
@@ -48,7 +49,7 @@ final class OtherSites
     {
         /** @var array{DB?: array{Connections?: array{Default?: array<string, mixed>}}} $variables */
         $variables = $GLOBALS['TYPO3_CONF_VARS'];
-        $folder = gethostname() . ':' . realpath(Environment::getProjectPath());
+        $folder = System::hostName() . ':' . realpath(Environment::getProjectPath());
         // Copies in containers or cloned machines may have the same host name and folder.
         $location = array_flip(['host', 'port', 'unix_socket', 'path', 'dbname']);
         $database = array_intersect_key($variables['DB']['Connections']['Default'] ?? [], $location);

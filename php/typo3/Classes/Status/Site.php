@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace RedisHa\Typo3Sentinel\Status;
 
 use RedisHa\Sentinel\CommandFailed;
+use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Setup;
@@ -92,13 +93,13 @@ final class Site
     private function apcu(): Line
     {
         // On the command line it is usually off, whatever the web server has.
-        $isOn = function_exists('apcu_enabled') && (PHP_SAPI === 'cli' ? (bool) ini_get('apc.enabled') : apcu_enabled());
+        $isOn = function_exists('apcu_enabled') && (PHP_SAPI === 'cli' ? (bool) System::setting('apc.enabled') : apcu_enabled());
         $remark = 'each request waits for a server that hangs, and generates its page: enable the PHP extension apcu';
 
         return $isOn ? new Line('APCu', 'on') : new Line('APCu', 'off', $remark, false);
     }
 
-    /** Say whether a cache has only the settings that move it to Redis. */
+    /** Return true if a cache has only the settings that move it to Redis. */
     private static function isUnregistered(string $cache): bool
     {
         /** @var array{SYS: array{caching: array{cacheConfigurations: array<string, array<string, mixed>>}}} $variables */
@@ -108,7 +109,7 @@ final class Site
         return in_array($others, [[], ['frontend' => self::PRINTED_FRONTEND]], true) && !self::isInExtension($cache);
     }
 
-    /** Say whether an extension registers a cache. With `??= []` that leaves no trace in the settings. */
+    /** Return true if an extension registers a cache. With `??= []` that leaves no trace in the settings. */
     private static function isInExtension(string $cache): bool
     {
         $pattern = '/cacheConfigurations.\]\s*\[\s*[\'"]' . preg_quote($cache, '/') . '[\'"]/';

@@ -6,6 +6,7 @@ namespace RedisHa\Typo3Sentinel\Status;
 
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Memory;
+use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Registry;
 use RedisHa\Typo3Sentinel\Setup;
@@ -95,7 +96,7 @@ final class WebServers
         return isset($connection['path']) ? (string) realpath($connection['path']) : $connection['dbname'] ?? '';
     }
 
-    /** Say whether this is the first request of a period. Without APCu, the time of a file tells. */
+    /** Return true if this is the first request of a period. Without APCu, the time of a file tells. */
     private static function isDue(): bool
     {
         $name = md5(Environment::getProjectPath() . serialize(Setup::places()));
@@ -112,12 +113,12 @@ final class WebServers
     {
         $port = $_SERVER['SERVER_PORT'] ?? null;
         try {
-            (new self())->note(gethostname() . (is_numeric($port) ? ":{$port}" : ''), Setup::places());
+            (new self())->note(System::hostName() . (is_numeric($port) ? ":{$port}" : ''), Setup::places());
             OtherSites::present()->announce();
         } catch (Unavailable | CommandFailed) {
             // The caches log that, and the next minute brings a new token.
         } catch (RuntimeException $failure) {
-            error_log("`redis:status` cannot compare this web server with others: no database: {$failure->getMessage()}");
+            System::log("`redis:status` cannot compare this web server with others: no database: {$failure->getMessage()}");
         }
     }
 

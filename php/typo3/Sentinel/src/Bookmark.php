@@ -12,21 +12,26 @@ namespace RedisHa\Sentinel;
  */
 final class Bookmark
 {
-    private readonly string $path;
+    /** Null if PHP does not reveal its temporary folder. */
+    private readonly ?string $path;
 
     public function __construct(Settings $settings)
     {
         $account = function_exists('posix_geteuid') ? posix_geteuid() : PHP_SAPI;
-        $this->path = sys_get_temp_dir() . "/redis-ha-sentinel-{$settings->id()}-{$account}";
+        $name = "redis-ha-sentinel-{$settings->id()}-{$account}";
+        $this->path = function_exists('sys_get_temp_dir') ? sys_get_temp_dir() . "/{$name}" : null;
     }
 
     public function read(): int
     {
-        return @is_file($this->path) ? max(0, (int) @file_get_contents($this->path, length: 4)) : 0;
+        return $this->path !== null && @is_file($this->path) ? max(0, (int) @file_get_contents($this->path, length: 4)) : 0;
     }
 
     public function write(int $position): void
     {
+        if ($this->path === null || !function_exists('tempnam')) {
+            return;
+        }
         // A new file replaces the old one, so that no link is followed.
         $new = @tempnam(dirname($this->path), 'redis-ha-');
         if ($new !== false && !(@file_put_contents($new, (string) $position) && @rename($new, $this->path))) {

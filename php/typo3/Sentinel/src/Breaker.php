@@ -14,7 +14,7 @@ final class Breaker
     {
     }
 
-    /** Say whether this process may connect to the server. */
+    /** Return true if this process may connect to the server. */
     public function allows(Address $address): bool
     {
         $end = $this->memory->get("down {$address}");

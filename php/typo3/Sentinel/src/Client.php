@@ -34,6 +34,10 @@ final class Client
     /** After a failure, the age up to which an address counts as new. */
     private const NEW_S = 0.05;
 
+    private const PROBE_S = 0.4;
+
+    /** Pass it as `waitS` to wait out a failover. It ends `failoverWaitS` after the start of an outage. */
+    public readonly Deadline $deadline;
     public readonly Sentinels $sentinels;
     public readonly Breaker $breaker;
     private ?Connection $connection = null;
@@ -44,6 +48,7 @@ final class Client
     public function __construct(public readonly Settings $settings)
     {
         $memory = new Memory("redis-ha {$settings->id()} ");
+        $this->deadline = new Deadline($settings->failoverWaitS, $memory);
         $this->breaker = new Breaker($memory, $settings->pauseS);
         $this->sentinels = new Sentinels($settings, $memory, $this->breaker);
         $this->replication = Replication::parse(null);
@@ -56,11 +61,11 @@ final class Client
      *
      * @param list<list<int|float|string>>|Closure(Replication): list<list<int|float|string>> $commands
      *     a function is called for each try, with the state of the server that gets them
-     * @param float $waitS how long to wait for a new master; 0 takes one that is known already
+     * @param float|Deadline $waitS how long to wait for a new master or for replicas; 0 takes a master that is known already
      * @param float $blockS how long the commands may block by themselves, such as BLPOP
      * @param bool $repeat false if the commands must not run twice
      * @param int $replicas how many replicas have to confirm. Each try must change data: see `LUA_DELETE`
-     * @param float $confirmS how long to wait for them in each try
+     * @param float $confirmS how long each WAIT blocks. Only WAIT is repeated while the server is the master
      * @return list<mixed>
      * @throws Unavailable the commands did not run, their result is unknown, or too few replicas confirmed them
      * @throws CommandFailed a command is wrong
@@ -68,42 +73,58 @@ final class Client
     public function run(
         array|Closure $commands,
         int $database = 0,
-        float $waitS = 0.0,
+        float|Deadline $waitS = 0.0,
         float $blockS = 0.0,
         bool $repeat = true,
         int $replicas = 0,
         float $confirmS = 0.2,
     ): array {
-        $now = microtime(true);
-        $end = $now + $waitS;
-        $maxAgeS = $this->settings->addressLifetimeS;
+        $start = $now = microtime(true);
+        $deadline = $waitS instanceof Deadline ? $waitS : new Deadline($waitS);
+        $mayWait = static fn (): bool => $deadline->allowsWaiting($start, isWrite: $replicas > 0);
+        $isWaiting = false;
         for ($try = 1; ; $try++) {
             $connection = $this->connection;
             $wasOpen = $connection !== null;
             $isSent = false;
+            // Each try gives a slow server more time.
+            $tryEnd = $now + $try * $this->settings->readTimeoutS;
+            $isWorthWaiting = fn (): bool => $mayWait() && !$this->hasNewMaster(byMajority: true);
+            $keepsWaiting = static fn (): bool => microtime(true) < $tryEnd && $isWorthWaiting();
             try {
                 if ($connection === null || $now - $this->checkedAt >= $this->settings->addressLifetimeS) {
-                    $connection = $this->connect($maxAgeS, $database);
+                    $maxAgeS = $try === 1 ? $this->settings->addressLifetimeS : self::NEW_S;
+                    $connection = $this->connect($maxAgeS, $database, $isWaiting, $keepsWaiting);
                 }
                 $batch = $commands instanceof Closure ? $commands($this->replication) : $commands;
                 $isSent = true;
-                if ($replicas > 0) {
-                    return $this->confirm($connection, $batch, $database, $blockS, $replicas, $confirmS);
+                // A write that is abandoned could still run later, after its repetition.
+                $replies = match (true) {
+                    $replicas > 0 => $this->confirm($connection, $batch, $database, $blockS, $replicas, $confirmS, $isWorthWaiting),
+                    $batch === [] => [],
+                    default => $connection->run($batch, $database, $blockS, $repeat ? $keepsWaiting : $isWorthWaiting),
+                };
+                if ($replicas > 0 || $batch !== []) {
+                    $deadline->succeeded(isWrite: $replicas > 0);
                 }
 
-                return $batch === [] ? [] : $connection->run($batch, $database, $blockS);
+                return $replies;
             } catch (Unavailable $failure) {
-                if ($failure->isSilent && $this->connection !== null) {
-                    $this->breaker->failed($this->connection->address);
-                }
-                $this->close();
-                $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
                 // The server may have closed an idle connection.
-                $wasIdle = $wasOpen && $try === 1 && !$failure->isSilent;
-                if ($isFinal || (!$wasIdle && !$this->maySucceed($try, $end))) {
+                $wasIdle = $wasOpen && $try === 1 && !$failure->isSilent && $connection?->isOpen() !== true;
+                $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
+                $isWaiting = $failure->isPassing && $mayWait();
+                $silent = $failure->isSilent ? $this->address() : null;
+                $this->close();
+                if ($silent !== null && !$isWaiting) {
+                    $this->probe($silent);
+                }
+                if ($isFinal || !($wasIdle || $isWaiting || ($try < 3 && $this->hasNewMaster(byMajority: false)))) {
                     throw $failure;
                 }
-                $maxAgeS = self::NEW_S;
+                if ($isWaiting && !$wasIdle && !$failure->isSilent) {
+                    System::sleep(min(self::FIRST_PAUSE_S * 2 ** $try, self::LONGEST_PAUSE_S) * random_int(50, 100) / 100);
+                }
                 $now = microtime(true);
             } catch (CommandFailed $failure) {
                 $this->close(); // The selected database is not known.
@@ -183,17 +204,19 @@ final class Client
      * Return a connection to the master. Long-running processes keep it: they check it again when what they know
      * is older than `addressLifetimeS`.
      *
+     * @param bool $isWaiting the caller waits for a failover, so the breaker would not save it any time
+     * @param Closure(): bool $keepsWaiting
      * @throws Unavailable there is no master
      */
-    private function connect(float $maxAgeS, int $database): Connection
+    private function connect(float $maxAgeS, int $database, bool $isWaiting, Closure $keepsWaiting): Connection
     {
-        $address = $this->sentinels->master($maxAgeS);
+        $address = $this->sentinels->master($maxAgeS, byMajority: $isWaiting);
         $this->address = $address;
         if ($this->connection !== null && !$this->connection->address->equals($address)) {
             $this->close();
         }
-        $connection = $this->connection ??= $this->open($address);
-        [$reply] = $connection->run([['INFO', 'replication']], $database);
+        $connection = $this->connection ??= $this->open($address, ignoresBreaker: $isWaiting);
+        [$reply] = $connection->run([['INFO', 'replication']], $database, keepsWaiting: $keepsWaiting);
         $this->breaker->answered($address);
         $master = Replication::parse($reply);
         if (!$master->isMaster && $master->id === '') { // A Sentinel has no such section.
@@ -212,9 +235,9 @@ final class Client
         return $connection;
     }
 
-    private function open(Address $address): Connection
+    private function open(Address $address, bool $ignoresBreaker = false): Connection
     {
-        if (!$this->breaker->allows($address)) {
+        if (!$ignoresBreaker && !$this->breaker->allows($address)) {
             throw new Unavailable("{$address} did not answer a moment ago");
         }
         $settings = $this->settings;
@@ -227,10 +250,20 @@ final class Client
         }
     }
 
+    /** After a late reply, open the breaker only if the server fails a probe too. It may just have been busy. */
+    private function probe(Address $address): void
+    {
+        $timeoutS = min($this->settings->readTimeoutS, self::PROBE_S);
+        if ($this->breaker->isOpen($address) || !Connection::probe($address, $this->settings->tlsOptions(), $timeoutS)) {
+            $this->breaker->failed($address);
+        }
+    }
+
     /**
      * Run commands and wait until replicas have them.
      *
      * @param list<list<int|float|string>> $commands
+     * @param Closure(): bool $keepsWaiting
      * @return list<mixed>
      */
     private function confirm(
@@ -240,30 +273,34 @@ final class Client
         float $blockS,
         int $replicas,
         float $confirmS,
+        Closure $keepsWaiting,
     ): array {
         $wait = ['WAIT', $replicas, (int) ($confirmS * 1000)];
-        $replies = $connection->run([...$commands, $wait], $database, $blockS + $confirmS);
-        $last = array_pop($replies);
-        $confirmed = is_int($last) ? $last : 0;
-        if ($confirmed < $replicas) {
+        $replies = $connection->run([...$commands, $wait], $database, $blockS + $confirmS, $keepsWaiting);
+        $count = array_pop($replies);
+        while (($confirmed = is_int($count) ? $count : 0) < $replicas) {
             $message = "{$confirmed} of {$replicas} replicas confirmed a write to {$connection->address}";
-            throw new Unavailable($message, isMaybeDone: true);
+            if (!$keepsWaiting()) {
+                throw new Unavailable($message, isMaybeDone: true);
+            }
+            try {
+                [$count, $state] = $connection->run([$wait, ['INFO', 'replication']], $database, $confirmS, $keepsWaiting);
+            } catch (Unavailable $failure) {
+                throw new Unavailable("{$message}: {$failure->getMessage()}", $failure->isPassing, isMaybeDone: true, isSilent: $failure->isSilent);
+            }
+            if (Replication::parse($state)->id !== $this->replication->id) { // It was a replica in between.
+                throw new Unavailable($message, isMaybeDone: true);
+            }
         }
 
         return $replies;
     }
 
-    /** Say whether another try makes sense, and wait for a moment if there is time. */
-    private function maySucceed(int $try, float $end): bool
+    /** Return true if the Sentinels name another master than the one that was tried last. */
+    private function hasNewMaster(bool $byMajority): bool
     {
-        if (microtime(true) < $end) {
-            $pauseS = min(self::FIRST_PAUSE_S * 2 ** $try, self::LONGEST_PAUSE_S);
-            usleep((int) ($pauseS * random_int(500_000, 1_000_000)));
-
-            return true;
-        }
         try {
-            return $try < 3 && $this->address !== null && !$this->sentinels->master(self::NEW_S)->equals($this->address);
+            return $this->address !== null && !$this->sentinels->master(self::NEW_S, $byMajority)->equals($this->address);
         } catch (Unavailable) {
             return false;
         }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
+use Closure;
 use SensitiveParameter;
 
 /** A connection to one server. It never reconnects by itself, because the new connection would not be logged in. */
@@ -13,6 +14,7 @@ final class Connection
 
     /** Replies of a server that is not ready, or not the master. It has not run the command. */
     private const PASSING = ['READONLY', 'NOREPLICAS', 'LOADING', 'MASTERDOWN', 'UNBLOCKED', 'CLUSTERDOWN', 'TRYAGAIN', 'BUSY'];
+    private const WAIT_ON_REPLICA = 'ERR WAIT cannot be used';
 
     private const ADVICE = [
         'WRONGPASS' => 'check user and password, and the port: Redis and Sentinel have separate logins',
@@ -46,10 +48,27 @@ final class Connection
         ?array $tls,
         float $connectTimeoutS,
         private readonly float $readTimeoutS,
+        float $handshakeExtraS = Socket::HANDSHAKE_EXTRA_S,
     ) {
         $this->isLoggedIn = $login->password->isEmpty();
         $isPlain = ($tls['optional'] ?? false) === true && $this->answersWithoutTls($connectTimeoutS);
-        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS);
+        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS);
+    }
+
+    /**
+     * Return true if a server answers a PING on a new connection.
+     *
+     * @param array<string, mixed>|null $tls
+     */
+    public static function probe(Address $address, ?array $tls, float $timeoutS): bool
+    {
+        try {
+            (new self($address, new Login('', new Secret('')), $tls, $timeoutS, $timeoutS, 0.0))->run([['PING']]);
+        } catch (Unavailable | CommandFailed $failure) {
+            return $failure instanceof CommandFailed || $failure->isRefusal; // NOAUTH is an answer too.
+        }
+
+        return true;
     }
 
     /**
@@ -57,23 +76,24 @@ final class Connection
      *
      * @param list<list<int|float|string>> $commands
      * @param float $blockS how long the commands may block by themselves
+     * @param (Closure(): bool)|null $keepsWaiting asked when a reply is late; true waits a moment longer
      * @return list<mixed>
      * @throws Unavailable the server did not run them all
      * @throws CommandFailed a command is wrong
      */
-    public function run(array $commands, int $database = 0, float $blockS = 0.0): array
+    public function run(array $commands, int $database = 0, float $blockS = 0.0, ?Closure $keepsWaiting = null): array
     {
         if (!$this->isLoggedIn || $database !== $this->database) {
             // In a round trip of their own: if one of them fails, Redis still runs what follows it.
-            $this->exchange($this->preparation($database), 0.0, mayChangeData: false);
+            $this->exchange($this->preparation($database), 0.0, $keepsWaiting, mayChangeData: false);
             $this->isLoggedIn = true;
             $this->database = $database;
         }
 
-        return $this->exchange($commands, $blockS, mayChangeData: true);
+        return $this->exchange($commands, $blockS, $keepsWaiting, mayChangeData: true);
     }
 
-    /** Say whether neither side has closed it. That costs no round trip. */
+    /** Return true if neither side has closed it. That costs no round trip. */
     public function isOpen(): bool
     {
         return $this->socket->isOpen();
@@ -85,7 +105,7 @@ final class Connection
         $this->socket->closeOnExec();
     }
 
-    /** Close it. An answer that comes late would otherwise be taken for that of the next command. */
+    /** Close it. Otherwise a late reply would be mistaken for the next command's. */
     public function close(): void
     {
         $this->socket->close();
@@ -93,9 +113,10 @@ final class Connection
 
     /**
      * @param list<list<int|float|string>> $commands
+     * @param (Closure(): bool)|null $keepsWaiting
      * @return list<mixed>
      */
-    private function exchange(#[SensitiveParameter] array $commands, float $blockS, bool $mayChangeData): array
+    private function exchange(#[SensitiveParameter] array $commands, float $blockS, ?Closure $keepsWaiting, bool $mayChangeData): array
     {
         $replies = [];
         $left = count($commands);
@@ -103,7 +124,7 @@ final class Connection
             // The argument is emptied: PHP 8.1 would show the password in a stack trace.
             $this->socket->write(array_splice($commands, 0), $this->readTimeoutS + $blockS);
             while ($left-- > 0) {
-                $replies[] = $this->socket->read();
+                $replies[] = $this->socket->read($keepsWaiting);
             }
         } catch (CommandFailed $error) {
             $this->close();
@@ -149,6 +170,9 @@ final class Connection
 
         return match (true) {
             in_array($code, self::PASSING, true) => new Unavailable($message, isMaybeDone: $isMaybeDone),
+            // The guard replaces a master that cannot save.
+            $code === 'MISCONF' => new Unavailable($message, isMaybeDone: $isMaybeDone, isRefusal: true),
+            str_starts_with($reply, self::WAIT_ON_REPLICA) => new Unavailable("{$this->address} is now a replica", isMaybeDone: true),
             isset(self::ADVICE[$code]) => new Unavailable($message, isPassing: false),
             isset(self::WRONG_SERVER[$reply]) => new Unavailable("{$this->address} " . self::WRONG_SERVER[$reply], isPassing: false),
             default => new CommandFailed("{$answers} {$reply}"),

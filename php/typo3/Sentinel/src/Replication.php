@@ -34,7 +34,7 @@ final class Replication
     }
 
     /**
-     * Say whether this master has everything that another had written up to an offset.
+     * Return true if this master has everything that another had written up to an offset.
      *
      * @param string $id the other's replication ID
      */

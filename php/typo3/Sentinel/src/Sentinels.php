@@ -4,7 +4,11 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
-/** Finds the address of the master. */
+/**
+ * Finds the address of the master.
+ *
+ * @phpstan-type Known array{host: string, port: int, time: float, sentinel: int, isByMajority?: bool}
+ */
 final class Sentinels
 {
     private const MEMORY_S = 3600;
@@ -21,19 +25,20 @@ final class Sentinels
      * Return the master's address.
      *
      * The Sentinels are asked one after the other, beginning with the one that answered last. While one
-     * process asks, the others use the last address. So do all if no Sentinel answers: who connects
-     * to that address learns whether it is still the master.
+     * process asks, the others use the last address. They all do if no Sentinel answers: the server
+     * at that address then tells whether it is still the master.
      *
      * @param float $maxAgeS how old a known address may be
+     * @param bool $byMajority ask until a majority agrees. A Sentinel that is cut off with the old master keeps naming it
      * @throws Unavailable no Sentinel names a master, and none is known
      */
-    public function master(float $maxAgeS): Address
+    public function master(float $maxAgeS, bool $byMajority = false): Address
     {
         if ($this->settings->server !== null) {
             return $this->settings->server;
         }
         $known = $this->known();
-        if ($known !== null && microtime(true) - $known['time'] < $maxAgeS) {
+        if ($known !== null && microtime(true) - $known['time'] < $maxAgeS && (!$byMajority || !empty($known['isByMajority']))) {
             return new Address($known['host'], $known['port']);
         }
         $isFirst = $this->memory->add('asking', true, self::ASKING_S);
@@ -41,7 +46,7 @@ final class Sentinels
             return new Address($known['host'], $known['port']);
         }
         try {
-            return $this->ask($known);
+            return $this->ask($known, $byMajority);
         } finally {
             $this->memory->delete('asking');
         }
@@ -72,54 +77,65 @@ final class Sentinels
         return new Address($host, (int) $port);
     }
 
-    /** @param array{host: string, port: int, time: float, sentinel: int}|null $known */
-    private function ask(?array $known): Address
+    /** @param Known|null $known */
+    private function ask(?array $known, bool $byMajority): Address
     {
         $count = count($this->settings->sentinels);
         $bookmark = new Bookmark($this->settings);
         $first = $known['sentinel'] ?? $bookmark->read() % $count;
-        $causes = [];
-        for ($number = $first; $number < $first + $count; $number++) {
-            $sentinel = $this->settings->sentinels[$number % $count];
+        [$votes, $causes] = $this->collectVotes($first, $byMajority ? intdiv($count, 2) + 1 : 1);
+        if ($votes === [] && $known === null) {
+            throw new Unavailable('no Sentinel names the master: ' . implode('; ', $causes));
+        }
+        usort($votes, static fn (array $one, array $other): int => count($other) <=> count($one));
+        [$address, $position] = $votes[0][0] ?? [new Address($known['host'] ?? '', $known['port'] ?? 0), $first];
+        $known = ['host' => $address->host, 'port' => $address->port, 'time' => microtime(true), 'sentinel' => $position];
+        $this->memory->set('master', $known + ['isByMajority' => $byMajority], self::MEMORY_S);
+        if ($position !== $first) {
+            $bookmark->write($position);
+        }
+
+        return $address;
+    }
+
+    /**
+     * Ask the Sentinels in turn until enough of them name the same master.
+     *
+     * @return array{array<string, non-empty-list<array{Address, int}>>, list<string>} for each master its address with
+     *     the position of each Sentinel that names it, and the errors of the others
+     */
+    private function collectVotes(int $first, int $needed): array
+    {
+        $sentinels = $this->settings->sentinels;
+        [$votes, $causes] = [[], []];
+        foreach (array_slice($sentinels, $first, preserve_keys: true) + $sentinels as $position => $sentinel) {
             if (!$this->breaker->allows($sentinel)) {
                 $causes[] = "{$sentinel} did not answer a moment ago";
                 continue;
             }
             try {
                 $address = $this->askOne($sentinel);
-                $this->breaker->answered($sentinel);
-                $this->keep($address, $number % $count);
-                if ($number !== $first) {
-                    $bookmark->write($number % $count);
-                }
-
-                return $address;
             } catch (Unavailable | CommandFailed $failure) {
                 $causes[] = $failure->getMessage();
                 if ($failure instanceof Unavailable && $failure->isSilent) {
                     $this->breaker->failed($sentinel);
                 }
+                continue;
+            }
+            $this->breaker->answered($sentinel);
+            $votes["{$address}"][] = [$address, $position];
+            if (count($votes["{$address}"]) >= $needed) {
+                break;
             }
         }
-        if ($known === null) {
-            throw new Unavailable('no Sentinel names the master: ' . implode('; ', $causes));
-        }
-        $address = new Address($known['host'], $known['port']);
-        $this->keep($address, $first);
 
-        return $address;
+        return [$votes, $causes];
     }
 
-    private function keep(Address $address, int $sentinel): void
-    {
-        $known = ['host' => $address->host, 'port' => $address->port, 'time' => microtime(true), 'sentinel' => $sentinel];
-        $this->memory->set('master', $known, self::MEMORY_S);
-    }
-
-    /** @return array{host: string, port: int, time: float, sentinel: int}|null */
+    /** @return Known|null */
     private function known(): ?array
     {
-        /** @var array{host: string, port: int, time: float, sentinel: int}|null $known */
+        /** @var Known|null $known */
         $known = $this->memory->get('master');
 
         return $known !== null && $known['sentinel'] < count($this->settings->sentinels) ? $known : null;

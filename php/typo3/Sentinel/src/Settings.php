@@ -13,7 +13,7 @@ use SensitiveParameter;
  * @phpstan-type ServerSettings array{
  *     sentinels?: list<string>|string, master?: string, server?: string, user?: string, password?: string,
  *     sentinelUser?: string, sentinelPassword?: string, tls?: array<string, mixed>|bool, connectTimeoutS?: float,
- *     readTimeoutS?: float, addressLifetimeS?: float, pauseS?: float
+ *     readTimeoutS?: float, addressLifetimeS?: float, pauseS?: float, failoverWaitS?: float
  * }
  */
 final class Settings
@@ -33,10 +33,11 @@ final class Settings
      * @param string $server the address of a single Redis, instead of Sentinels
      * @param array<string, mixed>|bool $tls false for no TLS; PHP's SSL context options, such as `cafile`. With
      *     `'optional' => true` servers without TLS are accepted too, while a set changes to TLS or back
-     * @param float $connectTimeoutS limit for a connection, and for each reply of a Sentinel
+     * @param float $connectTimeoutS limit for a connection and for each reply of a Sentinel; a TLS handshake gets 0.4 s more
      * @param float $readTimeoutS limit for the replies of Redis
      * @param float $addressLifetimeS how long processes use the address of the master before they ask again
      * @param float $pauseS the time before the client retries a server that did not answer
+     * @param float $failoverWaitS how long calls with `Client::$deadline` wait for a new master and its replicas
      * @throws InvalidArgumentException a value is wrong
      */
     public function __construct(
@@ -54,6 +55,7 @@ final class Settings
         public readonly float $readTimeoutS = 0.4,
         public readonly float $addressLifetimeS = 1.0,
         public readonly float $pauseS = 1.0,
+        public readonly float $failoverWaitS = 6.75,
     ) {
         $listed = is_array($sentinels) ? $sentinels : explode(',', $sentinels);
         $texts = array_filter(array_map('trim', $listed), static fn (string $text): bool => $text !== '');

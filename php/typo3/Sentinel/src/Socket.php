@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
+use Closure;
 use SensitiveParameter;
 
 /**
@@ -14,13 +15,18 @@ use SensitiveParameter;
  */
 final class Socket
 {
+    /** A TLS handshake needs processor time on both machines, so it gets this much longer than a connection. */
+    public const HANDSHAKE_EXTRA_S = 0.4;
+
     private const BUFFER_BYTES = 65_536;
     /** How fast a busy server copies, saves and replicates a value at least. Timeouts grow by that time. */
     private const BYTES_PER_S = 10_000_000;
+    /** How often a caller that waits for a late reply is asked whether to go on. */
+    private const POLL_S = 0.1;
 
     /** @var resource */
     private $stream;
-    private readonly int|false $process;
+    private readonly int $process;
     private float $timeoutS = 0.0;
     /** The server still saves and replicates a large value after its reply, which delays the next commands. */
     private float $busyUntil = 0.0;
@@ -29,9 +35,17 @@ final class Socket
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
      * @throws Unavailable there is no connection
      */
-    public function __construct(private readonly Address $address, #[SensitiveParameter] ?array $tls, float $timeoutS)
-    {
-        $url = $address->port === 0 ? "unix://{$address->host}" : ($tls === null ? 'tcp' : 'tls') . "://{$address}";
+    public function __construct(
+        private readonly Address $address,
+        #[SensitiveParameter]
+        ?array $tls,
+        float $timeoutS,
+        float $handshakeExtraS = self::HANDSHAKE_EXTRA_S,
+    ) {
+        if (!function_exists('stream_socket_client')) {
+            throw new Unavailable('PHP cannot connect: remove stream_socket_client from disable_functions', isPassing: false);
+        }
+        $url = $address->port === 0 ? "unix://{$address->host}" : "tcp://{$address}";
         $options = ['socket' => ['tcp_nodelay' => true], 'ssl' => ($tls ?? []) + ['peer_name' => $address->host]];
         // Only the first warning has the cause of a failed TLS handshake.
         $warnings = [];
@@ -43,16 +57,17 @@ final class Socket
         $start = microtime(true);
         try {
             $stream = stream_socket_client($url, $code, $cause, $timeoutS, context: stream_context_create($options));
+            $isSilent = $stream === false && microtime(true) - $start >= $timeoutS;
+            $needsHandshake = $stream !== false && $tls !== null && $address->port !== 0;
+            if ($stream === false || ($needsHandshake && !$this->handshake($stream, $tls, $timeoutS + $handshakeExtraS))) {
+                throw new Unavailable("{$address}: " . ($cause ?: $warnings[0] ?? 'no connection'), isSilent: $isSilent);
+            }
         } finally {
             restore_error_handler();
         }
-        if ($stream === false) {
-            $cause = $cause ?: $warnings[0] ?? 'no connection';
-            throw new Unavailable("{$address}: {$cause}", isSilent: microtime(true) - $start >= $timeoutS);
-        }
         stream_set_chunk_size($stream, self::BUFFER_BYTES);
         $this->stream = $stream;
-        $this->process = getmypid();
+        $this->process = System::processId();
     }
 
     /**
@@ -95,20 +110,18 @@ final class Socket
     /**
      * Return the next reply: true for a status such as OK, false for nil.
      *
+     * @param (Closure(): bool)|null $keepsWaiting asked when the reply is late; true waits a moment longer
      * @throws Unavailable it is incomplete
      * @throws CommandFailed it is an error; the message is the server's
      */
-    public function read(): mixed
+    public function read(?Closure $keepsWaiting = null): mixed
     {
-        $line = @fgets($this->stream);
-        if ($line === false || $line[-1] !== "\n") {
-            throw $this->interruption();
-        }
+        $line = $this->readLine($keepsWaiting);
         $number = (int) substr($line, 1);
 
         return match ($line[0]) {
-            '$' => $number < 0 ? false : $this->readString($number),
-            '*' => $number < 0 ? false : $this->readList($number),
+            '$' => $number < 0 ? false : $this->readString($number, $keepsWaiting),
+            '*' => $number < 0 ? false : $this->readList($number, $keepsWaiting),
             ':' => $number,
             '+' => true,
             '-' => throw new CommandFailed(substr($line, 1, -2)),
@@ -116,10 +129,10 @@ final class Socket
         };
     }
 
-    /** Say whether this process can use it. A forked process would read the replies of others. */
+    /** Return true if this process can use it. A forked process would read the replies of others. */
     public function isOpen(): bool
     {
-        return $this->process === getmypid() && is_resource($this->stream) && !feof($this->stream);
+        return $this->process === System::processId() && is_resource($this->stream) && !feof($this->stream);
     }
 
     public function closeOnExec(): void
@@ -134,31 +147,84 @@ final class Socket
         }
     }
 
+    /**
+     * Start TLS. In blocking mode, PHP would apply the timeout of the connection.
+     *
+     * @param resource $stream
+     * @param array<string, mixed> $tls
+     * @throws Unavailable the server does not answer in time
+     */
+    private function handshake($stream, #[SensitiveParameter] array $tls, float $timeoutS): bool
+    {
+        $end = microtime(true) + $timeoutS;
+        $method = is_int($tls['crypto_method'] ?? null) ? $tls['crypto_method'] : STREAM_CRYPTO_METHOD_TLS_CLIENT;
+        stream_set_blocking($stream, false);
+        while (($result = stream_socket_enable_crypto($stream, true, $method)) === 0) {
+            $leftS = $end - microtime(true);
+            if ($leftS <= 0) {
+                throw new Unavailable("{$this->address}: the TLS handshake timed out", isSilent: true);
+            }
+            [$readable, $none] = [[$stream], null];
+            $waitUs = (int) (min($leftS, self::POLL_S) * 1e6);
+            if (!function_exists('stream_select') || stream_select($readable, $none, $none, 0, $waitUs) === false) {
+                System::sleep(0.001); // select() takes no descriptor above 1023.
+            }
+        }
+
+        return $result && stream_set_blocking($stream, true);
+    }
+
     private function setTimeout(float $seconds): void
     {
         $this->timeoutS = $seconds;
         stream_set_timeout($this->stream, 0, (int) ($seconds * 1e6));
     }
 
-    private function readString(int $length): string
+    /** @return non-empty-string */
+    private function readLine(?Closure $keepsWaiting): string
+    {
+        $line = (string) @fgets($this->stream);
+        while ($line === '' || $line[-1] !== "\n") {
+            $this->extendTimeout($keepsWaiting);
+            $line .= @fgets($this->stream);
+        }
+
+        return $line;
+    }
+
+    private function readString(int $length, ?Closure $keepsWaiting): string
     {
         if ($length > self::BUFFER_BYTES) {
             $this->setTimeout($this->timeoutS + $length / self::BYTES_PER_S);
         }
         $text = (string) @stream_get_contents($this->stream, $length);
-        if (strlen($text) < $length || @fgets($this->stream) !== "\r\n") {
+        while (strlen($text) < $length) {
+            $this->extendTimeout($keepsWaiting);
+            $text .= @stream_get_contents($this->stream, $length - strlen($text));
+        }
+        if ($this->readLine($keepsWaiting) !== "\r\n") {
             throw $this->interruption();
         }
 
         return $text;
     }
 
+    /** @throws Unavailable the connection is closed, or the caller does not wait any longer */
+    private function extendTimeout(?Closure $keepsWaiting): void
+    {
+        $interruption = $this->interruption();
+        if (!$interruption->isSilent || $keepsWaiting === null || !$keepsWaiting()) {
+            throw $interruption;
+        }
+        $this->setTimeout(self::POLL_S);
+    }
+
     /** @return list<mixed> */
-    private function readList(int $count): array
+    private function readList(int $count, ?Closure $keepsWaiting): array
     {
         $list = [];
         while ($count-- > 0) {
-            $list[] = $this->read();
+            $list[] = $this->read($keepsWaiting);
         }
 
         return $list;

@@ -9,6 +9,9 @@ use RuntimeException;
 /** Redis did not do what it was asked. */
 final class Unavailable extends RuntimeException
 {
+    /** The server answers, but rejects the command until an operator or a failover changes something. */
+    public readonly bool $isRefusal;
+
     /**
      * @param bool $isPassing another try may work, maybe on another server
      * @param bool $isMaybeDone the server may have run the commands
@@ -19,7 +22,9 @@ final class Unavailable extends RuntimeException
         public readonly bool $isPassing = true,
         public readonly bool $isMaybeDone = false,
         public readonly bool $isSilent = false,
+        bool $isRefusal = false,
     ) {
+        $this->isRefusal = $isRefusal || !$isPassing;
         parent::__construct($message);
     }
 }
