@@ -44,6 +44,11 @@ SETS = {
 """The setups with their round trips, by number of nodes, `down_after_ms` and network."""
 WRITE_S, FAILOVER_S, COMMAND_S = 0.005, 60, 0.5
 TWO_STEP_OVERLAP_S, LOST_MACHINE_S = 0.3, 0.9
+SPARED = {
+    "replicas": lambda client: "S" in client["flags"],
+    "guards": lambda client: not client["name"].startswith("sentinel-"),
+}
+"""The open connections that the first of two cuts leaves alone. The second kind has the first."""
 FORMER_RELEASE = "f478fc61d6d9c3a7295dfa4b28466be58eb190af"
 
 
@@ -223,17 +228,18 @@ def in_two_steps(
 
 
 @on_sets("quick")
-def test_master_that_loses_its_replication_links_last_stops_in_time(bench, rounds, judge):
-    """At first only the Sentinels lose the master, and nothing can connect to it."""
+@pytest.mark.parametrize("spared", SPARED)
+def test_master_that_loses_its_replication_links_last_stops_in_time(bench, spared, rounds, judge):
+    """At first the Sentinels lose the master, and nothing can connect to it."""
     nodes, network, results = bench.nodes, bench.network, []
     for _ in range(rounds):
         master, replicas = bench.settled()
         with nodes.client(master) as client:
             clients = client.client_list()
-        links = [one["addr"] for one in clients if not one["name"].startswith("sentinel-")]
-        first = network.cut_sparing(master, replicas, links)
-        cut = in_two_steps(nodes, replicas[0], first, network.cut(master, replicas, "port"))
-        results.append(partition(nodes, master, cut))
+        links = {kind: [one["addr"] for one in clients if SPARED[kind](one)] for kind in SPARED}
+        first = network.cut_sparing(master, replicas, links[spared])
+        second = network.cut_connections(links["replicas"])
+        results.append(partition(nodes, master, in_two_steps(nodes, replicas[0], first, second)))
     judge(results, overlap_s=TWO_STEP_OVERLAP_S)
 
 

@@ -27,6 +27,7 @@ SETS = """
 set links { type ipv4_addr . ipv4_addr; flags timeout; }
 set redis_port { type ipv4_addr . ipv4_addr; flags timeout; }
 set unless_spared { type ipv4_addr . ipv4_addr; flags timeout; }
+set connections { type ipv4_addr . inet_service; }
 set spared { type ipv4_addr . inet_service; }
 """
 """The first three hold the sender and the receiver of the packets to drop."""
@@ -35,6 +36,7 @@ DROPS = (
     f"ct direction original {CLIENT} . {SERVER} @links drop",
     f"ct direction reply {SERVER} . {CLIENT} @links drop",
     f"{TO_REDIS} {CLIENT} . {SERVER} @redis_port drop",
+    f"{TO_REDIS} ip saddr . tcp sport @connections drop",
     f"{TO_REDIS} ip saddr . tcp sport @spared accept",
     f"{TO_REDIS} {CLIENT} . {SERVER} @unless_spared drop",
 )
@@ -64,10 +66,14 @@ class Network:
     ) -> Iterator[None]:
         """Like the direction `port`, but the connections from these `ADDRESS:PORT` keep working."""
         with (
-            self._holding("spared", [link.replace(":", " . ") for link in links]),
+            self._holding("spared", _as_elements(links)),
             self._holding("unless_spared", self._links([master], others, "in")),
         ):
             yield
+
+    def cut_connections(self, links: Sequence[str]) -> AbstractContextManager[None]:
+        """Drop the packets of the connections from these `ADDRESS:PORT` to a Redis."""
+        return self._holding("connections", _as_elements(links))
 
     def interrupt(self, names: Sequence[str], direction: str, seconds: float) -> None:
         """Cut these nodes off from all others. The kernel ends the outage, so it is never late."""
@@ -122,6 +128,10 @@ def _restart_in_groups(nodes: Nodes, names: list[str]) -> None:
     for name in names:
         nodes.change_command(name, "", "")  # supervisord reads the file again
     nodes.start(names, *PROCESSES)
+
+
+def _as_elements(links: Sequence[str]) -> list[str]:
+    return [link.replace(":", " . ") for link in links]
 
 
 def _chain(kind: str, hook: str, priority: int, rules: Sequence[str]) -> str:
