@@ -4,7 +4,7 @@ docs/development/design.md explains the rules and the words: mark, term, tail, n
 held.
 
     loop                      look, decide, act
-    fence                     beside the loop: stop a master that is cut off
+    fence, probe, support     beside the loop: stop a master that is cut off
     timing                    the times that follow from the settings
     survey, view              what a guard sees
     rules, compare, terms, risk, heir

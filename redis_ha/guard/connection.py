@@ -42,14 +42,18 @@ class Connection:
     def is_open(self) -> bool:
         return not self.wait_closed(0) and self._stream is not None
 
+    def open(self) -> None:
+        """Connect and log in, unless it is open."""
+        if not self.is_open:
+            self._connect()
+
     def call(self, *command: object) -> Any:
         """Return the reply to a command, or raise `Refused`."""
         return checked(self.pipeline(command))[0]
 
     def pipeline(self, *commands: Command) -> list[Any]:
         """Return the replies to commands. An error reply is returned as `Refused`."""
-        if not self.is_open:
-            self._connect()
+        self.open()
         self.send(*commands)
         return self.receive(len(commands))
 
@@ -83,6 +87,10 @@ class Connection:
             raise
         self._set_timeout(3 * (self._system.monotonic() - start_s - extra_s))
         return replies
+
+    def wait_readable(self, timeout_s: float) -> bool:
+        """Wait for a reply without reading it; return False if none has arrived in time."""
+        return self._open_stream().wait_readable(timeout_s)
 
     def wait_closed(self, timeout_s: float) -> bool:
         """Wait; return early if the server closes the connection, as Sentinel makes it do."""

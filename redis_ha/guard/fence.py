@@ -1,79 +1,64 @@
 """Stop a master that is cut off, before its successor takes writes.
 
 Redis sees only that its replicas are late, which they also are when they are busy. The Sentinels
-tell the two cases apart. This check has its own thread and connections, because the guard's loop
+tell the two cases apart. The fence has its own thread and connections, because the guard's loop
 waits for seconds when the other nodes are silent.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+import math
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from .config import Config, Login
-from .connection import Connection, pairs
+from . import support
+from .config import Config
+from .connection import Connection, checked, pairs
+from .probe import Probe
 from .server import DROP_REPLICAS, client_fields
-from .stream import Refused
-from .survey import Peer, address_of, parse_info, place_of
+from .stream import Command, Refused
+from .support import Link, Opinion, Patience, Stall
+from .survey import address_of, parse_info, place_of
 from .system import System
+from .timing import SHORTEST_DOWN_AFTER_S, silent_s
 from .view import replicas_in
 
-SILENT_S = 1.6
-"""A replica or a Sentinel is silent this long after its last reply. Replicas send one each second,
-and no Sentinel with the shipped settings begins a failover within 2 s."""
-LOOK_S, REPLICA_LOOK_S = 0.1, 0.5
-"""The time between two looks at a master, and at any other server."""
-ASK_S = 0.15
-"""The least time between two questions to the Sentinels and the replicas."""
-SHORTEST_QUESTION = ("INFO", "cluster")
-"""The guard has no right to send PING."""
+TICK_S, QUICK_TICK_S, REPLICA_TICK_S = 0.15, 0.05, 0.5
+"""The interval of the fence on a master, when it may soon have to act, and on any other server."""
+HURRY_S = 0.6
+"""This long before it would act, the fence tries a new connection to silent peers at each tick."""
+STALL_S = 0.25
+"""A tick that is this late means that the guard has stalled."""
+FAILOVER_S = 3
+"""A failover may be under way for this long after the master has lost its support."""
+URGENT_S = 0.25
+"""During that time a replica is late after this, plus two round trips."""
+HANG_S = 3600
+"""The fence waits for a master that hangs, so that the stop is among its first commands."""
+LOOK = (("INFO", "replication"), ("CONFIG", "GET", "min-replicas-to-write"))
 
 
-class Ack(NamedTuple):
-    """The last acknowledgement of a replica, with its `offset` and `lag` in INFO."""
-
-    at_s: float
-    offset: int
-    lag: int
-
-
-class Opinion(NamedTuple):
-    """The last reply of a Sentinel.
+class Look(NamedTuple):
+    """The last look at the master on the connection that is open.
 
     Args:
-        names_it: it names this master, and runs no failover.
-        reached_s: the last time at which it had no unanswered ping to its master.
+        known_s: the master had read all acknowledgements that arrived before this time.
+        history: its replication ID.
     """
 
-    at_s: float
-    names_it: bool
-    is_down: bool
-    reached_s: float
-    quorum: int
+    asked_s: float
+    known_s: float
+    duration_s: float
+    history: str
+    min_replicas: int
 
 
-def last_ack(before: Ack | None, replica: Mapping[str, str], now_s: float) -> Ack:
-    """Return the last acknowledgement. `lag` alone is too coarse: it counts whole seconds."""
-    offset, lag = int(replica["offset"]), int(replica["lag"])
-    if before is None:
-        at_s = now_s
-    elif offset != before.offset or lag < before.lag:
-        at_s = now_s - max(0, lag - 1)
-    else:  # on an idle set, an acknowledgement may change neither value
-        at_s = max(before.at_s, now_s - lag - 1)
-    return Ack(at_s, offset, lag)
+class Position(NamedTuple):
+    """What a replica reports about itself."""
 
-
-def is_supported(opinions: list[Opinion], sentinel_count: int, now_s: float) -> bool:
-    """Say whether most Sentinels name the master, and too few could agree to replace it."""
-    naming = [one for one in opinions if one.names_it and now_s - one.at_s < SILENT_S]
-    if len(naming) <= sentinel_count // 2:
-        return False
-    # One that waits for a reply to its ping counts early: its verdict would come too late.
-    reaching = sum(not one.is_down and now_s - one.reached_s < SILENT_S for one in naming)
-    return sentinel_count - reaching < min(one.quorum for one in opinions)
+    is_master: bool = False
+    history: str = ""
+    offset: int = 0
 
 
 class Fence:
@@ -85,105 +70,213 @@ class Fence:
 
     def __init__(self, config: Config, system: System) -> None:
         self._config, self._system = config, system
-        self._redis = Connection(config, system, (config.address, config.port), config.redis)
+        connect = partial(Connection, config, system)
+        self._redis = connect((config.address, config.port), config.redis)
         self._sentinels = [
-            self._peer(name, place_of(name), config.sentinel, self._ask_sentinel)
+            Probe(system, partial(connect, place_of(name), config.sentinel), self._ask_sentinel)
             for name in config.sentinels
         ]
         self._servers = {
-            address: self._peer(address, (address, config.port), config.redis, self._ask_replica)
+            address: Probe(system, partial(connect, (address, config.port), config.redis), _ask)
             for address in config.servers
+            if address != config.address
         }
-        self._opinions: dict[str, Opinion] = {}
-        self._acks: dict[str, Ack] = {}
-        self._replied_s: dict[str, float] = {}
-        self._suspects: set[str] = set()
-        self._asked_s = 0.0
+        self._look: Look | None = None
+        self._links: dict[str, Link] = {}
+        self._late: set[str] = set()
+        self._stalls: list[Stall] = []
+        self._tick_s = self._urgent_until_s = 0.0
+        """When the next tick is due, and until when a failover may be under way."""
 
     def run(self) -> None:
         """Watch the server for as long as the guard runs."""
         while True:
             try:
-                is_master = self._look()
+                self._tick()
+                self._read_server()
+                self._drop_late_replicas()
+            except ConnectionRefusedError:
+                self._look, self._links = None, {}
             except OSError:  # the guard's loop reports a server that does not answer
-                is_master = bool(self._acks)
-            self._redis.wait_closed(LOOK_S if is_master else REPLICA_LOOK_S)
+                self._look = None
+            if self._redis.wait_closed(self._time_to_tick()):
+                self._look = None
 
-    def _look(self) -> bool:
-        """Say whether the server is master."""
-        info = parse_info(self._redis.call("INFO", "replication"))
-        now_s, is_master = self._system.monotonic(), info["role"] == "master"
-        # Redis has this field only if writes need replicas.
-        replicas = replicas_in(info) if is_master and "min_slaves_good_slaves" in info else []
-        self._follow([replica for replica in replicas if replica["state"] == "online"], now_s)
-        # Right after a stall of this machine, all others seem silent. So it takes two looks.
-        before, self._suspects = self._suspects, self._find_suspects(now_s)
-        if late := before & self._suspects:
-            self._drop(late)
-        return is_master
+    # The master
 
-    def _follow(self, replicas: list[Mapping[str, str]], now_s: float) -> None:
-        """Note the acknowledgements of the replicas, and begin the next questions."""
-        self._acks = {
-            one["ip"]: last_ack(self._acks.get(one["ip"]), one, now_s) for one in replicas
+    def _request(self, *commands: Command) -> list[Any]:
+        """Return the replies of the master, and keep ticking while it is busy."""
+        self._redis.open()
+        self._redis.send(*commands)
+        sent_s = self._system.monotonic()
+        while not self._redis.wait_readable(self._time_to_tick()):
+            self._tick(len(commands), self._system.monotonic() - sent_s)
+        return checked(self._redis.receive(len(commands)))
+
+    def _read_server(self) -> None:
+        asked_s = self._system.monotonic()
+        text, setting = self._request(*LOOK)
+        info, now_s, min_replicas = parse_info(text), self._system.monotonic(), int(setting[1])
+        # After a stall, Redis may reply to the guard before it reads its other connections.
+        known_s = min(asked_s, self._look.asked_s + TICK_S) if self._look else -math.inf
+        self._look = Look(asked_s, known_s, now_s - asked_s, info["master_replid"], min_replicas)
+        is_master, sent = info["role"] == "master", int(info["master_repl_offset"])
+        self._links = {
+            one["ip"]: support.follow_link(
+                self._links.get(one["ip"]), one, self._received(one["ip"], self._look), sent, now_s
+            )
+            for one in (replicas_in(info) if is_master and min_replicas else ())
+            if one["state"] == "online"
         }
-        known = [address for address in self._servers if address in self._acks]
-        self._replied_s = {address: self._replied_s.get(address, now_s) for address in known}
-        if replicas and now_s - self._asked_s >= ASK_S:
-            self._asked_s = now_s
-            for peer in (*self._sentinels, *(self._servers[address] for address in known)):
-                peer.ask()
+        if not is_master:
+            self._tick_s = now_s + REPLICA_TICK_S
 
-    def _find_suspects(self, now_s: float) -> set[str]:
-        """Return the silent replicas, unless the Sentinels show that they are only busy."""
-        if is_supported(list(self._opinions.values()), len(self._sentinels), now_s):
-            return set()
-        return {
-            address
-            for address, ack in self._acks.items()
-            if now_s - min(ack.at_s, self._replied_s.get(address, now_s)) >= SILENT_S
-        }
+    def _stop(self, replies_due: int) -> None:
+        """Drop all replicas, without waiting for the reply to an earlier request."""
+        self._redis.send(DROP_REPLICAS)
+        self._links = {}
+        checked(self._redis.receive(replies_due + 1, HANG_S))
+        self._system.log("stops taking writes: it is cut off", "stops")
+        if replies_due:  # that request has lost its replies
+            self._redis.close()
 
-    def _drop(self, late: set[str]) -> None:
-        """Drop late replicas even if enough others remain: those may leave for a successor."""
-        setting, clients = self._redis.batch(
-            ("CONFIG", "GET", "min-replicas-to-write"), ("CLIENT", "LIST", "TYPE", "replica")
-        )
-        if len(self._acks) - len(late) < int(setting[1]):
-            self._redis.batch(DROP_REPLICAS)
-            self._system.log("stops taking writes: it is cut off", "stops")
-        elif kills := [
+    def _drop_late_replicas(self) -> None:
+        """Drop them even if enough others remain: those may leave for a successor."""
+        if not self._late & self._links.keys():
+            return
+        (clients,) = self._request(("CLIENT", "LIST", "TYPE", "replica"))
+        late = self._late
+        if kills := [
             ("CLIENT", "KILL", "ID", client["id"])
             for client in map(client_fields, clients.splitlines())
             if place_of(client["addr"])[0].strip("[]") in late
         ]:
-            self._redis.batch(*kills)
+            self._request(*kills)
             self._system.log(f"drops the silent replicas {', '.join(sorted(late))}")
 
-    def _peer(
-        self,
-        name: str,
-        place: tuple[str, int],
-        login: Login,
-        ask: Callable[[str, Connection], None],
-    ) -> Peer:
-        connection = Connection(self._config, self._system, place, login)
-        return Peer(self._system, connection, partial(ask, name, connection))
+    # The decision
 
-    def _ask_replica(self, address: str, connection: Connection) -> None:
-        """An acknowledgement still arrives when only the master's own packets are lost."""
-        with suppress(Refused):  # an error is a reply too
-            connection.call(*SHORTEST_QUESTION)
-        self._replied_s[address] = self._system.monotonic()
+    def _time_to_tick(self) -> float:
+        return max(0, self._tick_s - self._system.monotonic())
 
-    def _ask_sentinel(self, name: str, connection: Connection) -> None:
+    def _tick(self, replies_due: int = 0, waited_s: float = 0) -> None:
+        """Stop the master if too few replicas are left, or else ask the peers again.
+
+        Args:
+            replies_due, waited_s: the request that the master has not answered yet.
+        """
+        now_s = self._system.monotonic()
+        self._stalls = [stall for stall in self._stalls if stall.end_s + support.GRACE_S > now_s]
+        if now_s - self._tick_s > STALL_S:
+            self._stalls.append(Stall(self._tick_s, now_s))
+        self._tick_s, self._late = now_s + TICK_S, set()
+        if not self._links:
+            self._urgent_until_s = 0
+            return
+        drops_s, is_urgent = self._drop_times(self._patience(waited_s), now_s)
+        self._late = {address for address, drop_s in drops_s.items() if drop_s <= now_s}
+        if (
+            self._late
+            and self._look
+            and len(self._links) - len(self._late) < self._look.min_replicas
+        ):
+            self._stop(replies_due)
+            return
+        next_drop_s = min((one for one in drops_s.values() if one > now_s), default=math.inf)
+        is_hurried = next_drop_s - now_s < HURRY_S
+        if is_hurried or is_urgent:
+            self._tick_s = min(now_s + QUICK_TICK_S, next_drop_s)
+        for sentinel in self._sentinels:
+            sentinel.poll(is_hurried=is_hurried and not is_urgent)
+        for address, server in self._servers.items():
+            if address in self._links:
+                server.poll(is_hurried=is_hurried and not is_urgent)
+
+    @property
+    def _opinions(self) -> list[Opinion]:
+        return [probe.answer for probe in self._sentinels if probe.answer]
+
+    @property
+    def _down_after_s(self) -> float:
+        """The values differ while the setting changes, and during a planned restart."""
+        own_s = self._config.down_after_ms / 1000
+        return min([own_s, *(opinion.down_after_s for opinion in self._opinions)])
+
+    @property
+    def _is_tolerant(self) -> bool:
+        return self._down_after_s >= SHORTEST_DOWN_AFTER_S
+
+    def _patience(self, waited_s: float) -> Patience:
+        lead_s = max(waited_s, self._look.duration_s) if self._look and self._is_tolerant else 0
+        return Patience(silent_s(self._down_after_s), lead_s, self._stalls)
+
+    def _drop_times(self, patience: Patience, now_s: float) -> tuple[dict[str, float], bool]:
+        """Return when each replica is to be dropped, and whether a failover may be under way."""
+        support_s = support.supported_until(self._opinions, len(self._sentinels), patience)
+        if support_s > now_s or (self._urgent_until_s > now_s and self._is_down(patience, now_s)):
+            self._urgent_until_s = now_s + FAILOVER_S
+        is_urgent = support_s <= now_s < self._urgent_until_s and self._has_quorum(patience, now_s)
+        if is_urgent and any(map(self._is_promoted, self._links)):
+            return dict.fromkeys(self._links, now_s), True
+        late_s = partial(self._late_s, patience=patience, now_s=now_s, is_urgent=is_urgent)
+        return {address: max(support_s, late_s(address)) for address in self._links}, is_urgent
+
+    def _is_down(self, patience: Patience, now_s: float) -> bool:
+        """Return True if a quorum says that the master is down."""
+        recent = (one for one in self._opinions if now_s - one.asked_s < patience.silent_s)
+        return sum(one.is_down for one in recent) >= support.quorum(self._opinions)
+
+    def _has_quorum(self, patience: Patience, now_s: float) -> bool:
+        """Return True if a quorum of running Sentinels may be replacing the master."""
+        running = (probe.answer for probe in self._sentinels if not probe.is_refused)
+        doubts = sum(not one or support.reaches_until(one, patience) <= now_s for one in running)
+        return self._is_tolerant and doubts >= support.quorum(self._opinions)
+
+    def _late_s(self, address: str, patience: Patience, now_s: float, *, is_urgent: bool) -> float:
+        """A replica has to get data, and to answer: a cut in one direction may stop only one."""
+        link, limit_s = self._links[address], patience.silent_s
+        heard_s = link.alive_s + now_s - (self._look.known_s if self._look else -math.inf)
+        if probe := self._servers.get(address):
+            heard_s = min(heard_s, max(probe.asked_s, link.since_s))
+            if is_urgent and probe.asked_s >= link.since_s:
+                limit_s = min(limit_s, URGENT_S + 2 * probe.round_trip_s)
+        return max(heard_s + limit_s, patience.grace_until(heard_s))
+
+    # The peers
+
+    def _position(self, address: str) -> Position:
+        """Return what a replica has reported since its link came up."""
+        probe, link = self._servers.get(address), self._links.get(address)
+        is_current = probe and link and probe.asked_s >= link.since_s
+        return (probe.answer if probe and is_current else None) or Position()
+
+    def _is_promoted(self, address: str) -> bool:
+        return self._position(address).is_master
+
+    def _received(self, address: str, look: Look) -> int | None:
+        position = self._position(address)
+        return position.offset if position.history == look.history and self._is_tolerant else None
+
+    def _ask_sentinel(self, connection: Connection, before: Opinion | None) -> Opinion:
         asked_s = self._system.monotonic()
         master = pairs(connection.call("SENTINEL", "MASTER", self._config.master_name))
         is_own = address_of(master["ip"]) == self._config.address
-        self._opinions[name] = Opinion(
-            at_s=self._system.monotonic(),
+        # If the reply was delayed, this is too early by that delay. The previous value still holds.
+        reached_s = asked_s - int(master["last-ping-sent"]) / 1000
+        return Opinion(
+            asked_s=asked_s,
+            reached_s=max(reached_s, before.reached_s) if before and before.names_it else reached_s,
             names_it=is_own and "failover-state" not in master,
-            is_down="s-down-time" in master,
-            reached_s=asked_s - int(master["last-ping-sent"]) / 1000,
+            is_down=is_own and "s-down-time" in master,
             quorum=int(master["quorum"]),
+            down_after_s=int(master["down-after-milliseconds"]) / 1000,
         )
+
+
+def _ask(connection: Connection, _: Position | None) -> Position:
+    try:
+        info = parse_info(connection.call("INFO", "replication"))
+    except Refused:  # an error is a reply too
+        return Position()
+    offset = int(info["master_repl_offset"])
+    return Position(info["role"] == "master", info["master_replid"], offset)

@@ -45,10 +45,14 @@ class Stream:
         self._socket.settimeout(timeout_s)
         return [_read(self._file) for _ in range(count)]
 
-    def wait_closed(self, timeout_s: float) -> bool:
-        """Wait until the server closes it. No reply may be due."""
+    def wait_readable(self, timeout_s: float) -> bool:
+        """Wait until a reply arrives, or the server closes it."""
         readable, _, _ = select.select([self._socket], [], [], timeout_s)
         return bool(readable)
+
+    def wait_closed(self, timeout_s: float) -> bool:
+        """Wait until the server closes it. No reply may be due."""
+        return self.wait_readable(timeout_s)
 
     def close(self) -> None:
         """Close it."""

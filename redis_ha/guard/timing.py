@@ -5,19 +5,39 @@ The fence, the proxy, predictions, `doctor` and the verdict of drills all take t
 
 from __future__ import annotations
 
+import math
 from typing import NamedTuple
 
 SHORTEST_DOWN_AFTER_S = 2
 """A shorter D makes the fence no faster, because replicas acknowledge only once a second."""
+SHORTEST_SILENCE_S = 1.6
+"""How long the fence waits with such a D."""
 MARGIN_S = 0.5
 """A short disturbance ends this long before D, and the fence acts at most this long after D."""
 LAG_ROUNDING_S = 2
 """Redis stops a master this much later than `min-replicas-max-lag`: it checks the lag once a
 second, in whole seconds."""
+ACK_S = 1
+"""The interval at which a replica acknowledges."""
+FENCED_LAG_S = 5
+"""The shortest default of `min-replicas-max-lag` on a set with a fence."""
 SHORTEST_PROXY_PATIENCE_S = 1.0
 TURNS_PER_CHECK = 3
 """A health check of the proxy waits for the command that is running. It then needs one turn of
 Redis's event loop to be accepted, and one for its reply."""
+
+
+def silent_s(down_after_s: float) -> float:
+    """Return how long the fence waits for a silent peer: as long as a Sentinel waits for a master.
+
+    The failover that follows takes several ticks of Sentinel's timer, so the fence comes first.
+    """
+    return down_after_s if down_after_s >= SHORTEST_DOWN_AFTER_S else SHORTEST_SILENCE_S
+
+
+def fenced_lag_s(down_after_s: float) -> int:
+    """Return the default lag on a set with a fence. A short stall of replicas stays below it."""
+    return max(FENCED_LAG_S, math.ceil(down_after_s - MARGIN_S + ACK_S))
 
 
 class Timing(NamedTuple):
@@ -34,7 +54,7 @@ class Timing(NamedTuple):
     @property
     def short_stall_s(self) -> float:
         """The longest stall, pause or command that clients do not notice as an error."""
-        return self.down_after_s - MARGIN_S if self.is_tolerant else 0
+        return min(self.down_after_s - MARGIN_S, self.max_lag_s - ACK_S) if self.is_tolerant else 0
 
     @property
     def short_outage_s(self) -> float:

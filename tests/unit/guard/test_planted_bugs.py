@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import actions, compare, fence, heir, memory, rules, terms
+from redis_ha.guard import actions, compare, heir, memory, rules, support, terms
 from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
@@ -103,7 +103,7 @@ def data_are_not_passed_on(patch):
 
 
 def master_is_not_fenced(patch):
-    patch(fence, "is_supported", lambda *_: True)
+    patch(support, "supported_until", lambda *_: float("inf"))
 
 
 @pytest.mark.parametrize(

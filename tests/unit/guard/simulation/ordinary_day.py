@@ -70,7 +70,9 @@ def disturb(day, random):
     setup = day.world.setup
     short_s, share = setup.down_after_s - 0.5, random.choice((1, 1, 0.8, random.random()))
     present = [node for node in day.nodes if node.processes]
-    nodes = random.choice(([day.master], [day.master], [random.choice(present)], present[1:], present))
+    nodes = random.choice(
+        ([day.master], [day.master], [random.choice(present)], present[1:], present)
+    )
     kind = random.choice(("stall", "commands", "pause", "outage", "outage"))
     is_network = kind in ("pause", "outage")
     seconds = share * (min(short_s, setup.max_lag_s / 2 - 0.01) if is_network else short_s)
@@ -111,7 +113,7 @@ def check_cut(day):
     faults.cut_off(day.master)
     day.run(world.setup.fenced_s)
     if not day.master.redis.refusal():
-        raise Violation(f"a master that is cut off still takes writes after {world.setup.fenced_s} s")
+        raise Violation(f"the master still takes writes after {world.setup.fenced_s} s")
     if world.violations:
         raise Violation(world.violations[0])
 

@@ -184,6 +184,8 @@ class Redis(Server):
             self._unlink()
         elif self.follows and not (link or self.handshake or self.is_held):
             self._connect()
+        elif self.is_linked and link.master.is_frozen and link.is_flowing:
+            link.master.soon(link.master.acknowledge, link, self.data.writes, self.offset)
 
     def _unlink(self):
         link, self.link, self.handshake = self.link, None, None

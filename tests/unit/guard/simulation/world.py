@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from random import Random
 
 from redis_ha.guard.mark import Mark
+from redis_ha.guard.timing import fenced_lag_s
 from tests.unit.guard.simulation.clock import Clock
 from tests.unit.guard.simulation.node import Node
 from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
@@ -58,7 +59,7 @@ class Setup:
 
     @property
     def max_lag_s(self):
-        return 5 if self.hands_over else 1
+        return fenced_lag_s(self.down_after_s) if self.hands_over else 1
 
     @property
     def fenced_s(self):

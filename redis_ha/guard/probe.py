@@ -1,0 +1,79 @@
+"""The fence's questions to the Sentinels and the replicas.
+
+After an outage, an open connection can wait for TCP's next retransmission for as long as the outage
+has lasted. A probe therefore also tries new connections, and takes whichever reply comes first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from threading import Thread
+from typing import Generic, NamedTuple, TypeVar
+
+from .connection import LONGEST_TIMEOUT_S, Connection
+from .system import System
+
+RETRY_S = 1.0
+"""The time after which a probe that is not in a hurry repeats an unanswered question."""
+Answer = TypeVar("Answer")
+
+
+class Attempt(NamedTuple):
+    """A connection, and the thread that asks its latest question."""
+
+    connection: Connection
+    thread: Thread
+
+
+class Probe(Generic[Answer]):
+    """Asks one peer, without ever blocking the caller.
+
+    Args:
+        connect: returns a new connection to the peer.
+        ask: asks the question, and returns the new answer. It gets the previous one.
+
+    Attributes:
+        answer: the answer to the most recent question that has got one.
+        asked_s: when that question was sent.
+        round_trip_s: how long its reply took.
+        is_refused: nothing listens on the peer's port.
+    """
+
+    def __init__(
+        self,
+        system: System,
+        connect: Callable[[], Connection],
+        ask: Callable[[Connection, Answer | None], Answer],
+    ) -> None:
+        self.answer: Answer | None = None
+        self.asked_s, self.round_trip_s, self.is_refused = float("-inf"), 0.0, False
+        self._system, self._connect, self._ask = system, connect, ask
+        self._attempts: list[Attempt] = []
+        self._started_s = 0.0
+
+    def poll(self, *, is_hurried: bool) -> None:
+        """Start a question, unless an earlier one can be given more time."""
+        now_s = self._system.monotonic()
+        pending = [attempt for attempt in self._attempts if attempt.thread.is_alive()]
+        is_waiting = pending and pending[-1] is self._attempts[-1]
+        if is_waiting and not is_hurried and now_s - self._started_s < RETRY_S:
+            return
+        idle = [attempt.connection for attempt in self._attempts if attempt not in pending]
+        connection, *spare = sorted(idle, key=lambda one: not one.is_open) or [self._connect()]
+        for one in spare:
+            one.close()
+        thread = self._system.start_thread(partial(self._run, connection))
+        self._attempts, self._started_s = [*pending, Attempt(connection, thread)], now_s
+
+    def _run(self, connection: Connection) -> None:
+        try:
+            connection.open()
+            connection.timeout_s, asked_s = LONGEST_TIMEOUT_S, self._system.monotonic()
+            answer = self._ask(connection, self.answer)
+        except OSError as error:
+            self.is_refused = isinstance(error, ConnectionRefusedError)
+            return
+        if asked_s > self.asked_s:
+            self.answer, self.asked_s, self.is_refused = answer, asked_s, False
+            self.round_trip_s = self._system.monotonic() - asked_s
