@@ -62,11 +62,14 @@ class Timing(NamedTuple):
         return min(self.short_stall_s, self.max_lag_s / 2)
 
     @property
+    def proxy_silence_s(self) -> float:
+        """How long the proxy relies on a silent Sentinel, or a master that a quorum sees down."""
+        return max(SHORTEST_PROXY_PATIENCE_S, self.down_after_s)
+
+    @property
     def proxy_patience_s(self) -> float:
-        """How long the proxy keeps its connections to a master that does not answer its checks."""
-        return max(
-            SHORTEST_PROXY_PATIENCE_S, self.down_after_s, TURNS_PER_CHECK * self.short_stall_s
-        )
+        """How long the proxy keeps a silent master that no quorum sees down."""
+        return max(self.proxy_silence_s, TURNS_PER_CHECK * self.short_stall_s)
 
     def stop_s(self, *, is_fenced: bool) -> float:
         """Return the time within which a master that is cut off stops accepting writes."""
