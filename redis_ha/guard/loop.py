@@ -35,6 +35,8 @@ STALE_S = 1.0
 """A guard that needed this long for a decision checks it again before it acts."""
 WITNESS_S = STALE_S + LONGEST_TIMEOUT_S
 """A witness counts in the next survey for this time. No machine loses power and boots so fast."""
+UNREACHED_S = 1.0
+"""After it has named a new master, a Sentinel needs less than this to reach all servers again."""
 QUICK_S, ANSWER_S = 0.03, 0.4
 """How long a survey waits before a decision to join, and before any other step."""
 STATES = {
@@ -77,6 +79,7 @@ class Guard:
         """Clients may take the server for the master, although it is a replica."""
         self._opinions: set[tuple[str, int, bool, bool]] = set()
         self._witnesses: frozenset[str] = frozenset()
+        self._unreached_s: dict[str, float] = {}
         # The times of the last look, survey and note, and of the last changes that it has seen
         self._looked_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
         self._new_role_s = self._new_links_s = self._new_opinion_s = self._due_s = 0.0
@@ -191,6 +194,8 @@ class Guard:
         if now_s - self._surveyed_s >= self._survey_interval_s(action, view, own):
             if now_s - self._surveyed_s < WITNESS_S:
                 view = view._replace(last_witnesses=self._witnesses)
+            else:
+                self._unreached_s = {}
             self._surveyed_s = now_s
             return self._decide_by_survey(view, own)
         if action.step is Step.FOLLOW:
@@ -253,7 +258,19 @@ class Guard:
             sentinels=tuple(sentinels),
             steady_s=now_s - self._new_opinion_s,
         )
+        view = view._replace(unreached=self._find_unreached(view, now_s))
         return view, rules.decide(view)
+
+    def _find_unreached(self, view: View, now_s: float) -> frozenset[str]:
+        """Return the servers that have answered the guard, but not a quorum, for a while."""
+        if view.has_majority:
+            self._unreached_s = {
+                address: self._unreached_s.get(address, now_s)
+                for address in (*self._unreached_s, *(server.address for server in view.servers))
+                if view.failures(address) >= view.veto
+            }
+        ages_s = {address: now_s - since_s for address, since_s in self._unreached_s.items()}
+        return frozenset(address for address, age_s in ages_s.items() if age_s >= UNREACHED_S)
 
     def _log(self, action: Action) -> None:
         if (action.step, action.target) != (self.action.step, self.action.target):

@@ -362,6 +362,7 @@ class View(NamedTuple):
         last_witnesses: the witnesses of the guard's own server in its last survey.
         overdue_s: for how long the successor has been free to take over.
         hands_over: `sentinel.handover`.
+        unreached: the servers that have answered the guard, but not the Sentinels, for a while.
     """
 
     servers: tuple[ServerView, ...]
@@ -379,6 +380,7 @@ class View(NamedTuple):
     last_witnesses: frozenset[str] = frozenset()
     overdue_s: float = 0
     hands_over: bool = False
+    unreached: frozenset[str] = frozenset()
 
     def server(self, address: str) -> ServerView | None:
         """Return a server if it answers."""

@@ -2,11 +2,13 @@
 
 import pytest
 
-from redis_ha.guard import fence, main
+from redis_ha.guard import fence, main, support
 from redis_ha.guard.connection import pairs
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.node import Program
-from tests.unit.guard.simulation.ordinary_day import DROP
+from tests.unit.guard.simulation.ordinary_day import DROP, TURN_S
+from tests.unit.guard.simulation.sequences import play_saved
+from tests.unit.guard.simulation.world import Violation
 
 
 def stop_s(bench):
@@ -21,6 +23,92 @@ def test_master_that_is_cut_off_stops_when_a_sentinel_could_find_it_down(start, 
     faults.cut_off(bench.nodes[0])
     assert 1.5 < stop_s(bench) < 2.05
     assert len(bench.sent(bench.nodes[0], "^stops taking writes")) == 1
+
+
+@pytest.mark.parametrize(
+    ("own_s", "reported_s", "expected_s"),
+    [(5, 5, 5), (5, 2, 2), (2, 60, 2), (1, 1, 1.6)],
+    ids=["longer", "being lowered", "planned restart", "below 2 s"],
+)
+def test_stop_follows_the_smallest_down_after(start, own_s, reported_s, expected_s):
+    bench = start(hands_over=True, down_after_s=own_s)
+    bench.nodes[1].sentinel.down_after_s = reported_s
+    bench.run(0.2)
+    faults.cut_off(bench.nodes[0])
+    assert expected_s - 0.2 < stop_s(bench) < expected_s + 0.05
+
+
+@pytest.mark.parametrize("timing", range(4))
+def test_master_with_slow_commands_stops_before_its_successor(start, timing):
+    bench = start(hands_over=True, timing=timing)
+    master, clock = bench.nodes[0], bench.clock
+
+    def run_command():
+        faults.hang(master)
+        clock.after(0.5, master.redis.thaw)
+        clock.after(0.5 + TURN_S, run_command)
+
+    run_command()
+    bench.run(2 + timing / 8)
+    faults.cut_off(master)
+    assert stop_s(bench) < 2.5
+    assert bench.world.masters == [master]
+
+
+def block_sentinels(nodes):
+    """Their pings to the master stay unanswered. The guard still reaches them."""
+    for node in nodes:
+        node.sentinel.master.is_blocked = True
+
+
+@pytest.mark.parametrize("timing", range(4))
+@pytest.mark.parametrize("size", [3, 5])
+def test_master_stops_before_its_successor_after_a_cut_in_two_steps(start, size, timing):
+    bench = start(hands_over=True, size=size, min_replicas=size // 2, quorum=2, timing=timing)
+    master, *others = bench.nodes
+    if size == 3:
+        block_sentinels(others)
+    else:
+        faults.cut_one_link(master, *others[:2])
+    bench.run_until(lambda: any(node.sentinel.state for node in others))
+    assert not master.redis.refusal()
+    faults.cut_off(master)
+    assert stop_s(bench) < 0.35
+    assert all(node.redis.refusal() for node in others)
+
+
+def test_master_keeps_its_replicas_while_no_sentinel_can_replace_it(start):
+    bench = start(hands_over=True)
+    master, *others = bench.nodes
+    redis, acknowledge = master.redis, master.redis.acknowledge
+    # Without `WAIT`, a replica acknowledges once a second.
+    redis.acknowledge = lambda *ack: bench.clock.after(-bench.clock.now % 1, acknowledge, *ack)
+    block_sentinels(others)
+    for node in others:
+        faults.kill_guard(node)
+        node.sentinel._fail_over = lambda _: None
+    bench.run(8)
+    assert all(node.sentinel.master.down_since_s for node in others)
+    assert not bench.sent(master, DROP)
+
+
+def test_master_stops_when_a_replica_that_it_still_lists_is_promoted(start):
+    bench = start(hands_over=True)
+    master, second, third = bench.nodes
+    block_sentinels([second, third])
+    second.redis._unlink = lambda: None  # the end of its link does not reach the master
+    bench.run_until(lambda: second.redis.is_master)
+    assert stop_s(bench) < 0.12
+
+
+@pytest.mark.parametrize(
+    "name", ["failover-is-forced-after-a-cut", "sentinels-are-reset-before-a-cut"]
+)
+def test_overlap_after_a_forced_failover_is_allowed_only_until_the_stop_is_due(name, monkeypatch):
+    assert +play_saved(f"limits/{name}").outcomes == {"overlap: forced": 1}
+    monkeypatch.setattr(support, "supported_until", lambda *_: float("inf"))
+    with pytest.raises(Violation, match="beside its successor"):
+        play_saved(f"limits/{name}")
 
 
 def test_acknowledgement_that_arrives_after_a_cut_in_one_direction_delays_no_stop(start):

@@ -37,7 +37,12 @@ class Watched:
         self.is_master, self.role_s, self.up_since_s = is_master, now, now
         self.follows, self.follows_s, self.is_linked, self.link_down_s = None, now, False, 0
         self.priority, self.offset = 100, 0
-        self.is_disconnected = self.is_done = False
+        self.is_disconnected = self.is_done = self.is_blocked = False
+
+    @property
+    def is_held_up(self):
+        """Whether its connection waits for a retransmission, or a firewall blocks it."""
+        return self.is_blocked or self.route.is_stalled
 
 
 class Sentinel(Server):
@@ -110,7 +115,7 @@ class Sentinel(Server):
 
     def _ping(self, server, now):
         redis = server.node.redis
-        is_reached = self.node.reaches(server.node) and not server.route.is_stalled
+        is_reached = self.node.reaches(server.node) and not server.is_held_up
         server.is_disconnected = is_reached and not redis.is_alive
         is_due = now - server.pong_s > self._ping_s
         if not is_reached or not redis.is_alive or redis.is_frozen:
