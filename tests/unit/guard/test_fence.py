@@ -94,7 +94,7 @@ def test_master_keeps_its_replicas_while_no_sentinel_can_replace_it(start):
 
 def test_master_stops_when_a_replica_that_it_still_lists_is_promoted(start):
     bench = start(hands_over=True)
-    master, second, third = bench.nodes
+    _, second, third = bench.nodes
     block_sentinels([second, third])
     second.redis._unlink = lambda: None  # the end of its link does not reach the master
     bench.run_until(lambda: second.redis.is_master)
