@@ -4,22 +4,29 @@ declare(strict_types=1);
 
 namespace RedisHa;
 
+use Closure;
 use Redis;
 use RedisException;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
+use RedisHa\Sentinel\Deadline;
 use RedisHa\Sentinel\Settings as Servers;
+use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable as MasterUnavailable;
 use RedisHa\Session\Settings;
 use SensitiveParameter;
 
-/** A connection to the master. It opens on first use and never reconnects by itself. */
+/** A connection to the master. It opens on first use, and after each failure. */
 final class Connection
 {
-    /** Errors of a server that is not the master, or soon will not be. The proxy then leads to another one. */
-    private const TEMPORARY_ERRORS = ['READONLY', 'MASTERDOWN', 'NOREPLICAS', 'UNBLOCKED', 'LOADING'];
+    /** Errors of a server that will soon recover or be replaced. */
+    private const TEMPORARY_ERRORS = ['READONLY', 'MASTERDOWN', 'NOREPLICAS', 'UNBLOCKED', 'LOADING', 'BUSY', 'MISCONF'];
     private const RETRY_AFTER_ERROR_S = 0.15;
     private const RETRY_AFTER_DISCONNECT_S = 0.03;
+    /** The proxy holds connections during a failover. If it rejects so many in a row, it has stopped waiting. */
+    private const REJECTIONS = 3;
+    /** A TLS handshake needs processor time on both sides, which a busy machine may not give it at once. */
+    private const HANDSHAKE_S = 1.0;
     private const CLIENT_INFO = ['CLIENT', 'INFO'];
 
     private static bool $recordsServer = false;
@@ -34,37 +41,51 @@ final class Connection
     /**
      * Send commands in a pipeline and return their replies.
      *
-     * The first command of a new connection is sent alone: the proxy may hold the connection until there is a
-     * master, and php-redis waits for each reply separately.
-     *
      * @param list<int|string> ...$commands
      * @return array<mixed> the replies in the same order; false for nil
      * @throws Unavailable one of the commands failed. The connection is closed.
      */
     public function run(array ...$commands): array
     {
-        if ($this->settings->sentinels !== '') {
-            return $this->runOnMaster(array_values($commands));
-        }
-        if (!class_exists(Redis::class)) {
-            throw new Unavailable('PHP has no extension `redis`');
-        }
-        $login = $this->redis === null ? $this->loginCommands() : [];
-        try {
-            if ($login !== []) {
-                $this->send([array_shift($login)]);
-            }
-            $replies = $this->send([...$login, ...$commands]);
-        } catch (RedisException $exception) {
-            $this->close();
-            throw $this->unavailable($exception->getMessage());
-        }
-        if (end($login) === self::CLIENT_INFO) {
-            $info = (string) $replies[count($login) - 1];
-            self::$server = preg_match('/ laddr=(\S+):\d+/', $info, $match) ? $match[1] : '';
-        }
+        $settings = $this->settings;
 
-        return array_slice($replies, count($login));
+        return $settings->sentinels === ''
+            ? $this->runOnAddress(array_values($commands), $settings->readTimeout)
+            : $this->runOnMaster(array_values($commands), $settings->readTimeout, repeat: false);
+    }
+
+    /**
+     * Like `run()`, but wait out a failover. The commands must be safe to repeat.
+     *
+     * @param list<list<int|string>> $commands
+     * @param int $replicas how many have to confirm the commands. These must then change data each time they succeed
+     * @return array<mixed>
+     * @throws Unavailable the failure of the last attempt
+     */
+    public function retry(array $commands, Deadline $deadline, int $replicas = 0): array
+    {
+        if ($this->settings->sentinels !== '') {
+            return $this->runOnMaster($commands, $deadline, repeat: true, replicas: $replicas);
+        }
+        $start = microtime(true);
+        $mayWait = static fn (): bool => $deadline->allowsWaiting($start, isWrite: $replicas > 0);
+        $rejections = 0;
+        while (true) {
+            try {
+                $replies = $replicas > 0
+                    ? $this->confirm($commands, $replicas, $start, $mayWait)
+                    : $this->runOnAddress($commands, $this->timeoutS($start));
+                $deadline->succeeded(isWrite: $replicas > 0);
+
+                return $replies;
+            } catch (Unavailable $failure) {
+                $rejections = $failure->isRejected ? $rejections + 1 : 0;
+                if ($failure->retryAfter === null || $rejections === self::REJECTIONS || !$mayWait()) {
+                    throw $failure;
+                }
+                System::sleep($failure->retryAfter);
+            }
+        }
     }
 
     /** Ask each server for its address from now on. This takes a few microseconds per connection. */
@@ -91,12 +112,94 @@ final class Connection
     }
 
     /**
-     * Run commands on the master that the Sentinels name, and wait for the next one as long as the proxy would.
+     * Run commands, and wait until replicas have their changes.
+     *
+     * WAIT covers only the changes of its own connection. It is repeated while that connection holds: the proxy closes
+     * it when the server is no longer the master.
+     *
+     * @param list<list<int|string>> $commands
+     * @param Closure(): bool $mayWait
+     * @return array<mixed>
+     */
+    private function confirm(array $commands, int $replicas, float $start, Closure $mayWait): array
+    {
+        $wait = ['WAIT', $replicas, (int) (1000 * $this->confirmS())];
+        $replies = $this->runOnAddress([...$commands, $wait], $this->timeoutS($start), $this->confirmS());
+        $confirmations = array_pop($replies);
+        while ($confirmations < $replicas) {
+            $message = "{$confirmations} of {$replicas} required replicas confirmed the write";
+            if (!$mayWait()) {
+                $this->close();
+                throw new Unavailable($message);
+            }
+            try {
+                [$confirmations] = $this->runOnAddress([$wait], $this->timeoutS($start), $this->confirmS());
+            } catch (Unavailable $failure) {
+                // Every error is worth a retry: a server that has become a replica rejects WAIT with a plain ERR.
+                throw new Unavailable("{$message}: {$failure->getMessage()}", self::RETRY_AFTER_DISCONNECT_S);
+            }
+        }
+
+        return $replies;
+    }
+
+    /** Return how long each WAIT blocks. Redis would take 0 as no limit. */
+    private function confirmS(): float
+    {
+        return max(0.001, min($this->settings->confirmTimeoutMs / 1000, $this->settings->readTimeout));
+    }
+
+    /** Return the timeout of an attempt. The last one before the deadline still needs time for its replies. */
+    private function timeoutS(float $start): float
+    {
+        return max($start + $this->settings->readTimeout - microtime(true), $this->settings->connectTimeout);
+    }
+
+    /**
+     * Run commands through the proxy, or on a single server.
+     *
+     * The first command of a new connection is sent alone: the proxy may hold the connection until there is a
+     * master, and php-redis waits for each reply separately.
+     *
+     * @param list<list<int|string>> $commands
+     * @param float $blockS how long one of them may block
+     * @return array<mixed>
+     */
+    private function runOnAddress(#[SensitiveParameter] array $commands, float $timeoutS, float $blockS = 0.0): array
+    {
+        if (!class_exists(Redis::class)) {
+            throw new Unavailable('PHP has no extension `redis`');
+        }
+        $login = $this->redis === null ? $this->loginCommands() : [];
+        $awaitsFirstReply = false;
+        try {
+            if ($this->redis === null) {
+                $this->redis = $this->connect();
+                $awaitsFirstReply = true;
+                $this->send($this->redis, [array_shift($login)], $timeoutS);
+                $awaitsFirstReply = false;
+            }
+            $commands = [...$login, ...$commands];
+            $replies = $this->send($this->redis, $commands, $timeoutS / count($commands) + $blockS);
+        } catch (RedisException $exception) {
+            $this->close();
+            throw $this->unavailable($exception->getMessage(), $awaitsFirstReply);
+        }
+        if (end($login) === self::CLIENT_INFO) {
+            $info = (string) $replies[count($login) - 1];
+            self::$server = preg_match('/ laddr=(\S+):\d+/', $info, $match) ? $match[1] : '';
+        }
+
+        return array_slice($replies, count($login));
+    }
+
+    /**
+     * Run commands on the master that the Sentinels name.
      *
      * @param list<list<int|string>> $commands
      * @return list<mixed>
      */
-    private function runOnMaster(#[SensitiveParameter] array $commands): array
+    private function runOnMaster(#[SensitiveParameter] array $commands, float|Deadline $wait, bool $repeat, int $replicas = 0): array
     {
         $settings = $this->settings;
         $this->client ??= new Client(new Servers(
@@ -109,15 +212,12 @@ final class Connection
             tls: $settings->ca === '' ? false : ['cafile' => $settings->ca, 'optional' => $settings->isTlsOptional],
             connectTimeoutS: $settings->connectTimeout,
         ));
-        $confirmS = $settings->confirmTimeoutMs / 1000;
         try {
-            $replies = $this->client->run($commands, $settings->database, $settings->readTimeout, $confirmS, repeat: false);
+            $replies = $this->client->run($commands, $settings->database, $wait, 0.0, $repeat, $replicas, $this->confirmS());
             self::$server = self::$recordsServer ? (string) $this->client->address()?->host : '';
 
             return $replies;
-        } catch (MasterUnavailable $failure) {
-            throw new Unavailable($failure->getMessage(), $failure->isPassing ? self::RETRY_AFTER_DISCONNECT_S : null);
-        } catch (CommandFailed $failure) {
+        } catch (MasterUnavailable | CommandFailed $failure) {
             throw new Unavailable($failure->getMessage());
         }
     }
@@ -137,13 +237,12 @@ final class Connection
 
     /**
      * @param list<list<int|string>> $commands
+     * @param float $timeoutS the limit for each reply
      * @return array<mixed>
      */
-    private function send(#[SensitiveParameter] array $commands): array
+    private function send(Redis $redis, #[SensitiveParameter] array $commands, float $timeoutS): array
     {
-        $redis = $this->redis ??= $this->connect();
-        // The timeout applies to each reply, so all of them together take no longer than it.
-        $redis->setOption(Redis::OPT_READ_TIMEOUT, $this->settings->readTimeout / count($commands));
+        $redis->setOption(Redis::OPT_READ_TIMEOUT, $timeoutS);
         $redis->clearLastError();
         $redis->multi(Redis::PIPELINE);
         foreach ($commands as $command) {
@@ -161,7 +260,8 @@ final class Connection
     {
         $settings = $this->settings;
         $redis = new Redis();
-        $options = [$settings->connectTimeout, null, 0, $settings->readTimeout];
+        $timeoutS = $settings->connectTimeout + ($settings->ca === '' ? 0.0 : self::HANDSHAKE_S);
+        $options = [$timeoutS, null, 0, $settings->readTimeout];
         $address = $settings->address;
         if ($settings->ca !== '') {
             $address = "tls://{$address}";
@@ -179,7 +279,7 @@ final class Connection
     }
 
     /** Keep only the code of a Redis error: the rest may quote an argument. */
-    private function unavailable(string $message): Unavailable
+    private function unavailable(string $message, bool $isRejected): Unavailable
     {
         $server = "{$this->settings->address}:{$this->settings->port}";
         $code = strtok($message, ' ') ?: '';
@@ -192,6 +292,7 @@ final class Connection
         return new Unavailable(
             "{$server}: {$this->settings->password->mask($message)}",
             self::RETRY_AFTER_DISCONNECT_S,
+            $isRejected,
         );
     }
 }

@@ -43,6 +43,20 @@ def site(serving: Site, pair: Pair) -> Iterator[Site]:
     serving.configure()
 
 
+@pytest.fixture(scope="session")
+def other_serving(folder: Path, running: Pair) -> Iterator[Site]:
+    (folder / "other").mkdir()
+    with servers.served(folder / "other", running.master) as site:
+        yield site
+
+
+@pytest.fixture
+def other_site(other_serving: Site, pair: Pair) -> Iterator[Site]:
+    """Return a second web server for the same sessions. It has its own APCu."""
+    yield other_serving
+    other_serving.configure()
+
+
 @pytest.fixture(name="typo3")
 def typo3_site(tmp_path: Path, pair: Pair) -> Path:
     """Return a site that consists of settings only, with a running Redis."""

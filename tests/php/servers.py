@@ -193,11 +193,11 @@ def redis_pair(folder: Path) -> Iterator[Pair]:
 
 
 @contextmanager
-def served(folder: Path, master: Server) -> Iterator[Site]:
+def served(folder: Path, master: Server, pool_settings: str = "") -> Iterator[Site]:
     """Run php-fpm with the pages in `site/`."""
     user = str(os.getuid() or "root")
     text = POOL.format(folder=folder, php=PHP, nowhere=NOWHERE, user=user)
-    (folder / "php-fpm.conf").write_text(text)
+    (folder / "php-fpm.conf").write_text(f"{text}{pool_settings}\n")
     settings = {
         "address": ADDRESS,
         "port": master.port,

@@ -3,94 +3,36 @@
 import json
 import re
 import socket
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager
 from pathlib import Path
 from threading import Event
+from urllib.parse import unquote
 
 import pytest
+import redis
 
 from redis_ha.wait import wait_until
 from tests.php import servers
-from tests.php.fastcgi import Response
 from tests.php.servers import NOWHERE, TIMEOUT_S, Pair, Server, Site
+from tests.php.visits import (
+    SHORT_DEADLINE_S,
+    count,
+    demoted,
+    full,
+    is_unavailable,
+    isolated,
+    running_request,
+    stopped,
+    visitor,
+)
 from tests.unit import resp
 
 LIFETIME_MS = 600_000
 ATTEMPTS = 3
 OF_FPM = re.compile(r"\[.*?\] (NOTICE|WARNING): ")
 """The start of a line that php-fpm itself logs, at any time."""
-
-
-def count(response: Response) -> int:
-    assert response.status == 200, response
-    return int(json.loads(response.body)["count"])
-
-
-def visitor(site: Site) -> str:
-    """Return the cookie of a new visitor, whose counter is 1."""
-    response = site.get("counter")
-    assert count(response) == 1
-    cookie = response.cookie()
-    assert cookie
-    return cookie
-
-
-def is_unavailable(response: Response) -> bool:
-    """Say whether a response is a 503 that keeps the cookie."""
-    return (
-        response.status == 503
-        and int(response.headers["Retry-After"]) > 0
-        and response.cookie() is None
-        and "count" not in response.body
-    )
-
-
-@contextmanager
-def running_request(site: Site, cookie: str, **query: str) -> Iterator[Callable[[], Response]]:
-    """Start a request, which keeps its session open. Yield a function that lets it end."""
-    gate = site.folder / "gate"
-
-    def finish() -> Response:
-        gate.unlink()
-        return request.result()
-
-    with ThreadPoolExecutor() as pool:
-        request = pool.submit(lambda: site.get("counter", cookie, gate=str(gate), **query))
-        try:
-            wait_until(gate.exists, what="an open session", timeout_s=TIMEOUT_S, interval_s=0.01)
-            yield finish
-        finally:
-            gate.unlink(missing_ok=True)
-
-
-@contextmanager
-def stopped(server: Server) -> Iterator[None]:
-    server.stop()
-    try:
-        yield
-    finally:
-        server.start()
-
-
-@contextmanager
-def demoted(server: Server) -> Iterator[None]:
-    with server.client as client:
-        client.replicaof(server.client.connection_pool.connection_kwargs["host"], 1)
-        try:
-            yield
-        finally:
-            client.replicaof("NO", "ONE")
-
-
-def full(server: Server) -> AbstractContextManager[None]:
-    return server.configured(maxmemory="1mb", maxmemory_policy="noeviction")
-
-
-def isolated(server: Server) -> AbstractContextManager[None]:
-    return server.configured(min_replicas_to_write="2")
 
 
 FAILURES: dict[str, Callable[[Server], AbstractContextManager[None]]] = {
@@ -113,10 +55,12 @@ def test_keys_are_those_of_the_documentation(site: Site, pair: Pair) -> None:
 @pytest.mark.parametrize("failure", FAILURES)
 def test_unreadable_session_gives_503_and_stays(site: Site, pair: Pair, failure: str) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with FAILURES[failure](pair.master):
         response = site.get("counter", cookie)
     assert is_unavailable(response), response
     pair.sync()
+    site.configure()
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -125,6 +69,7 @@ def test_unwritable_session_gives_503_and_releases_its_lock(
     site: Site, pair: Pair, failure: str
 ) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with running_request(site, cookie) as finish, FAILURES[failure](pair.master):
         response = finish()
     assert is_unavailable(response), response
@@ -135,6 +80,7 @@ def test_unwritable_session_gives_503_and_releases_its_lock(
 
 def test_failure_logs_one_line(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     before = len(site.log().splitlines())
     with isolated(pair.master):
         site.get("counter", cookie)
@@ -146,7 +92,7 @@ def test_failure_logs_one_line(site: Site, pair: Pair) -> None:
 
 def test_unconfirmed_session_gives_503(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    site.configure(confirm_timeout_ms=50)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with stopped(pair.replica):
         assert is_unavailable(site.get("counter", cookie))
         site.configure(confirm_replicas=0)
@@ -208,6 +154,10 @@ def test_lock_of_another_host_or_container_stays(site: Site, pair: Pair, part: s
         client.delete(f"session-lock:{cookie}")
 
 
+def locks(client: redis.Redis) -> list[bytes]:
+    return [key for key in client.scan_iter("session-lock:*") if b":saved:" not in key]
+
+
 def is_locked(pair: Pair, cookie: str) -> bool:
     with pair.master.client as client:
         return bool(client.exists(f"session-lock:{cookie}"))
@@ -222,7 +172,7 @@ def test_session_create_id_keeps_the_lock(site: Site, pair: Pair) -> None:
         assert count(finish()) == 2
     assert count(site.get("counter", cookie)) == 3
     with pair.master.client as client:
-        assert not client.keys("session-lock:*")
+        assert not locks(client)
 
 
 def test_exception_in_the_application_releases_the_lock(site: Site, pair: Pair) -> None:
@@ -235,8 +185,9 @@ def test_exception_in_the_application_releases_the_lock(site: Site, pair: Pair) 
 
 def test_expired_lock_does_not_overwrite_another_request(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(lock_lifetime_s=0.1)
     with pair.master.client as client, running_request(site, cookie) as finish:
-        client.delete(f"session-lock:{cookie}")
+        site.configure()
         assert count(site.get("counter", cookie)) == 2
         assert is_unavailable(finish())
         assert client.get(f"session:{cookie}") == b"count|i:2;"
@@ -293,15 +244,17 @@ def test_regenerated_id_keeps_the_data(site: Site, pair: Pair, is_deleted: bool)
     assert count(site.get("counter", new_cookie or "")) == 3
     with pair.master.client as client:
         assert client.exists(f"session:{cookie}") == (not is_deleted)
-        assert not client.keys("session-lock:*")
+        assert not locks(client)
 
 
 def test_failed_write_after_a_new_id_keeps_the_old_cookie(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with running_request(site, cookie, do="log_in") as finish, isolated(pair.master):
         response = finish()
     assert is_unavailable(response), response
     assert response.cookie("language") == "de"
+    site.configure()
     assert count(site.get("counter", cookie)) == 3
 
 
@@ -309,11 +262,12 @@ def test_unconfirmed_write_sends_the_new_id_if_the_old_session_is_deleted(
     site: Site, pair: Pair
 ) -> None:
     cookie = visitor(site)
-    site.configure(confirm_timeout_ms=1000)
+    site.configure(read_timeout_s=3 * SHORT_DEADLINE_S)
     with running_request(site, cookie, do="log_in,delete_old") as finish, stopped(pair.replica):
         response = finish()
     assert response.status == 503
     pair.sync()
+    site.configure()
     assert count(site.get("counter", response.cookie() or "")) == 3
 
 
@@ -334,7 +288,7 @@ def test_destroyed_session_is_deleted_with_its_lock(site: Site, pair: Pair) -> N
 
 def test_unconfirmed_destroy_gives_503(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
-    site.configure(confirm_timeout_ms=50)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with stopped(pair.replica):
         assert is_unavailable(site.get("counter", cookie, do="destroy"))
 
@@ -377,9 +331,11 @@ def test_changes_in_shutdown_functions_are_saved(site: Site) -> None:
 
 def test_failure_after_the_page_was_sent_is_logged(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with running_request(site, cookie, do="flush") as finish, isolated(pair.master):
         assert count(finish()) == 2
     assert "(after the page had been sent)" in site.log()
+    site.configure()
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -405,10 +361,12 @@ def test_application_can_use_files(site: Site, pair: Pair) -> None:
 
 def test_application_can_catch_the_exception(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with isolated(pair.master):
         response = site.get("catches", cookie)
     assert response.status == 200
     assert "NOREPLICAS" in response.body
+    site.configure()
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -431,7 +389,7 @@ def test_password_is_not_in_output_or_log(site: Site, pair: Pair) -> None:
     assert "REDIS_HA_SESSIONS" in dump.body, "phpinfo() is missing"
     site.configure(password=f"{password}-old")
     refused = site.get("counter", "a" * 32)
-    site.configure(port=1)
+    site.configure(port=1, read_timeout_s=SHORT_DEADLINE_S)
     unreachable = site.get("counter", "a" * 32)
     assert [refused.status, unreachable.status] == [503, 503]
     for text in (dump.body, refused.body, unreachable.body, site.log()):
@@ -450,9 +408,11 @@ def test_parallel_visitors_have_separate_counters(site: Site) -> None:
 
 def test_sessions_return_after_a_restart_of_redis(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
+    site.configure(read_timeout_s=SHORT_DEADLINE_S)
     with stopped(pair.master):
         assert is_unavailable(site.get("counter", cookie))
     pair.sync()
+    site.configure()
     assert count(site.get("counter", cookie)) == 2
 
 
@@ -469,7 +429,7 @@ def test_silent_server_gives_503_after_one_timeout(site: Site, answered: str) ->
         return resp.OK
 
     with resp.served(answer) as port:
-        site.configure(port=port, read_timeout_s=1.0)
+        site.configure(port=port, read_timeout_s=1.0, connect_timeout_s=1.0)
         try:
             assert site.get("counter", "a" * 32).status == 503
         finally:
@@ -479,8 +439,29 @@ def test_silent_server_gives_503_after_one_timeout(site: Site, answered: str) ->
     assert len(logins) <= (ATTEMPTS if answered else 1)
 
 
-def test_refused_connection_gives_503_without_a_timeout(site: Site) -> None:
-    site.configure(port=1)
-    start_s = time.monotonic()
-    assert is_unavailable(site.get("counter", "a" * 32))
-    assert time.monotonic() - start_s < servers.PATIENT["connect_timeout_s"]
+@pytest.mark.parametrize(
+    ("setting", "lifetime_s"),
+    [("9223372036854775807", 2**31 - 1), ("9" * 30, 2**31 - 1), ("64k", 65536)],
+)
+def test_long_lifetimes_are_kept(site: Site, pair: Pair, setting: str, lifetime_s: int) -> None:
+    cookie = visitor(site)
+    for action in ("", "unchanged", "read_and_close"):
+        assert site.get("counter", cookie, do=action, gc_maxlifetime=setting).status == 200
+        with pair.master.client as client:
+            assert client.ttl(f"session:{cookie}") == pytest.approx(lifetime_s, abs=TIMEOUT_S)
+        assert not is_locked(pair, cookie)
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        *(f"gc_maxlifetime={value}" for value in ("0", "-1", "-9223372036854775808", "", "never")),
+        *("sid_length=256", "sid_bits_per_character=6", "gc_probability=1000", "lazy_write=0"),
+        *("serialize_handler=php_serialize", "use_strict_mode=0", "cookie_lifetime=2147483647"),
+    ],
+)
+def test_extreme_settings_give_a_page(site: Site, pair: Pair, setting: str) -> None:
+    name, _, value = setting.partition("=")
+    response = site.get("counter", "", **{name: value})
+    assert count(response) == 1
+    assert not is_locked(pair, unquote(response.cookie() or ""))

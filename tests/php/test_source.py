@@ -47,7 +47,7 @@ def test_command_line_keeps_its_session(site: Site) -> None:
 
 
 def test_command_line_gets_an_exception_without_the_password(site: Site) -> None:
-    site.configure(port=1)
+    site.configure(port=1, read_timeout_s=0.1)
     result = run_php(site, CATCH)
     exception = json.loads(result.stdout.splitlines()[-1])
     assert exception["message"].startswith("127.0.0.1:1: ")

@@ -19,9 +19,10 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import drill as web_drill
+from redis_ha.optional.web import service as web_service
 from redis_ha.wait import now_s, wait_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.support import visitor_drills
+from tests.suites.support import visitor_drills, visitors
 from tests.suites.support.output import print_round
 
 SWITCHOVERS = 3
@@ -130,11 +131,14 @@ def test_a_session_lock_with_two_holders_is_detected(
     )
     master = environment.node(str(query.read_snapshot(environment).master))
     database = web_drill.session_database(environment)
+    (node,) = web_clients.require_site(environment, web_clients.OF_PAGE)
 
     def read_locks() -> Locks:
         return checks.locks(load.read_history().holds())
 
     with (
+        visitors.added_page(node, "forget.php", "<?php apcu_clear_cache();"),
+        web_service.tunnel(environment, node) as url,
         redis_client(environment, master, database=database) as client,
         Workload(environment, tmp_path / "locks.csv", share=0.05, web_loads=clients) as load,
     ):
@@ -142,7 +146,8 @@ def test_a_session_lock_with_two_holders_is_detected(
         assert read_locks().doubled == 0
 
         def delete_locks() -> int:
-            """Delete all locks; return how many had two holders. One may have had none."""
+            """Delete all locks, in APCu and in Redis; return how many had two holders."""
+            visitors.load(url, "forget.php")
             for key in client.scan_iter(match="session-lock:*"):
                 client.unlink(key)
             return read_locks().doubled

@@ -28,8 +28,8 @@ from redis_ha.providers import PowerControl
 from redis_ha.provision import apply
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv
+from tests.suites.support.visitors import PUBLIC, added_page
 
-PUBLIC = "/srv/site/public"
 PRIVATE_FILES = tuple(f"{FOLDER}/{name}" for name in ("pool.conf", "sessions.json", "htpasswd"))
 VERSIONS = {"trixie": "8.4", "bookworm": "8.2"}
 REQUIRED_EXTENSIONS = {"Zend OPcache", "apcu", "json", "redis", "session"}
@@ -64,18 +64,6 @@ def node(running: Environment) -> Node:
 def base(running: Environment, node: Node) -> str:
     """Return the URL of the site for other machines."""
     return f"http://{node.address}:{running.topology.table(Web).port}"
-
-
-@contextmanager
-def added_page(node: Node, name: str, text: str) -> Iterator[str]:
-    """Add a page to the site during the block; yield its path on the node."""
-    path = node.path(f"{PUBLIC}/{name}")
-    with node.upload({name: text.encode()}) as folder:
-        node.run("install", "-m", "644", f"{folder}/{name}", path, sudo=True)
-    try:
-        yield path
-    finally:
-        node.run("rm", path, sudo=True)
 
 
 def load(url: str, **headers: str) -> tuple[int, str, str]:

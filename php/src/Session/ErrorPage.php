@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Session;
 
+use RedisHa\Sentinel\System;
 use RedisHa\Unavailable;
 
 /** The response and the log entry of a request whose session is not available. */
@@ -15,10 +16,10 @@ final class ErrorPage
     public static function log(string $problem, Unavailable $failure): void
     {
         $note = headers_sent() && PHP_SAPI !== 'cli' ? ' (after the page had been sent)' : '';
-        error_log("redis-ha: {$problem}: {$failure->getMessage()}{$note}");
+        System::log("redis-ha: {$problem}: {$failure->getMessage()}{$note}");
     }
 
-    /** Keep a new session ID from the visitor, because nothing is saved under it. Other cookies are still sent. */
+    /** Do not send the session ID, because nothing is saved under it. Other cookies are still sent. */
     public static function dropSessionCookie(): void
     {
         if (headers_sent()) {

@@ -14,15 +14,23 @@ use SessionUpdateTimestampHandlerInterface;
  *
  * If a session cannot be read, written, confirmed or destroyed, the request ends with 503 and the cookie stays
  * valid. The visitor never gets an empty session instead. Reading locks the session, writing releases the lock.
+ *
+ * If a parallel request ends a session that this one has seen, this one continues with an empty session. It saves
+ * nothing and sends no cookie, which would replace the one from a login.
  */
 final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHandlerInterface
 {
     private const ID_FORMAT = '/^[a-zA-Z0-9,-]{1,256}$/D';
+    /** About 68 years. Much larger values overflow in milliseconds. */
+    private const LONGEST_LIFETIME_S = 2 ** 31 - 1;
 
     private ?Store $store = null;
     private ?Connection $connection = null;
     private ?LockedSession $session = null;
     private ?Unavailable $failure = null;
+    /** The last session that this request has found, unless it has destroyed it since. */
+    private ?string $seenId = null;
+    private int $lifetimeMs = 0;
     private bool $isUnread = false;
     private bool $hasFailed = false;
     private bool $hasDestroyed = false;
@@ -65,7 +73,9 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
             return $this->isIdInUse($id); // from session_create_id(), while a session is open
         }
         try {
-            return $this->lock($id)->data !== false;
+            $session = $this->lock($id);
+
+            return $session->data !== false || $session->hasEnded;
         } catch (Unavailable $failure) {
             $this->failure = $failure; // read() reports it
 
@@ -78,6 +88,9 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         try {
             $session = $this->isUnread && $this->session?->id === $id ? $this->session : $this->lock($id);
             $this->isUnread = false;
+            if ($session->hasEnded) {
+                ErrorPage::dropSessionCookie(); // Each further session_start() sends the old ID again.
+            }
 
             return (string) $session->data;
         } catch (Unavailable $failure) {
@@ -88,10 +101,12 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
     public function write(string $id, string $data): bool
     {
         return $this->unlockWith('written', $id, function (LockedSession $session) use ($data): void {
-            if ($session->data === $data) {
-                $this->store()->touch($session, self::lifetimeMs());
+            if ($session->hasEnded) {
+                $this->store()->release($session, $this->lifetimeMs);
+            } elseif ($session->data === $data) {
+                $this->store()->touch($session, $this->lifetimeMs);
             } else {
-                $this->store()->write($session, $data, self::lifetimeMs());
+                $this->store()->write($session, $data, $this->lifetimeMs);
             }
         });
     }
@@ -106,6 +121,7 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         return $this->unlockWith('destroyed', $id, function (LockedSession $session): void {
             $this->store()->destroy($session);
             $this->hasDestroyed = true;
+            $this->seenId = null;
         });
     }
 
@@ -145,7 +161,12 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         if ($this->session?->id !== $id) {
             $this->release();
         }
-        $this->session = $this->store()->lock($id, $this->session->token ?? LockRegistry::createToken());
+        $this->lifetimeMs = self::readLifetimeMs(); // An error here leaves no lock behind.
+        $token = $this->session->token ?? LockRegistry::createToken();
+        $this->session = $this->store()->lock($id, $token, wasSeen: $id === $this->seenId);
+        if ($this->session->data !== false || $this->session->hasEnded) {
+            $this->seenId = $id;
+        }
         $this->isUnread = true;
 
         return $this->session;
@@ -180,7 +201,7 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
             return;
         }
         try {
-            $this->store()->release($session, self::lifetimeMs());
+            $this->store()->release($session, $this->lifetimeMs);
         } catch (Unavailable $failure) {
             $this->store()->abandon($session);
             ErrorPage::log('the lock of a session could not be released', $failure);
@@ -215,8 +236,12 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         return $this->store;
     }
 
-    private static function lifetimeMs(): int
+    private static function readLifetimeMs(): int
     {
-        return 1000 * max(1, (int) ini_get('session.gc_maxlifetime'));
+        $setting = (string) ini_get('session.gc_maxlifetime');
+        // PHP accepts a suffix here, as in `64k`. Version 8.1 has no function for that.
+        $quantity = function_exists('ini_parse_quantity') ? @ini_parse_quantity($setting) : 0;
+
+        return 1000 * min(max(1, (int) $setting, $quantity), self::LONGEST_LIFETIME_S);
     }
 }

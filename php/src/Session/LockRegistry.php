@@ -5,61 +5,92 @@ declare(strict_types=1);
 namespace RedisHa\Session;
 
 /**
- * The locks of this machine, with the process that owns each. It shows which locks a killed request has left.
+ * The sessions that the requests of this PHP-FPM are using, in APCu.
  *
- * APCu stores the locks of this pool. It is empty after a restart of PHP, and missing on the command line:
- * then the process ID in the token is used.
+ * A request claims a session here before it locks it in Redis, and keeps the claim until its write is confirmed. So
+ * parallel requests stay in order even if a failover loses the lock. Without APCu, every claim succeeds.
  */
 final class LockRegistry
 {
     private const PREFIX = 'redis-ha:lock:';
-    private const NO_PROCESS = 0;
+    private const POOL = 'redis-ha:pool';
+
+    private readonly bool $hasApcu;
+    /** The process ID; a negative random number if that does not identify this request. */
+    private readonly int $claimant;
 
     public function __construct(private readonly int $lifetime)
     {
+        $this->hasApcu = self::hasApcu();
+        $this->claimant = (PHP_ZTS ? null : Process::id()) ?? -random_int(1, PHP_INT_MAX);
     }
 
+    /** Return a new token for a lock: HOST:NAMESPACE:PID:POOL:RANDOM. */
     public static function createToken(): string
     {
-        return Process::current() . ':' . bin2hex(random_bytes(8));
+        return Process::current() . ':' . self::pool() . ':' . bin2hex(random_bytes(8));
     }
 
-    public function add(string $token): void
+    /** Claim a session or renew the claim. Return false if another running request has it. */
+    public function claim(string $id): bool
     {
-        $this->store($token, (int) getmypid());
+        if (!$this->hasApcu) {
+            return true;
+        }
+        $key = self::key($id);
+        $holder = $this->holder($key) ?? $this->holder($key); // The first one may have ended just now.
+        if ($holder === null || $holder === $this->claimant) {
+            apcu_store($key, $this->claimant, $this->lifetime);
+
+            return true;
+        }
+
+        return $holder > 0 && !Process::isRunning($holder) && apcu_cas($key, $holder, $this->claimant);
     }
 
-    /** Mark a lock that this request could not release. */
-    public function abandon(string $token): void
+    public function release(string $id): void
     {
-        $this->store($token, self::NO_PROCESS);
-    }
-
-    public function remove(string $token): void
-    {
-        if ($this->hasApcu()) {
-            apcu_delete(self::PREFIX . $token);
+        $key = self::key($id);
+        if ($this->hasApcu && apcu_fetch($key) === $this->claimant) {
+            apcu_delete($key);
         }
     }
 
-    /** Return whether the lock belongs to a request of this machine that has ended. */
+    /** Return whether the lock of a session that this request has claimed belongs to a request that has ended. */
     public function isAbandoned(string $token): bool
     {
-        $process = $this->hasApcu() ? apcu_fetch(self::PREFIX . $token) : false;
-
-        return $process === self::NO_PROCESS
-            || (is_int($process) && !Process::isRunning($process))
-            || Process::hasEnded($token);
+        return ($this->hasApcu && str_contains($token, ':' . self::pool() . ':')) || Process::hasEnded($token);
     }
 
-    private function store(string $token, int $process): void
+    /** Take a claim if it is free, and return who has it; null if that is unknown. */
+    private function holder(string $key): ?int
     {
-        if ($this->hasApcu()) {
-            apcu_store(self::PREFIX . $token, $process, $this->lifetime);
-        }
+        $holder = apcu_add($key, $this->claimant, $this->lifetime) ? $this->claimant : apcu_fetch($key);
+
+        return is_int($holder) ? $holder : null;
     }
 
-    private function hasApcu(): bool
+    /** Return a random name for this APCu. It changes whenever the claims are lost, as in a restart. */
+    private static function pool(): string
+    {
+        return self::hasApcu() ? apcu_fetch(self::POOL) ?: self::namePool() : '';
+    }
+
+    private static function namePool(): string
+    {
+        $name = bin2hex(random_bytes(8));
+        apcu_add(self::POOL, $name);
+
+        return apcu_fetch(self::POOL) ?: $name;
+    }
+
+    /** Other sites on a shared host can read APCu, so they must not find a session ID there. */
+    private static function key(string $id): string
+    {
+        return self::PREFIX . sha1($id);
+    }
+
+    private static function hasApcu(): bool
     {
         return function_exists('apcu_enabled') && apcu_enabled();
     }

@@ -62,7 +62,9 @@ final class Settings
     /** Return the path of the file. The role `web` installs the other settings of PHP in the same folder. */
     public static function path(): string
     {
-        return getenv(self::VARIABLE) ?: self::PATH;
+        $path = function_exists('getenv') ? getenv(self::VARIABLE) : $_SERVER[self::VARIABLE] ?? '';
+
+        return $path ?: self::PATH;
     }
 
     /** @throws Unavailable the file cannot be read, or a required key is missing */

@@ -5,36 +5,51 @@ declare(strict_types=1);
 namespace RedisHa\Session;
 
 use RedisHa\Connection;
-use RedisHa\Sentinel\Client;
+use RedisHa\Sentinel\Deadline;
+use RedisHa\Sentinel\Memory;
+use RedisHa\Sentinel\System;
 use RedisHa\Unavailable;
 
 /** The sessions and their locks in Redis, always on the master. */
 final class Store
 {
-    private const ATTEMPTS = 3;
     private const FIRST_PAUSE_S = 0.005;
     private const LONGEST_PAUSE_S = 0.05;
+    /** A receipt outlasts the deadline, because the last attempt may begin just before it. */
+    private const RECEIPT_MARGIN_S = 3;
 
     /**
-     * Write a session and release its lock. Keys: data, lock.
-     * Arguments: token, lifetime in ms, digest of the data that was read, new data, `first` or `retry`.
+     * The start and the end of the scripts that replicas confirm. Keys: data, lock, receipt.
+     * Arguments: token, lifetime of the receipt in ms, and those of the script.
      *
-     * If the lock has expired or was lost with a master, the session is written only if it is unchanged.
-     * If the reply to the first attempt was lost, the retry finds the new data and succeeds.
+     * A script is sent again if its connection breaks, and other requests may have changed or ended the session since.
+     * The receipt shows that this master has run it already. Renewing the receipt gives WAIT a change to confirm.
+     * A full Redis checks only the first write command of a script, so it rejects WRITE and accepts DESTROY.
      */
-    private const WRITE = <<<'LUA'
+    private const UNLESS_DONE = <<<'LUA'
+        if redis.call('EXISTS', KEYS[3]) == 1 then return redis.call('PEXPIRE', KEYS[3], ARGV[2]) end
         local owner = redis.call('GET', KEYS[2])
-        if owner ~= ARGV[1] then
-          local data = redis.call('GET', KEYS[1])
-          local digest = data and redis.sha1hex(data) or ''
-          local unchanged = digest == ARGV[3] and not owner
-          local written = ARGV[5] == 'retry' and data == ARGV[4]
-          if not unchanged and not written then return 0 end
-        end
-        redis.call('SET', KEYS[1], ARGV[4], 'PX', ARGV[2])
+
+        LUA;
+    private const DONE = <<<'LUA'
+
         if owner == ARGV[1] then redis.call('DEL', KEYS[2]) end
+        redis.call('SET', KEYS[3], '', 'PX', ARGV[2])
         return 1
         LUA;
+
+    /**
+     * Write a session and release its lock. Further arguments: lifetime in ms, digest of the data that was read, new data.
+     *
+     * If the lock has expired or was lost with a master, the session is written only if it is unchanged.
+     */
+    private const WRITE = self::UNLESS_DONE . <<<'LUA'
+        if owner ~= ARGV[1] then
+          local data = redis.call('GET', KEYS[1])
+          if owner or (data and redis.sha1hex(data) or '') ~= ARGV[4] then return 0 end
+        end
+        redis.call('SET', KEYS[1], ARGV[5], 'PX', ARGV[3])
+        LUA . self::DONE;
 
     /**
      * Extend the lifetime of a session and release its lock, unless the session is missing.
@@ -46,12 +61,8 @@ final class Store
         return 1
         LUA;
 
-    /** Delete a session and release its lock. Keys: data, lock. Argument: token. */
-    private const DESTROY = Client::LUA_DELETE . <<<'LUA'
-        delete(KEYS[1])
-        if redis.call('GET', KEYS[2]) == ARGV[1] then redis.call('DEL', KEYS[2]) end
-        return 1
-        LUA;
+    /** Delete a session and release its lock. */
+    private const DESTROY = self::UNLESS_DONE . "redis.call('DEL', KEYS[1])" . self::DONE;
 
     /** Extend the lifetime of a session and release its lock. Keys: data, lock. Arguments: token, lifetime in ms. */
     private const RELEASE = <<<'LUA'
@@ -67,35 +78,32 @@ final class Store
         LUA;
 
     private readonly LockRegistry $locks;
+    private readonly Deadline $deadline;
 
     public function __construct(private readonly Settings $settings, private readonly Connection $connection)
     {
         $this->locks = new LockRegistry((int) ceil($settings->lockLifetime));
+        $pool = new Memory("redis-ha:sessions:{$settings->sentinels}:{$settings->address}:{$settings->port}:");
+        $this->deadline = new Deadline($settings->readTimeout, $pool);
     }
 
     /**
      * Lock a session and read it.
      *
+     * @param bool $wasSeen this request has found the session before
      * @throws Unavailable Redis is unreachable, or another request keeps the lock
      */
-    public function lock(string $id, string $token): LockedSession
+    public function lock(string $id, string $token, bool $wasSeen = false): LockedSession
     {
-        $deadline = microtime(true) + $this->settings->lockWait;
-        for ($pause = self::FIRST_PAUSE_S; ; $pause = min(2 * $pause, self::LONGEST_PAUSE_S)) {
-            [$isLocked, $owner, $data] = $this->tryLock($id, $token);
-            if ($isLocked || $owner === $token) {
-                return new LockedSession($id, $token, $data);
-            }
-            if ($owner !== false && $this->locks->isAbandoned($owner)) {
-                $this->retry(['EVAL', self::DELETE_LOCK, 1, $this->lockKey($id), $owner]);
-                $this->locks->remove($owner);
-                continue;
-            }
-            if (microtime(true) >= $deadline) {
-                throw new Unavailable("another request has kept the lock for {$this->settings->lockWait} s");
-            }
-            usleep((int) ($pause * random_int(500_000, 1_000_000)));
+        try {
+            $session = $this->waitForLock($id, $token, $wasSeen);
+        } catch (Unavailable $failure) {
+            $this->locks->release($id);
+            throw $failure;
         }
+        $this->locks->claim($id); // It has to last as long as the lock, which began only now.
+
+        return $session;
     }
 
     /** @throws Unavailable it was not written or not confirmed, or another request has written the session */
@@ -112,7 +120,7 @@ final class Store
     {
         [$reply] = $this->retry(['EVAL', self::TOUCH, 2, ...$this->keys($session), $session->token, $lifetimeMs]);
         if ($reply === 1) {
-            $this->locks->remove($session->token);
+            $this->locks->release($session->id);
         } else {
             $this->write($session, (string) $session->data, $lifetimeMs);
         }
@@ -128,7 +136,7 @@ final class Store
     public function release(LockedSession $session, int $lifetimeMs): void
     {
         $this->retry(['EVAL', self::RELEASE, 2, ...$this->keys($session), $session->token, $lifetimeMs]);
-        $this->locks->remove($session->token);
+        $this->locks->release($session->id);
     }
 
     /** @throws Unavailable Redis is unreachable */
@@ -140,51 +148,64 @@ final class Store
     /** Leave the lock in Redis. The next request of this pool deletes it. */
     public function abandon(LockedSession $session): void
     {
-        $this->locks->abandon($session->token);
+        $this->locks->release($session->id);
     }
 
-    /**
-     * Try once to lock a session. The lock is registered first, because the reply may be lost.
-     *
-     * @return array{bool, string|false, string|false} whether it is locked now, the owner of the lock, the data
-     */
-    private function tryLock(string $id, string $token): array
+    private function waitForLock(string $id, string $token, bool $wasSeen): LockedSession
     {
-        $this->locks->add($token);
-        try {
-            [$isLocked, $owner, $data] = $this->retry(
-                ['SET', $this->lockKey($id), $token, 'NX', 'PX', (int) ($this->settings->lockLifetime * 1000)],
-                ['GET', $this->lockKey($id)],
-                ['GET', $this->dataKey($id)],
-            );
-
-            return [$isLocked === true, is_string($owner) ? $owner : false, is_string($data) ? $data : false];
-        } catch (Unavailable $failure) {
-            $this->locks->abandon($token);
-            throw $failure;
+        $end = microtime(true) + $this->settings->lockWait;
+        for ($pause = self::FIRST_PAUSE_S; ; $pause = min(2 * $pause, self::LONGEST_PAUSE_S)) {
+            if ($this->locks->claim($id)) {
+                [$isLocked, $data] = $this->tryLock($id, $token);
+                if ($isLocked) {
+                    return new LockedSession($id, $token, $data, hasEnded: $wasSeen && $data === false);
+                }
+                $wasSeen = $wasSeen || $data !== false;
+            } else {
+                $wasSeen = $wasSeen || $this->exists($id);
+                $pause = self::FIRST_PAUSE_S; // Asking APCu costs Redis nothing.
+            }
+            if (microtime(true) >= $end) {
+                throw new Unavailable("another request has kept the lock for {$this->settings->lockWait} s");
+            }
+            System::sleep($pause * random_int(50, 100) / 100);
         }
     }
 
     /**
-     * Run a script, and wait until replicas confirm it. Each attempt that returns 1 must have changed data.
+     * Lock a session unless a running request has it.
+     *
+     * @return array{bool, string|false} whether this request has the lock now, and the data
+     */
+    private function tryLock(string $id, string $token): array
+    {
+        [$isLocked, $owner, $data] = $this->retry(
+            ['SET', $this->lockKey($id), $token, 'NX', 'PX', (int) ($this->settings->lockLifetime * 1000)],
+            ['GET', $this->lockKey($id)],
+            ['GET', $this->dataKey($id)],
+        );
+        $isLocked = $isLocked === true || $owner === $token; // The reply to an earlier attempt may have been lost.
+        if (!$isLocked && is_string($owner) && $this->locks->isAbandoned($owner)) {
+            $this->retry(['EVAL', self::DELETE_LOCK, 1, $this->lockKey($id), $owner]);
+
+            return $this->tryLock($id, $token);
+        }
+
+        return [$isLocked, is_string($data) ? $data : false];
+    }
+
+    /**
+     * Run a script that releases the lock, and wait until replicas confirm it.
      *
      * @param list<int|string> $arguments
      */
     private function runConfirmed(string $script, LockedSession $session, array $arguments): mixed
     {
-        $command = ['EVAL', $script, 2, ...$this->keys($session), $session->token, ...$arguments];
-        $replicas = $this->settings->confirmReplicas;
-        $wait = $replicas > 0 ? [['WAIT', $replicas, $this->settings->confirmTimeoutMs]] : [];
-        $reply = $this->attempt(function (int $attempt) use ($command, $replicas, $wait): mixed {
-            $command[] = $attempt === 1 ? 'first' : 'retry';
-            [$reply, $confirmations] = [...$this->connection->run($command, ...$wait), 0];
-            if ($reply === 1 && $confirmations < $replicas) {
-                throw new Unavailable("{$confirmations} of {$replicas} required replicas confirmed the write", 0.0);
-            }
-
-            return $reply;
-        });
-        $this->locks->remove($session->token);
+        $keys = [...$this->keys($session), $this->lockKey('saved:' . bin2hex(random_bytes(12)))];
+        $receiptMs = (int) (1000 * ($this->settings->readTimeout + self::RECEIPT_MARGIN_S));
+        $command = ['EVAL', $script, count($keys), ...$keys, $session->token, $receiptMs, ...$arguments];
+        [$reply] = $this->connection->retry([$command], $this->deadline, $this->settings->confirmReplicas);
+        $this->locks->release($session->id);
 
         return $reply;
     }
@@ -195,34 +216,7 @@ final class Store
      */
     private function retry(array ...$commands): array
     {
-        return $this->attempt(fn (): array => $this->connection->run(...$commands));
-    }
-
-    /**
-     * Repeat an action that a failover may have interrupted.
-     *
-     * The proxy holds each new connection until there is a master. If it refuses the connection, no master
-     * is expected soon.
-     *
-     * @template T
-     * @param callable(int): T $action gets the number of the attempt
-     * @return T
-     */
-    private function attempt(callable $action): mixed
-    {
-        $deadline = microtime(true) + $this->settings->readTimeout;
-        for ($attempt = 1; ; $attempt++) {
-            try {
-                return $action($attempt);
-            } catch (Unavailable $failure) {
-                $this->connection->close();
-                $isLast = $failure->retryAfter === null || $attempt === self::ATTEMPTS;
-                if ($isLast || microtime(true) >= $deadline) {
-                    throw $failure;
-                }
-                usleep((int) ($failure->retryAfter * 1_000_000));
-            }
-        }
+        return $this->connection->retry(array_values($commands), $this->deadline);
     }
 
     /** @return array{string, string} */

@@ -3,13 +3,15 @@
 /*
  * A visitor's counter. `do` lists further actions, `pause` is the seconds before the end of the request.
  * With `gate` the request creates that file, and keeps its session open until the file is gone.
+ * All other parameters are options of session_start().
  */
 
 declare(strict_types=1);
 
 $actions = array_fill_keys(explode(',', $_GET['do'] ?? ''), true);
+$options = array_diff_key($_GET, array_flip(['do', 'pause', 'gate']));
 
-session_start(isset($actions['read_and_close']) ? ['read_and_close' => true] : []);
+session_start($options + ['read_and_close' => isset($actions['read_and_close'])]);
 if (!isset($actions['unchanged'])) {
     $_SESSION['count'] = ($_SESSION['count'] ?? 0) + 1;
 }

@@ -10,8 +10,10 @@ from http.cookies import SimpleCookie
 from statistics import median
 from urllib.parse import urlsplit
 
+from redis_ha.nodes import Node
 from redis_ha.wait import now_s, pause_until
 
+PUBLIC = "/srv/site/public"
 COOKIE = "PHPSESSID"
 TIMEOUT_S = 30
 HTTP_ERROR = 500
@@ -32,6 +34,18 @@ class Response:
     def count(self) -> int | None:
         """Return the counter in the visitor's session, None for an error."""
         return int(json.loads(self.body)["count"]) if self.status == http.client.OK else None
+
+
+@contextmanager
+def added_page(node: Node, name: str, text: str) -> Iterator[str]:
+    """Add a page to the site during the block; yield its path on the node."""
+    path = node.path(f"{PUBLIC}/{name}")
+    with node.upload({name: text.encode()}) as folder:
+        node.run("install", "-m", "644", f"{folder}/{name}", path, sudo=True)
+    try:
+        yield path
+    finally:
+        node.run("rm", path, sudo=True)
 
 
 def load(url: str, path: str, cookie: str | None = None) -> Response:
