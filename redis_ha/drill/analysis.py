@@ -75,6 +75,17 @@ class Analysis:
         return self.availability(CONFIRMED)
 
     @cached_property
+    def web_outage_s(self) -> float:
+        """Return how long the web node could get no write confirmed."""
+        evidence = self.evidence
+        is_cut_off = (
+            evidence.fault == "partition-web" and self.old_master in evidence.strike.targets
+        )
+        gap_s = self.confirmed_availability.longest_gap_s
+        pause_s = math.inf if gap_s is None else gap_s
+        return max(pause_s, evidence.since(evidence.healed_s)) if is_cut_off else pause_s
+
+    @cached_property
     def rto_s(self) -> float | None:
         """Return the recovery time; for a switchover the longest gap between writes."""
         if self.expected is Expected.SWITCHOVER:
@@ -117,6 +128,12 @@ WAITING_CLIENTS = frozenset({NAIVE, *external_clients.EXTERNAL_KINDS})
 """These kinds of client may wait until a master that hung replies; the verdict ignores that."""
 RESTORE = "restore"
 """This fault keeps the master, but stops all servers for as long as it lasts."""
+HIDDEN_FAULTS = frozenset(
+    {"kill", "hang", "host", "power", "switchover", "partition", "partition-web"}
+)
+"""Faults that pages wait out, so that visitors see no error."""
+RECONNECT_S = 1.0
+"""The time that a web node needs to find the master after an outage."""
 NOT_ELECTED = "-failover-abort-not-elected"
 SPLIT_VOTE = (
     "split vote: no Sentinel got a majority; the next election follows after 2 x failover-timeout"
@@ -137,6 +154,7 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
     yield from _replica_problems(analysis)
     yield from _disk_problems(analysis)
     yield from _visitor_problems(analysis)
+    yield from _http_errors(analysis)
     yield from _site_problems(analysis)
     yield from _edit_problems(analysis)
 
@@ -251,6 +269,21 @@ def _visitor_problems(analysis: Analysis) -> Iterator[str]:
     )
     if (count := analysis.locks.doubled) and not may_lose_locks:
         yield f"two requests held the same session lock {count} times"
+
+
+def _http_errors(analysis: Analysis) -> Iterator[str]:
+    """Yield the failed pages of clients that should have waited out the fault."""
+    evidence = analysis.evidence
+    if evidence.fault not in HIDDEN_FAULTS or analysis.expected in drill_expected.STOPS:
+        return
+    for kind, deadline_s in evidence.deadlines_s.items():
+        pages = analysis.pages[kind]
+        if pages.errors and analysis.web_outage_s + RECONNECT_S <= deadline_s:
+            statuses = ", ".join(status for status in pages.statuses if status != checks.SERVED)
+            yield (
+                f"{pages.errors} pages of {kind} failed ({statuses}), although the outage of "
+                f"{analysis.web_outage_s:.1f} s was shorter than their deadline"
+            )
 
 
 def _site_problems(analysis: Analysis) -> Iterator[str]:

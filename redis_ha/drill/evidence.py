@@ -160,6 +160,9 @@ class Evidence:
     """The switchovers during the drill. May be missing."""
     sessions: str | None = None
     """Session handler of the web nodes (`web.sessions`); null without visitors."""
+    deadlines_s: dict[str, float] = field(default_factory=dict)
+    """How long the pages of each kind of web client wait for the set. Kinds that do not wait are
+    not listed. May be missing."""
     unasked: dict[str, str] = field(default_factory=dict)
     """Why the keys of a node could not be read, by node. May be missing."""
     stories: dict[str, EditedPage] = field(default_factory=dict)

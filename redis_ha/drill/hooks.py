@@ -14,6 +14,9 @@ from redis_ha.roles import Hook
 Kinds = Collection[str]
 Sessions = Mapping[str, frozenset[str]]
 
+# The web node and the TYPO3 site
+DEADLINES = Hook[Callable[[Environment], Mapping[str, float]]]("drill", "deadlines")
+
 # The web node
 PHP_COMMAND = Hook[Callable[[Node, str, Iterable[str]], tuple[str, ...]]]("drill", "php_command")
 WEB_LOAD = Hook[Callable[[Environment, Node, Kinds, float], WebLoad]]("drill", "web_load")

@@ -269,6 +269,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         load_share=share,
         stories=edited_pages,
         sessions=hooks.SESSION_HANDLER.required_of(WEB)(environment) if web_loads else None,
+        deadlines_s=_deadlines(environment, plan) if web_loads else {},
         declined=declines[0] if declines else None,
     )
     archive.save_packed(plan.histories / recorded.file, evidence.to_bytes(recorded))
@@ -276,6 +277,14 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         with suppress(RedisHaError):  # the round keeps its result, and `status` warns of the votes
             restart.clear_votes(environment, after)
     return analyze(recorded, load.history)
+
+
+def _deadlines(environment: Environment, plan: DrillPlan) -> dict[str, float]:
+    """Return how long each kind of web client waits for the set."""
+    offers = map(hooks.DEADLINES.of, (WEB, TYPO3) if plan.has_site else (WEB,))
+    return {
+        kind: seconds for offer in offers if offer for kind, seconds in offer(environment).items()
+    }
 
 
 def _declines(environment: Environment, injection: Injection) -> dict[str, str]:

@@ -8,7 +8,7 @@ import redis
 
 from redis_ha.cluster.reading.client import CHUNK, chunks, redis_client
 from redis_ha.drill import hooks
-from redis_ha.drill.web.web_clients import LOCK, LOCKS, SESSION, VISITORS, WebLoad
+from redis_ha.drill.web.web_clients import LOCK, LOCKS, OF_PAGE, SESSION, VISITORS, WebLoad
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import service
@@ -48,6 +48,14 @@ def web_load(
 def session_handler(environment: Environment) -> str:
     """Return the session handler of PHP."""
     return environment.topology.table(Web).sessions
+
+
+@hooks.DEADLINES.offer
+def deadlines(environment: Environment) -> dict[str, float]:
+    """Return how long pages wait for the set. The handler of php-redis does not wait."""
+    if session_handler(environment) == "php-redis":
+        return {}
+    return dict.fromkeys(OF_PAGE, service.web_timeouts(environment.topology).hold_s)
 
 
 def session_database(environment: Environment) -> int:

@@ -256,6 +256,38 @@ def test_problems_of_visitors(
     assert problems(evidence, [*operations(), *more]) == expected
 
 
+def failed_page(fault: str, deadline_s: float | None, **changes: Any) -> list[str]:
+    """Return the problems with HTTP errors of a round in which one page failed."""
+    evidence = replace(
+        with_session(),
+        name=f"{fault}-ab12",
+        deadlines_s={} if deadline_s is None else {"php-session": deadline_s},
+        **changes,
+    )
+    failed = replace(page("503", "drill:php-session-1:2"), outcome=Outcome.FAILED)
+    return [text for text in problems(evidence, [*operations(), page(), failed]) if "pages" in text]
+
+
+@pytest.mark.parametrize(
+    "fault", ["kill", "switchover", "hang", "power", "partition", "partition-web"]
+)
+def test_an_http_error_in_a_short_outage_is_a_problem(fault: str) -> None:
+    (problem,) = failed_page(fault, 30.0)
+    assert problem.startswith("1 pages of php-session failed (503), although the outage of ")
+
+
+def test_an_http_error_is_allowed_if_the_page_cannot_wait_long_enough() -> None:
+    assert failed_page("kill", None) == []
+    assert failed_page("kill", 2.0) == []
+    assert failed_page("restore", 30.0) == []
+    assert failed_page("kill", 30.0, strike=ALONE) == []
+
+
+def test_the_outage_of_a_web_node_that_is_cut_off_lasts_until_the_partition_heals() -> None:
+    assert failed_page("partition-web", 30.0, healed_s=FAULT_S + 40) == []
+    assert failed_page("partition", 30.0, healed_s=FAULT_S + 40)
+
+
 # --- a TYPO3 site
 
 EDIT = "redis-ha:drill:ab12:typo3-editor-1:4.1"
