@@ -53,7 +53,7 @@ class Site:
         """Run PHP code, and return its output with the errors."""
         master = self.pair.master
         login = {"address": ADDRESS, "port": master.port, "password": master.password}
-        settings = PATIENT | login | {"database": 1, "confirm_timeout_ms": confirm_timeout_ms}
+        settings = PATIENT | login | {"database": 1, "read_timeout_s": confirm_timeout_ms / 1000}
         (path := self.folder / "sessions.json").write_text(json.dumps(settings))
         prologue = PROLOGUE % {
             "stand_in": Path(__file__).with_name("stand_in.php"),
