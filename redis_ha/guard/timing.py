@@ -19,8 +19,8 @@ LAG_ROUNDING_S = 2
 second, in whole seconds."""
 ACK_S = 1
 """The interval at which a replica acknowledges."""
-FENCED_LAG_S = 5
-"""The shortest default of `min-replicas-max-lag` on a set with a fence."""
+FENCED_LAG_S, LONGEST_LAG_S = 5, 3600
+"""The range of the default of `min-replicas-max-lag` on a set with a fence."""
 SHORTEST_PROXY_PATIENCE_S = 1.0
 TURNS_PER_CHECK = 3
 """A health check of the proxy waits for the command that is running. It then needs one turn of
@@ -37,7 +37,7 @@ def silent_s(down_after_s: float) -> float:
 
 def fenced_lag_s(down_after_s: float) -> int:
     """Return the default lag on a set with a fence. A short stall of replicas stays below it."""
-    return max(FENCED_LAG_S, math.ceil(down_after_s - MARGIN_S + ACK_S))
+    return min(max(FENCED_LAG_S, math.ceil(down_after_s - MARGIN_S + ACK_S)), LONGEST_LAG_S)
 
 
 class Timing(NamedTuple):

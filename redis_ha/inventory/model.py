@@ -15,13 +15,14 @@ from pydantic import (
 from redis_ha import roles
 from redis_ha.encryption import Recipient
 from redis_ha.errors import InventoryError
+from redis_ha.guard import timing
 from redis_ha.inventory import networks
 from redis_ha.inventory.access import Access, access_contradictions
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles import adopted
 from redis_ha.roles.process import Processes
-from redis_ha.roles.redis import FENCED_DOWN_AFTER_MS, FENCED_LAG_S, SHORTEST_LAG_S, Redis
+from redis_ha.roles.redis import SHORTEST_LAG_S, Redis
 from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
 from redis_ha.text import did_you_mean
 from redis_ha.values import (
@@ -125,8 +126,9 @@ class Inventory:
     def with_default_lag(self) -> "Inventory":
         """Return a copy with the `redis.min_replicas_max_lag` that suits its other keys."""
         sentinel = self.sentinel
-        is_fenced = sentinel.handover and sentinel.down_after_ms >= FENCED_DOWN_AFTER_MS
-        lag_s = FENCED_LAG_S if is_fenced and adopted.is_own(self) else SHORTEST_LAG_S
+        is_fenced = sentinel.handover and sentinel.down_after_s >= timing.SHORTEST_DOWN_AFTER_S
+        fenced_s = timing.fenced_lag_s(sentinel.down_after_s)
+        lag_s = fenced_s if is_fenced and adopted.is_own(self) else SHORTEST_LAG_S
         changed = self.with_tables(replace(self.redis, min_replicas_max_lag=lag_s))
         return replace(changed, default_lag_s=lag_s)
 

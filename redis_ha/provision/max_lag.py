@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from redis_ha.cluster.state import Snapshot
+from redis_ha.guard.timing import FENCED_LAG_S
 from redis_ha.provision.live_settings import STEP
 from redis_ha.provision.scripts import ScriptRun, StepResult
 from redis_ha.roles import redis
@@ -54,4 +55,5 @@ def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:
     }
     if [*lags.values()].count(lag_s) > len(snapshot.nodes) // 2:
         return []  # it has risen already, and the others have drifted
-    return [name for name, running_s in lags.items() if 0 < running_s < lag_s]
+    # A set that already has a long lag keeps it until it grows further with `down_after_ms`.
+    return [name for name, running_s in lags.items() if 0 < running_s < min(lag_s, FENCED_LAG_S)]

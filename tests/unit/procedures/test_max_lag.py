@@ -22,6 +22,8 @@ def load(tmp_path, tables):
     ("tables", "expected"),
     [
         ("[sentinel]\nhandover = true", 5),
+        ("[sentinel]\nhandover = true\ndown_after_ms = 4500", 5),
+        ("[sentinel]\nhandover = true\ndown_after_ms = 5000", 6),
         ("[sentinel]\nhandover = false", 1),
         ("[sentinel]\nhandover = true\ndown_after_ms = 1999", 1),
         ("[sentinel]\nhandover = true\n[redis]\nmin_replicas_max_lag = 1", 1),
@@ -87,6 +89,16 @@ def test_lag_falls_with_the_hand_over(outdated):
     outdated.topology = outdated.topology.with_tables(sentinel).with_default_lag()
     outdated.provision()
     assert lags(outdated) == [1] * 3
+
+
+def test_lag_grows_with_down_after_and_does_not_fall_meanwhile(outdated):
+    outdated.provision()
+    sentinel = replace(outdated.topology.sentinel, down_after_ms=5000)
+    outdated.topology = outdated.topology.with_tables(sentinel).with_default_lag()
+    on_step, seen = outdated.on_step, []
+    outdated.on_step = lambda step: seen.extend(lags(outdated)) or on_step(step)
+    outdated.provision()
+    assert (min(seen), lags(outdated)) == (5, [6] * 3)
 
 
 def test_one_server_that_has_drifted_does_not_shorten_the_lag_of_the_others(outdated):
