@@ -158,7 +158,7 @@ def history(environment: Environment, json: bool = False) -> None:
 
     The nodes keep their writes for `backup.history_hours`, or else until Redis
     rewrites its files. A large deletion has 99 different keys or more: one
-    command, one transaction, or a run of commands whose keys have the same prefix.
+    command, one transaction, or a run of commands with the same key prefix.
     """
     from redis_ha.backup import history as kept
     from redis_ha.cluster.changing import living
