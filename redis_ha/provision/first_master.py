@@ -4,7 +4,8 @@ Servers start held, and their guards compare the data. This module does what gua
 passes on an operator's choice, and checks data that have no mark.
 """
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import wait
@@ -14,19 +15,39 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import current_master, other_instances, stored_data
 from redis_ha.provision.files import DATA
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
 from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
 from redis_ha.wait import poll
 
 UNCLEAR = "cannot determine which node has the newest data"
+COUNT_SCRIPT = "provision/redis/count-keys.sh"
 DECIDE_S = 30.0
 """The longest time in which guards that all run find a master."""
 STUCK_S = 2.0
 """A wait that lasts this long does not come from a report that is just changing."""
+
+
+@dataclass(frozen=True)
+class StraySnapshot:
+    """An RDB file in the data folder that our Redis has not written.
+
+    Args:
+        name: its path inside that folder.
+        keys: None if the node's server cannot read the file.
+    """
+
+    name: str
+    path: str
+    changed_s: float
+    keys: int | None
+
+    def __str__(self) -> str:
+        keys = "an unknown number of" if self.keys is None else f"{self.keys:,}"
+        return f"{self.path} from {guards.utc(self.changed_s)}, with {keys} keys"
 
 
 @dataclass(frozen=True)
@@ -41,7 +62,7 @@ class StoredData:
 
     node: str
     written_s: float | None = None
-    snapshot: str | None = None
+    snapshot: StraySnapshot | None = None
     old_role: str | None = None
 
     @property
@@ -66,12 +87,24 @@ def read_stored(environment: Environment, node: Node) -> StoredData:
     dump = environment.topology.redis.dump
     loaded = [at_s for name, at_s in names.items() if _is_loaded(name, dump)]
     # A replica keeps the snapshot of its last copy, which is older than its note.
-    added = [name for name, at_s in names.items() if at_s > max(noted_s.values(), default=0)]
-    snapshot = None if loaded or dump else max(added, key=names.__getitem__, default=None)
+    added = {name: at_s for name, at_s in names.items() if at_s > max(noted_s.values(), default=0)}
+    snapshot = None if loaded or dump else _newest_snapshot(node, added)
     old_role = None
     if [*noted_s] == [notes[1]]:
         old_role = "master" if "role=master" in (node.read(notes[1])[notes[1]] or "") else "replica"
     return StoredData(node.name, max(loaded, default=None), snapshot, old_role)
+
+
+def _newest_snapshot(node: Node, changed_s: Mapping[str, float]) -> StraySnapshot | None:
+    """Skip snapshots without keys: a newly installed package leaves one when its Redis stops."""
+    for name in sorted(changed_s, key=changed_s.__getitem__, reverse=True):
+        with uploaded(node, COUNT_SCRIPT) as script:
+            flags = stored_data.place_flags(node)
+            count = script.run(name, *flags, timeout_s=SCRIPT_TIMEOUT_S).stdout.strip()
+        if count != "0":
+            path = f"{node.path(DATA)}/{name}"
+            return StraySnapshot(name, path, changed_s[name], int(count) if count else None)
+    return None
 
 
 def _is_loaded(name: str, dump: str | None) -> bool:
@@ -142,7 +175,7 @@ def _selected(master: str, stored: Sequence[StoredData], snapshot: Snapshot) -> 
     if stored and master in down - {data.node for data in stored}:
         raise RedisHaError(f"{master} has no data; {_choices(stored)}")
     snapshots = (
-        (data.node, data.snapshot) for data in stored if data.snapshot and data.node in down
+        (data.node, data.snapshot.name) for data in stored if data.snapshot and data.node in down
     )
     return DataChoice(master, is_selected=True, snapshots=tuple(snapshots))
 
@@ -158,7 +191,16 @@ def _is_clear(named: str, stored: Sequence[StoredData]) -> bool:
 
 
 def _choices(stored: Sequence[StoredData]) -> str:
-    return guards.data_choices({data.node: str(data) for data in stored})
+    choices = guards.data_choices({data.node: str(data) for data in stored})
+    renames = [
+        f"`mv {shlex.join([file.path, f'{file.path}.unused'])}` on {data.node}"
+        for data in stored
+        if (file := data.snapshot)
+    ]
+    if not renames:
+        return choices
+    start = "empty" if len(renames) == len(stored) else "without such a file"
+    return f"{choices}; or, to start {start}, run {', '.join(renames)} and repeat the command"
 
 
 def _unknown_successor(guarded: GuardedSet) -> str | None:

@@ -143,11 +143,20 @@ def test_snapshot_of_an_operator_is_loaded_only_on_request(fake):
     machine = with_write_on_two(fake).machine("redis2")
     machine.remove(DATA)
     machine.files[f"{DATA}/dump.rdb"] = rdb.dump({"of": "yesterday"})
-    with pytest.raises(DataUnclear, match=r"redis2 has only dump\.rdb"):
+    file = r"redis2 has only /var/lib/redis/dump\.rdb from \d{4}-.* UTC, with 1 keys"
+    with pytest.raises(DataUnclear, match=rf"{file}.* `mv \S+ \S+\.unused` on redis2"):
         up(fake)
     assert fake.events == []
     up(fake, data_from="redis2")
     assert fake.keys() == [{"of": "yesterday"}] * 3
+
+
+def test_snapshot_without_keys_counts_as_no_data(fake):
+    machine = with_write_on_two(fake).machine("redis3")
+    machine.remove(DATA)
+    machine.files[f"{DATA}/dump.rdb"] = rdb.dump({})
+    up(fake)
+    assert verdict(fake).startswith("healthy")
 
 
 def of_earlier_release(fake, *roles):

@@ -181,6 +181,11 @@ def firewall(machine, call):
         machine.record("remove firewall")
 
 
+def count_keys(machine, call):
+    if (keys := rdb.load(machine.files[f"{DATA}/{call.verb}"])) is not None:
+        yield str(len(keys))
+
+
 def leave(machine, call):
     folders = ("/usr/local/lib/redis-ha/", "/var/lib/redis-ha/")
     ends = (DROP_IN, "/redis-guard.service", *GUARD_CONFIGS)
@@ -226,6 +231,7 @@ SCRIPTS = {
     "redis/keep-data.sh": keep_data,
     "redis/put-data-back.sh": put_data_back,
     "redis/highest-database.sh": lambda *_: ["0"],  # the fake has one database
+    "redis/count-keys.sh": count_keys,
     "redis/load-snapshot.sh": load_snapshot,
     "redis/load-aof.sh": load_append_only,
     "redis/put-back.sh": put_back,
