@@ -35,6 +35,18 @@ CHANNELS = 8
 CHANNEL_WAIT_S = 60
 NEEDS_TERMINAL = "must have a tty"
 NOT_FOUND = 127
+REQUIRED_PROGRAMS = {
+    "awk": "gawk",
+    "bash": "bash",
+    "cmp": "diffutils",
+    "find": "findutils",
+    "flock": "util-linux",
+    "grep": "grep",
+    "sed": "sed",
+    "tar": "tar",
+    "timeout": "coreutils",
+}
+"""What we run before we can install packages, each with its package in both apt and dnf."""
 
 
 class SudoUnusable(SSHException):
@@ -101,6 +113,15 @@ class Session:
             raise SudoUnusable("sudo is not installed: install it, or log in as root")
         *first, last = self._ssh.passwords.spellings("sudo_password", f"sudo on {self._ssh.place}")
         return next(filter(self._sudo_accepts, first), last)
+
+    @cached_property
+    def missing_programs(self) -> list[str]:
+        """Return the `REQUIRED_PROGRAMS` that the machine lacks."""
+        test = 'for name; do command -v "$name" >/dev/null || echo "missing $name"; done'
+        with self.transport().open_session() as channel:
+            channel.exec_command(shlex.join(("sh", "-c", test, "sh", *REQUIRED_PROGRAMS)))
+            output = channel.makefile("rb").read().decode(errors="replace").splitlines()
+        return [name for name in REQUIRED_PROGRAMS if f"missing {name}" in output]
 
     def _sudo_accepts(self, password: str) -> bool:
         with self.transport().open_session() as channel:
@@ -323,6 +344,11 @@ def problem_of(name: str, ssh: Ssh) -> RedisHaError | None:
         with connection_errors(name, ssh):
             session(ssh).transport()
             session(ssh).sudo_password  # noqa: B018 - a prompt comes before the work begins
+            missing = session(ssh).missing_programs
     except Unreachable as error:
         return error
-    return None
+    if not missing:
+        return None
+    packages = " ".join(REQUIRED_PROGRAMS[program] for program in missing)
+    fix = f"run `sudo dnf install {packages}` there, or `sudo apt-get install {packages}`"
+    return Unreachable(f"the machine lacks {', '.join(missing)}", node=name, fix=fix)

@@ -13,7 +13,7 @@ from redis_ha import inventory
 from redis_ha.errors import CheckFailed, ProviderError, Unreachable
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.nodes.ssh import SshNode
-from redis_ha.providers import Ssh, ssh_keys
+from redis_ha.providers import Ssh, ssh_keys, ssh_login
 from redis_ha.providers.hosts import HostsProvider
 from tests.unit.builders import program
 from tests.unit.nodes.doubles import SUDO
@@ -153,6 +153,17 @@ def test_refused_login_is_a_problem_of_one_machine(machine: Machine) -> None:
     assert provider.problems["redis1"].endswith("login: not a private key")
     with pytest.raises(CheckFailed, match=r"^redis1: no SSH to ops@127\.0\.0\.1"):
         provider.is_up()
+
+
+def test_missing_program_is_named_with_its_package(machine: Machine, monkeypatch) -> None:
+    machine.accept()
+    monkeypatch.setitem(ssh_login.REQUIRED_PROGRAMS, "absent-tar", "its-package")
+    monkeypatch.setenv("SECRET", "geheim ß")
+    provider = machine.provider(sudo_password="env:SECRET")
+    assert provider.running() == frozenset()
+    assert provider.problems["redis1"].startswith(
+        "redis1: the machine lacks absent-tar; run `sudo dnf install its-package` there"
+    )
 
 
 def test_passphrase_opens_the_key(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
