@@ -74,6 +74,7 @@ class Kind(StrEnum):
     REFUSAL = "refusal", SERVICE, "a server replies with another error"
     MASTERS = "masters", SERVICE, "there is no master, or more than one"
     WAITING = "waiting", SERVICE, "the guards cannot tell which node has the newest data"
+    MOVE = "move", SERVICE, "a move from another server is unfinished", SSH
     HELD = "held", SERVICE, "a Redis waits until its guard admits it"
     OTHER_MASTER = "other_master", SERVICE, "a replica or a Sentinel has another master"
     LINK = "link", SERVICE, "a replica has no link to the master"

@@ -198,7 +198,9 @@ def try_routes(environment: Environment, selected: Iterable[Route]) -> list[Rout
     for route in selected:
         by_source[route.source].append(route)
     sources = [node for node in environment.nodes.values() if node.name in by_source]
-    results = for_each(sources, lambda node: _try_from(node, by_source[node.name]))
+    results = for_each(
+        sources, lambda node: try_from(node, (route.endpoint for route in by_source[node.name]))
+    )
     results[Outside.OPERATOR] = _try_from_here(by_source[Outside.OPERATOR])
     return [
         replace(route, result=results.get(route.source, {}).get(route.endpoint))
@@ -206,10 +208,10 @@ def try_routes(environment: Environment, selected: Iterable[Route]) -> list[Rout
     ]
 
 
-def _try_from(node: Node, selected: Sequence[Route]) -> Mapping[str, Reachability]:
+def try_from(node: Node, endpoints: Iterable[str]) -> Mapping[str, Reachability]:
     """Return the results of connections from a node by their endpoint."""
     with uploaded(node, SCRIPT) as script:
-        output = script.run("try", *dict.fromkeys(route.endpoint for route in selected)).stdout
+        output = script.run("try", *dict.fromkeys(endpoints)).stdout
     steps = [line.split() for line in output.splitlines()]
     return {step[1]: Reachability(step[2]) for step in steps if step[:1] == ["::"]}
 

@@ -106,8 +106,11 @@ def fingerprint(*parts: str) -> int:
     return crc32("\0".join((str(WORKSPACE), *parts)).encode())
 
 
-def write_private(path: Path, text: str, mode: int = 0o600) -> None:
+def write_private(path: Path, text: str, mode: int = 0o600, *, is_durable: bool = False) -> None:
     """Write a file that only this user can read. After an error the old file is unchanged.
+
+    Args:
+        is_durable: return only when the file would survive a power cut.
 
     Raises:
         Unwritable: the file cannot be written.
@@ -117,10 +120,22 @@ def write_private(path: Path, text: str, mode: int = 0o600) -> None:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
             file.write(text)
+        if is_durable:
+            _sync(draft)
         draft.replace(path)
+        if is_durable:
+            _sync(path.parent)
     except OSError as error:  # it has no path if the disk is full
         draft.unlink(missing_ok=True)
         raise Unwritable("", str(path), error.strerror or str(error)) from None
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def prepare_secret(path: Path) -> None:

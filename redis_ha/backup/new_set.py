@@ -10,7 +10,9 @@ from redis_ha.backup.source import Source
 from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import RedisHaError
+from redis_ha.nodes import read_from_all
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.unfinished_move import GATE
 from redis_ha.places import CMD
 from redis_ha.provision import first_master
 from redis_ha.provision.first_master import StoredData
@@ -33,8 +35,13 @@ def require_finished(environment: Environment) -> None:
     Raises:
         RedisHaError: one does. Clients would write to an empty set.
     """
+    for url in filter(None, read_from_all(environment.server_nodes, GATE).values()):
+        raise RedisHaError(
+            f"a move from {url.strip()} is unfinished, and this state folder has no record of it",
+            fix=f"finish it where it began, or abandon it with `{CMD} down --purge`",
+        )
     wanted, placed = environment.folder / WANTED, environment.folder / PLACED
-    if not (placed.exists() or (wanted.exists() and not _nodes_with_data(environment))):
+    if not (placed.exists() or (wanted.exists() and not nodes_with_data(environment))):
         return
     backup = shlex.quote(wanted.read_text(encoding="utf-8")) if wanted.exists() else "BACKUP"
     markers = shlex.join(str(path) for path in (wanted, placed) if path.exists())
@@ -52,7 +59,7 @@ def require_new(environment: Environment, file: Source) -> None:
         RedisHaError: one has.
     """
     restore.require_loadable(environment, file)
-    names = _nodes_with_data(environment)
+    names = nodes_with_data(environment)
     if names and not _is_placed(environment, file):
         (environment.folder / WANTED).unlink(missing_ok=True)
         raise RedisHaError(
@@ -74,7 +81,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
     environment = run.environment
     master = environment.node(environment.topology.first_master.name)
     require_new(environment, file)
-    if names := _nodes_with_data(environment):
+    if names := nodes_with_data(environment):
         run.log("the nodes have this backup from an interrupted run")
         return master.name if names == [master.name] else None
     run.prepare()
@@ -100,7 +107,7 @@ def finish(environment: Environment) -> None:
         (environment.folder / name).unlink(missing_ok=True)
 
 
-def _nodes_with_data(environment: Environment) -> list[str]:
+def nodes_with_data(environment: Environment) -> list[str]:
     """Return the nodes with data files, or with a master that has no files."""
     running = environment.provider.running()
     nodes = [node for node in environment.redis_nodes if node.name in running]

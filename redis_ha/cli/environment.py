@@ -79,9 +79,18 @@ def init(production: bool = False) -> None:
             "NODE",
         ),
         "from_": Option(
-            "on new nodes: start with these data, any file or folder that `restore` takes",
+            "on new nodes: start with these data, any file or folder that `restore` takes, or "
+            "move in from a running server, redis://[USER@]HOST[:PORT]",
             default="no data",
-            value="BACKUP",
+            value="SOURCE",
+        ),
+        "password_file": Option(
+            "a file that only you can read, with the password of that server",
+            default="REDIS_HA_REDIS_PASSWORD, or a prompt",
+            value="FILE",
+        ),
+        "ca": Option(
+            "the CA of that server, for rediss://", default="the CAs of this system", value="FILE"
         ),
         **KEY_OPTIONS,
     },
@@ -98,22 +107,29 @@ def up(
     downgrade: bool = False,
     verbose: bool = False,
     from_: str = "",
+    password_file: str = "",
+    ca: str = "",
     key: str = "",
     key_command: str = "",
 ) -> None:
     """Start the nodes, and apply the inventory.
 
     Safe to repeat: it changes only what differs from the inventory.
-    With --from, clients get no answer until the set has the data.
+    With --from and a backup, clients get no answer until the set has the data.
+    A running server keeps serving until you confirm the switch to the set.
     """
-    from redis_ha.cluster.judging import guards
-    from redis_ha.cluster.judging.failover import layout_warnings
-    from redis_ha.cluster.reading import peers
+    from redis_ha.cli import move
+    from redis_ha.cluster.changing import wait
     from redis_ha.encryption import Key
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import lifecycle
+    from redis_ha.provision.plan import required_roles
     from redis_ha.provision.request import ProvisionRequest
+    from redis_ha.provision.scripts import ScriptRun
 
+    is_move = "://" in from_
+    if (password_file or ca) and not is_move:
+        raise RedisHaError("--password-file and --ca are only for `--from redis://HOST:PORT`")
     request = ProvisionRequest(
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,
@@ -121,13 +137,31 @@ def up(
         confirm=output.confirm(yes=yes),
         confirm_tls=lambda _: confirm == environment.topology.name,
     )
-    backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ else None
-    steps = output.Steps()
+    backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ and not is_move else None
+    steps, next_steps = output.Steps(), []
+    run = ScriptRun(environment, required_roles(), steps.add, progress, request)
     with downgrading(is_wanted=downgrade), unfinished_undo.confirming(environment, yes=yes):
+        if is_move:
+            next_steps = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)
+        elif data_from and not backup:
+            move.keep_copy(run, steps)
         result = lifecycle.up(
             environment, steps.add, progress, request, backup=backup, display=steps
         )
+    if is_move:  # the master may fail as soon as this command has ended
+        wait.wait_settled(environment)
     note(steps.summary)
+    _show_result(environment, result, json=json, verbose=verbose)
+    for line in next_steps:
+        (note if json else say)(line)
+    result.require_complete()
+
+
+def _show_result(environment: Environment, result: UpResult, *, json: bool, verbose: bool) -> None:
+    from redis_ha.cluster.judging import guards
+    from redis_ha.cluster.judging.failover import layout_warnings
+    from redis_ha.cluster.reading import peers
+
     alarms = [data.alarm for data in guards.read_replaced(environment) if data.is_alarm]
     for finding in (
         *peers.peer_problems(result.snapshot),
@@ -141,7 +175,6 @@ def up(
         _print_status(environment, result.snapshot)
     else:
         _show_environment(environment.without(result.machine_problems), result, verbose=verbose)
-    result.require_complete()
 
 
 def _print_status(environment: Environment, snapshot: Snapshot) -> None:
@@ -210,6 +243,7 @@ def down(
 
     On production servers it stops the services; the machines keep running.
     """
+    from redis_ha.cli import move
     from redis_ha.operations import lifecycle
 
     how: Down = "purge-data" if purge_data else "purge" if purge else "stop"
@@ -217,6 +251,7 @@ def down(
     result = "is down" if how == "stop" else "is deleted"
     if not lifecycle.exists(environment):
         result = "does not exist, so nothing was changed"
+    move.before_down(environment)
     lifecycle.down(environment, how, progress, display=output.spinner("stopping the nodes"))
     say(f"{environment.topology.name} {result} ({environment.choice.name})")
 

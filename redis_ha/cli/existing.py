@@ -18,6 +18,7 @@ from redis_ha.errors import RedisHaError, WrongPassword
 from redis_ha.secrets import Secrets
 
 ROLES = ("redis", "sentinel")
+VARIABLES = "REDIS_HA_REDIS_PASSWORD and REDIS_HA_SENTINEL_PASSWORD"
 
 
 @contextmanager
@@ -46,8 +47,8 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
     """Find the servers; ask for a password if one of them needs it."""
     sentinels = [existing.Endpoint.read(text) for text in servers["sentinels"].split(",")]
     users = {"redis": servers["user"], "sentinel": servers["sentinel_user"]}
-    file, tls = servers["password_file"], _tls_context(servers)
-    passwords, *others = _passwords(file)
+    file, tls = servers["password_file"], tls_context(servers)
+    passwords, *others = read_passwords(file)
     while True:
         login = existing.ExistingLogin(Secrets(passwords), users, tls)
         try:
@@ -58,14 +59,14 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
                 line = ROLES.index(error.role) + 1
                 problem = f"asks for a password: write it in line {line} of {file}"
                 raise RedisHaError(problem, server=error.diagnosis.server) from None
-            passwords[error.role] = _ask_password(error.diagnosis.server, users[error.role])
+            passwords[error.role] = ask_password(error.diagnosis.server, users[error.role])
         except WrongPassword:
             if not others:
                 raise
             passwords = others.pop(0)
 
 
-def _ask_password(server: str, user: str) -> str:
+def ask_password(server: str, user: str, variables: str = VARIABLES) -> str:
     """Ask for a password in the terminal.
 
     Raises:
@@ -75,13 +76,11 @@ def _ask_password(server: str, user: str) -> str:
     if sys.stdin.isatty() and (password := getpass.getpass(prompt)):
         return password
     raise RedisHaError(
-        "asks for a password: use --password-file, or set REDIS_HA_REDIS_PASSWORD and "
-        "REDIS_HA_SENTINEL_PASSWORD",
-        server=server,
+        f"asks for a password: use --password-file, or set {variables}", server=server
     )
 
 
-def _passwords(path: str) -> list[dict[str, str]]:
+def read_passwords(path: str) -> list[dict[str, str]]:
     """Return the passwords in a file with each of their spellings, or those in variables.
 
     Raises:
@@ -94,7 +93,7 @@ def _passwords(path: str) -> list[dict[str, str]]:
     return [dict(zip(ROLES, pair, strict=True)) for pair in pairs]
 
 
-def _tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
+def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
     """Return the settings of TLS, None without it.
 
     With a CA of its own a set rarely has addresses in its certificates. Redis, Sentinel and

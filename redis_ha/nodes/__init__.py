@@ -328,14 +328,14 @@ def loopback(node: Node) -> str:
     return LOOPBACK if node.is_machine else node.address
 
 
-def write_file(node: Node, path: str, text: str) -> None:
-    """Write a file of a node that only root can read.
+def write_file(node: Node, path: str, text: str, mode: str = "600") -> None:
+    """Write a file of a node; by default only root can read it.
 
     Args:
         path: as on a machine.
     """
     with node.upload({"file": text.encode()}) as folder:
-        node.run("install", "-D", "-m", "600", f"{folder}/file", node.path(path), sudo=True)
+        node.run("install", "-D", "-m", mode, f"{folder}/file", node.path(path), sudo=True)
 
 
 def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:

@@ -12,7 +12,7 @@ from redis_ha.concurrency import Once
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Journal
-from redis_ha.nodes import Node, audit, handover_switch, identity, release
+from redis_ha.nodes import Node, audit, handover_switch, identity, release, unfinished_move
 from redis_ha.nodes.accounts import Account, Accounts, Phase, read_phase
 from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
@@ -299,7 +299,9 @@ class Environment:
             yield from (node for node in self.redis_nodes if node.name in running)
 
     @contextmanager
-    def changing(self, *, only_here: bool = False, is_owner: bool = True) -> Iterator[None]:
+    def changing(
+        self, *, only_here: bool = False, is_owner: bool = True, during_move: bool = False
+    ) -> Iterator[None]:
         """Lock the environment for a command that changes it.
 
         Existing machines have more operators. So they are locked too, and log the command.
@@ -307,7 +309,10 @@ class Environment:
         Args:
             only_here: the command changes nothing on the nodes.
             is_owner: refuse servers that belong to another state folder.
+            during_move: the command may run while a move from another server is unfinished.
         """
+        if not (only_here or during_move):
+            unfinished_move.require_none(self.folder)
         with state.exclusive(self.folder), ExitStack() as stack:
             if isinstance(self.provider, providers.ExistingMachines) and not only_here:
                 silent = self.provider.problems

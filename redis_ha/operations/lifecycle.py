@@ -113,6 +113,16 @@ def up(
         return _provision_services(run, snapshot, unusable)
 
 
+def start_nodes(run: ScriptRun) -> None:
+    """Take the steps of `up` that come before provisioning. The caller holds the lock."""
+    _check_start(run, only_required=False)
+    run.environment = run.environment.without(_check_machines(run, None))
+    _check_inventory(run, None)
+    _change_nodes(run)
+    recover.undo(run.environment, run.log, may_postpone=True)
+    run.environment = run.environment.with_handover_of_nodes()
+
+
 def _check_start(run: ScriptRun, *, only_required: bool) -> None:
     """Ask the operator, and log in, before the lock is taken and the progress is shown."""
     environment = run.environment
@@ -255,7 +265,7 @@ def down(
     purge = how != "stop"
     if not purge:  # a purge forgets the machines, so it must not skip one
         environment = living.without_application_servers(environment, log)
-    with environment.changing(), display:
+    with environment.changing(during_move=True), display:
         other_instances.require_separate(environment, touches_data=purge)
         if purge:
             hosts_file.forget(environment)

@@ -80,6 +80,13 @@ class HostsProvider:
             raise CheckFailed("; ".join(problems.values()))
         return True
 
+    def reach_through(self, name: str, address: str) -> None:
+        """Connect to a server outside the inventory from a machine, as its own Redis would."""
+        if address not in (str(spec.address) for spec in self._topology.nodes):
+            routes.add(
+                address, partial(ssh_login.connect_through, name, self._logins[name], address)
+            )
+
     def up(self, log: Log) -> None:
         """Do nothing: the machines exist."""
 

@@ -326,7 +326,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
 
 def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
     """Wait until the guards have a master, and remove what an earlier guard has left."""
-    if run.is_check or not run.has_servers:
+    if run.is_check or not run.has_servers or run.request.starts_only_redis:
         return
     if not health.all_servers_up(change.snapshot) and first_master.wait_for_guards(
         run, change.choice

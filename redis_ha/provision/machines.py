@@ -28,7 +28,7 @@ from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_scr
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import timeout_drop_in
-from redis_ha.text import last_line, printable
+from redis_ha.text import endpoint, last_line, printable
 
 EXAMINE = "provision/common/examine.sh"
 AUTOMATIC = "provision/hosts/automatic.sh"
@@ -206,7 +206,10 @@ def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
     port = "" if own_units & {unit for unit, _ in found} else "set another port in the inventory, "
     configs = node.read(*(process.config for process in node.servers)).values()
     keep = f"adopt it (`{CMD} adopt --sentinels {node.address} --write FILE`)"
-    if any(has_tls(text) for text in configs if text):
+    uses_tls = any(has_tls(text) for text in configs if text)
+    if not any(_is_sentinel(node, *entry) for entry in found):
+        keep = _lone_redis_advice(node, found[0][1], uses_tls=uses_tls)
+    elif uses_tls:
         keep = (
             f"move its data to other machines (`{CMD} backup --sentinels {node.address}`, then "
             f"`{CMD} up --from`; a set with TLS cannot be adopted)"
@@ -215,6 +218,19 @@ def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
         f"{node.name}: redis-ha did not install the Redis that runs there: {servers}; nothing was "
         f"changed. To go on, {keep}, {port}take another machine, or remove that Redis"
     )
+
+
+def _is_sentinel(node: Node, unit: str, server: str) -> bool:
+    return SENTINEL in unit + server or server.endswith(tuple(f":{p}" for p in node.spec.sentinels))
+
+
+def _lone_redis_advice(node: Node, server: str, *, uses_tls: bool) -> str:
+    """Return how to keep the data of a Redis that has no Sentinel on its machine."""
+    port = server.rpartition(":")[2] if ":" in server else "PORT"
+    url = f"{'rediss' if uses_tls else 'redis'}://{endpoint(node.address, port)}"
+    move = f"move it to a set on other machines (`{CMD} up --from {url}`)"
+    adopt = f"adopt it if it has Sentinels (`{CMD} adopt --sentinels ADDRESS --write FILE`)"
+    return move if uses_tls else f"{move}, {adopt}"
 
 
 def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[str]]:

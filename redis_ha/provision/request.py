@@ -16,6 +16,7 @@ class ProvisionRequest:
             data.
         may_evict: apply a `maxmemory` that is below the memory in use.
         has_room: the keys were found to fit the new settings before the servers stopped.
+        starts_only_redis: a move keeps guards and Sentinels off, so no master is expected.
         data_from: the node whose data to keep if the newest data cannot be determined.
         confirm: asks for confirmation of a change that affects users; not called by a check.
         confirm_tls: the same for a change of TLS that shuts other clients out.
@@ -26,6 +27,7 @@ class ProvisionRequest:
     in_place: bool = False
     may_evict: bool = False
     has_room: bool = False
+    starts_only_redis: bool = False
     data_from: str | None = None
     confirm: Confirm = never_confirm
     confirm_tls: Confirm = never_confirm

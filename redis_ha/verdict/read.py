@@ -22,7 +22,7 @@ from redis_ha.cluster.reading import certificates, client, query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
-from redis_ha.nodes import release
+from redis_ha.nodes import release, unfinished_move
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import runtime_drift
@@ -53,6 +53,12 @@ def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> 
     def read_snapshot() -> Snapshot:
         return snapshot or _with_second_try(environment, read)
 
+    if move := unfinished_move.find(environment.folder):  # it explains all that is missing
+        return Verdict(
+            read_snapshot(),
+            [move.diagnosis],
+            [Diagnosis("there is no master yet", kind=Kind.NO_MASTER)],
+        )
     # All later queries go to servers that have answered.
     living = client.patient(environment)
     if environment.choice.name == EXISTING or not running:

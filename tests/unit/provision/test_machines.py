@@ -118,9 +118,16 @@ def test_redis_of_another_tool_stops_with_the_choices(
     assert message.startswith(
         "redis1: redis-ha did not install the Redis that runs there: redis-ser"
     )
-    assert "adopt --sentinels 192.0.2.11" in message
+    assert "up --from redis://192.0.2.11:6379`" in message
+    assert "adopt --sentinels 192.0.2.11" not in message
     assert ("set another port" in message) is port_helps
     assert (caught.value.exit_status, prepared) == (2, [])
+
+
+@pytest.mark.parametrize("sentinel", ["- redis-sentinel -", "other.service redis-server *:26379"])
+def test_redis_with_a_sentinel_can_be_adopted(sentinel, tmp_path, prepared):
+    with pytest.raises(RedisHaError, match=r"adopt --sentinels 192\.0\.2\.11"):
+        check({}, tmp_path, redis1=f"{next(iter(OTHERS))}\nserver {sentinel}")
 
 
 def test_other_changes_need_up_first(tmp_path: Path) -> None:
@@ -131,9 +138,13 @@ def test_other_changes_need_up_first(tmp_path: Path) -> None:
     machines.require_checked(built)
 
 
-def test_redis_with_tls_gets_no_advice_to_adopt_it(tmp_path: Path, prepared: list[Any]) -> None:
-    output = "server redis-server.service redis-server on port 6379\ntls-port 6379\n"
-    with pytest.raises(RedisHaError, match="a set with TLS cannot be adopted") as caught:
+@pytest.mark.parametrize(
+    ("sentinel", "advice"),
+    [("server - redis-sentinel -\n", "a set with TLS cannot be adopted"), ("", "--from rediss://")],
+)
+def test_redis_with_tls_gets_no_advice_to_adopt_it(tmp_path, prepared, sentinel, advice) -> None:
+    output = f"server redis-server.service redis-server on port 6379\n{sentinel}tls-port 6379\n"
+    with pytest.raises(RedisHaError, match=advice) as caught:
         check({}, tmp_path, redis1=output)
     assert "adopt --sentinels" not in str(caught.value)
 

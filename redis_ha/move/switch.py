@@ -1,0 +1,127 @@
+"""Switch the writes from the source to the set, so that the two never take writes together."""
+
+from collections.abc import Callable, Sequence
+
+from redis_ha.cluster.reading.client import patient, redis_client, send
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.move import replication
+from redis_ha.move.replication import Replication
+from redis_ha.move.source import MIN_REPLICAS, Source, SourceAddress
+from redis_ha.move.source import NAME as SOURCE
+from redis_ha.nodes import Node, unfinished_move
+from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.unfinished_move import GATE, MoveRecord, Phase
+from redis_ha.places import CMD
+from redis_ha.providers import Log
+from redis_ha.roles.guard import NAME as GUARD
+from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.wait import poll, wait_until
+
+CATCH_UP_S = 10
+"""How long the source rejects writes while the nodes receive its last ones."""
+JOIN_S = 10
+"""How long the Sentinels wait for the replicas to join the new master."""
+POLL_S = 0.01
+
+
+def close_source(
+    environment: Environment, record: MoveRecord, source: Source, copy: Replication
+) -> MoveRecord:
+    """Stop the writes on the source, and wait until every node has all of them.
+
+    The caller has to call `reopen_source` if the promotion does not follow.
+    """
+    min_replicas = int(source.setting(MIN_REPLICAS))
+    record = record.save(environment.folder, phase=Phase.CLOSED, min_replicas=min_replicas)
+    source.close()
+    # Expiry, eviction, PUBLISH and pings keep moving the offset, so it is read only once.
+    offset = copy.read().source["master_repl_offset"]
+    wait_until(
+        copy.read,
+        accept=lambda state: all(state.has_reached(name, offset) for name in state.nodes),
+        what="all nodes have the last write of the source",
+        timeout_s=CATCH_UP_S,
+        interval_s=POLL_S,
+    )
+    if not source.is_closed:
+        raise CheckFailed(f"takes writes again: its `{MIN_REPLICAS}` was changed", server=SOURCE)
+    return record
+
+
+def reopen_source(environment: Environment, log_in: Callable[[], Source], log: Log) -> None:
+    """Let a closed source take writes again, unless the promotion is recorded.
+
+    Raises:
+        RedisHaError: it stays closed; the message has the command that opens it.
+    """
+    record = unfinished_move.read(environment.folder)
+    if not record or record.phase is not Phase.CLOSED:
+        return
+    try:
+        log_in().reopen(record.min_replicas)
+    except RedisHaError as error:
+        command = SourceAddress.parse(record.url).reopen_command(record.min_replicas)
+        raise RedisHaError(
+            f"the source may still reject writes: {error.diagnosis.statement}",
+            fix=f"`{command}` lets it take writes again",
+        ) from None
+    record.save(environment.folder, phase=Phase.COPYING)
+    log("the switch did not happen, and the source takes writes again")
+
+
+def require_source_closed(source: Source) -> None:
+    """Check that the source has not opened again since the promotion. It may be stopped."""
+    try:
+        is_closed = source.is_closed
+    except Unreachable:
+        return
+    if not is_closed:
+        raise CheckFailed(
+            "takes writes again, and the set may have taken writes too",
+            server=SOURCE,
+            fix=f"to keep the set's data, stop the source and repeat the command; to keep the "
+            f"source's, run `{CMD} down --purge` and move again",
+        )
+
+
+def promote(environment: Environment) -> None:
+    """Make the first node master. The others stay held until their guards have marked the data."""
+    open_gates(environment)
+    with redis_client(patient(environment), replication.first_node(environment)) as client:
+        send(client, "REPLICAOF", "NO", "ONE")
+
+
+def open_gates(environment: Environment) -> None:
+    """Allow guards and Sentinels to start. A node without its gate may have taken writes."""
+
+    def remove(node: Node) -> None:
+        paths = (node.path(GATE), node.path(replication.SOURCE_CA))
+        node.run("rm", "-f", *paths, sudo=True)
+
+    for_each(environment.server_nodes, remove)
+
+
+def start_services(environment: Environment) -> None:
+    """Start the guards, and then the Sentinels.
+
+    A Sentinel that starts before the replicas have joined does not know them for 10 s.
+    """
+    _start(environment.redis_nodes, GUARD)
+    first = replication.first_node(environment)
+    with redis_client(patient(environment), first) as client:
+        poll(
+            lambda: client.info("replication")["connected_slaves"],
+            accept=lambda replicas: replicas >= len(environment.redis_nodes) - 1,
+            timeout_s=JOIN_S,
+            interval_s=POLL_S,
+        )
+    _start(environment.sentinel_nodes, SENTINEL)
+
+
+def _start(nodes: Sequence[Node], role: str) -> None:
+    def start(node: Node) -> None:
+        for name in node.processes.of(role).names:
+            node.units.start(name)
+
+    for_each(nodes, start)

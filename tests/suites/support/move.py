@@ -1,0 +1,272 @@
+"""A source server with writers, and a new set of local nodes that moves in from it."""
+
+import itertools
+import os
+import pty
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import redis
+
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes.environment import Environment, opened
+from redis_ha.wait import wait_until
+from tests import servers
+from tests.contract import inv as inv_module
+from tests.contract.inv import Inv
+from tests.suites.support.bare_sets import provided
+from tests.suites.support.local_set import NODES
+
+PASSWORD = "source-password-0123456789"
+PORT = 6399
+REDIS_7, REDIS_8, VALKEY_9 = servers.SERVERS
+KILLER = """
+import os, signal, sys
+from importlib import import_module
+from runpy import run_module
+
+module, path, moment = sys.argv.pop(1).split(":")
+*owners, name = path.split(".")
+owner = import_module(f"redis_ha.{module}")
+for part in owners:
+    owner = getattr(owner, part)
+function = getattr(owner, name)
+
+def die(*arguments, **options):
+    if moment == "after":
+        function(*arguments, **options)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+setattr(owner, name, die)
+run_module("redis_ha.cli.program", run_name="__main__", alter_sys=True)
+"""
+"""Runs a command, and kills it before or after one function."""
+
+
+@dataclass
+class SourceServer:
+    """A single Redis without persistence, as teams run it before a move."""
+
+    folder: Path
+    host: str
+    options: tuple[str, ...] = ()
+    password: str = ""
+    server: servers.Server = REDIS_7
+    tls: Mapping[str, object] = field(default_factory=dict)
+    process: subprocess.Popen | None = None
+
+    @property
+    def url(self) -> str:
+        return f"{'rediss' if self.tls else 'redis'}://{self.host}:{PORT}"
+
+    def client(self, database: int = 0) -> redis.Redis:
+        options = {"db": database, "password": self.password or None, **self.tls}
+        return redis.Redis(self.host, PORT, protocol=2, retry=None, socket_timeout=60, **options)
+
+    def __call__(self, *words):
+        with self.client() as client:
+            return client.execute_command(*words)
+
+    def start(self) -> None:
+        self.folder.mkdir(exist_ok=True)
+        port = ("--port", "0", "--tls-port", str(PORT)) if self.tls else ("--port", str(PORT))
+        self.process = subprocess.Popen(
+            (
+                *("redis-server", "--bind", self.host, *port, "--save", "", "--logfile", "log"),
+                *("--protected-mode", "no", "--repl-diskless-sync-delay", "0"),
+                *("--requirepass", self.password, *self.options),
+            ),
+            cwd=self.folder,
+            env={**os.environ, **provided(self.server)},
+        )
+        wait_until(self._answers, what="the source answers", timeout_s=30)
+
+    def _answers(self) -> bool:
+        with suppress(redis.ConnectionError):
+            return self("PING")
+        return False
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def restart_empty(self) -> None:
+        self.stop()
+        (self.folder / "dump.rdb").unlink(missing_ok=True)
+        self.start()
+
+    def takes_writes(self) -> bool:
+        with self.client() as client:
+            return takes_writes(client)
+
+    def settings(self) -> dict:
+        with self.client() as client:
+            return client.config_get("*")
+
+
+def takes_writes(client: redis.Redis) -> bool:
+    try:
+        client.delete("absent")
+    except redis.ResponseError:
+        return False
+    return True
+
+
+@contextmanager
+def running(source: SourceServer) -> Iterator[SourceServer]:
+    source.start()
+    try:
+        yield source
+    finally:
+        source.stop()
+
+
+@dataclass
+class Writes:
+    """The keys that the source has acknowledged, and the time of the last one."""
+
+    keys: list[str] = field(default_factory=list)
+    last_s: float = 0.0
+
+
+@contextmanager
+def writing(source: SourceServer, pause_s: float = 0.005) -> Iterator[Writes]:
+    """Write new keys to the source during the block, and keep trying after errors."""
+    writes, stop = Writes(), threading.Event()
+
+    def write() -> None:
+        with source.client() as client:
+            for number in itertools.takewhile(lambda _: not stop.wait(pause_s), itertools.count()):
+                with suppress(redis.RedisError):
+                    client.set(f"write:{number}", number)
+                    writes.keys.append(f"write:{number}")
+                    writes.last_s = time.monotonic()
+
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        yield writes
+    finally:
+        stop.set()
+        thread.join()
+
+
+@dataclass(frozen=True)
+class NewSet:
+    """An inventory whose nodes do not exist yet."""
+
+    inv: Inv
+
+    @contextmanager
+    def environment(self) -> Iterator[Environment]:
+        with opened(str(self.inv.inventory), self.inv.provider) as environment:
+            yield environment
+
+    @contextmanager
+    def client(self, name: str = "", database: int = 0) -> Iterator[redis.Redis]:
+        """Connect to a node, by default to the master."""
+        with self.environment() as environment:
+            node = environment.node(name or query.read_snapshot(environment).master)
+            with redis_client(environment, node, database=database) as client:
+                yield client
+
+    def has(self, name: str, key: str) -> bool:
+        with suppress(RedisHaError), self.client(name) as client:
+            return bool(client.exists(key))
+        return False
+
+    def missing(self, writes: Writes, name: str = "") -> int:
+        assert writes.keys
+        with self.client(name) as client:
+            return len(writes.keys) - client.exists(*writes.keys)
+
+    def writable_nodes(self) -> list[str]:
+        with self.environment() as environment:
+            masters = query.read_snapshot(environment, requires_password=False).masters
+        return [master.name for master in masters if not master.refusal]
+
+    def files_with(self, text: str) -> list[Path]:
+        files = (path for path in self.inv.folder.rglob("*") if path.is_file())
+        return [path for path in files if text.encode() in path.read_bytes()]
+
+    def killed(self, point: str, *words: str, **variables: str) -> None:
+        """Run a command that is killed at `MODULE:FUNCTION:before` or `:after`."""
+        result = subprocess.run(
+            [
+                sys.executable,
+                "-c",
+                KILLER,
+                point,
+                *inv_module.COMMAND[3:],
+                *words,
+                *self.inv.options,
+            ],
+            env=inv_module.environment(**self.inv.variables, **variables),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+        )
+        assert result.returncode == -9, result.stderr.decode()
+
+    @contextmanager
+    def asking(self, *words: str) -> Iterator["Question"]:
+        """Start a move in a terminal, and wait for its question."""
+        keyboard, terminal = pty.openpty()
+        with self.inv.start("up", "--from", *words, stdin=terminal) as process:
+            try:
+                question = Question(process, keyboard)
+                while not question.text.endswith("[y/N] "):
+                    character = process.stderr.read(1)
+                    assert character, question.text
+                    question.text += character
+                yield question
+            finally:
+                process.kill()
+                os.close(keyboard)
+                os.close(terminal)
+
+
+@dataclass
+class Question:
+    """A move that waits for its answer."""
+
+    process: subprocess.Popen
+    keyboard: int
+    text: str = ""
+
+    def answer(self, text: str) -> inv_module.Result:
+        os.write(self.keyboard, f"{text}\n".encode())
+        return self.result()
+
+    def result(self) -> inv_module.Result:
+        out, err = self.process.communicate(timeout=inv_module.TIMEOUT_S)
+        return inv_module.Result(self.process.returncode, out, err)
+
+
+def network(number: int) -> str:
+    """Return the first three bytes of loopback addresses that no parallel test uses."""
+    return f"127.{number}.{os.getpid() % 250}"
+
+
+@contextmanager
+def new_set(
+    inventory: Path, number: int, tables: str = "", server: servers.Server = REDIS_7
+) -> Iterator[NewSet]:
+    """Write an inventory, and remove its nodes after the block."""
+    local = f'[local]\nnetwork = "{network(number)}.0/24"'
+    inventory.write_text(f"{NODES.read_text()}\n{local}\n{tables}")
+    inv = Inv(inventory, variables=provided(server))
+    if inv.folder.exists():  # of a run that was killed
+        inv("down", "--purge")
+    try:
+        yield NewSet(inv)
+    finally:
+        inv("down", "--purge")
