@@ -11,8 +11,8 @@ from redis_ha.doctor import hooks, server_rules
 from redis_ha.doctor.hooks import Rule
 from redis_ha.doctor.settings import ProcessSettings, Settings
 from redis_ha.finding import Finding, Severity, worst_first
+from redis_ha.guard import timing
 from redis_ha.inventory.model import Client
-from redis_ha.roles.redis import FENCED_DOWN_AFTER_MS
 
 SHORTEST_MS = 1_000
 """A down-after up to this is risky. Without the hand-over, Sentinel pings and reconnects once in
@@ -48,7 +48,7 @@ def down_after(settings: Settings) -> Iterator[Finding]:
 def _safe_down_after_ms(settings: Settings) -> int:
     """Return the shortest down-after with which an isolated master stops in time."""
     if settings.topology.sentinel.handover:
-        return FENCED_DOWN_AFTER_MS
+        return timing.SHORTEST_DOWN_AFTER_S * 1000
     return (settings.max_lag_s + 1) * 1000
 
 
@@ -125,11 +125,11 @@ def two_masters(settings: Settings) -> Iterator[Finding]:
     if not settings.min_replicas or not settings.sentinels:
         return
     lag, is_fenced = settings.max_lag_s, bool(settings.topology.sentinel.handover)
-    stops = failover_time.stop_time_s(lag, is_fenced=is_fenced)
+    stops = timing.Timing(settings.down_after_ms / 1000, lag).stop_s(is_fenced=is_fenced)
     begins = predicted_s(settings, is_silent=False)
     if begins > stops:
         return
-    shorter = 0 if is_fenced else min(lag, ceil(begins - failover_time.LAG_ROUNDS_S) - 1)
+    shorter = 0 if is_fenced else min(lag, ceil(begins - timing.LAG_ROUNDING_S) - 1)
     yield Finding(
         "down-after-milliseconds",
         Severity.RISKY,

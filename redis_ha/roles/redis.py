@@ -136,8 +136,6 @@ UNITS = ("redis.service", "redis-server.service")
 """Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
 SHORTEST_LAG_S = 1
 """With this `min-replicas-max-lag`, Redis itself stops a master that is cut off in time."""
-FENCED_LAG_S, FENCED_DOWN_AFTER_MS = 5, 2000
-"""The same if the guard's fence does that, which is in time from this `down-after` on."""
 
 
 @table
@@ -166,7 +164,7 @@ class Redis:
     min_replicas_max_lag: Annotated[int, Field(ge=1, le=3600)] = SHORTEST_LAG_S
     """Such a replica must have sent a message within this time, in seconds. Without the key it is 5
     with `sentinel.handover` and a `sentinel.down_after_ms` of 2000 or more, unless the set is
-    adopted."""
+    adopted. Above 4500 it grows with that time."""
     appendfsync: Literal["everysec", "always"] | None = None
     """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
     key it is `everysec`; an adopted server keeps its own."""
