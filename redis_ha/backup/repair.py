@@ -3,9 +3,12 @@
 A transaction is removed only after its file has been parsed from the first byte. A quick look at
 the end of a file can only decide that nothing is to be done.
 
+If a file before the last one has lost its end, the later files are saved and emptied. Their marks
+would make the node look up to date, although it lacks the writes in between.
+
 This module runs on nodes before each start of Redis: Python 3.9, and few imports.
 """
-# ruff: noqa: PTH107, PTH109, PTH110, PTH119, PTH123 - importing pathlib would slow each start
+# ruff: noqa: PTH107, PTH109, PTH110, PTH119, PTH123, PTH202 - pathlib would slow each start
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from .aof import EXEC, LENGTH, MULTI, Damaged, mapped, read_commands
-from .transactions import GAP, Transaction, unfinished
+from .transactions import GAP, TORN, Transaction, unfinished
 
 NAMES = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
 """The directives that name the files, with their defaults."""
@@ -36,7 +39,11 @@ LINE = 500
 """Redis reads annotations of up to 1,024 bytes."""
 
 
-class UnclearGap(Exception):
+class Refusal(Exception):
+    """A start with these files could destroy data."""
+
+
+class UnclearGap(Refusal):
     """A file has a gap whose end is not certain."""
 
 
@@ -44,24 +51,27 @@ def repair(folder: str, name: str) -> Iterator[str]:
     """Repair the files of a manifest, and yield a line for each change.
 
     Raises:
-        UnclearGap: no transaction was removed.
+        Refusal: a gap is unclear, or the writes after a torn file cannot be saved.
     """
     paths, notice = _files_with_commands(folder, name), f"{folder}/{name}{NOTICE}"
-    for path in paths:
-        yield from _remove_zeros(path)
+    for number, path in enumerate(paths, 1):
+        yield from _remove_zeros(path, paths[number:])
     is_last_whole = bool(paths) and not os.path.exists(notice) and _ends_well(paths[-1])
     found = [
         (path, transaction)
         for path in (paths[:-1] if is_last_whole else paths)
         for transaction in unfinished(path)
     ]
-    for path, transaction in found:
-        if not transaction.is_certain:
-            raise UnclearGap(describe(path, transaction))
+    if unclear := [pair for pair in found if not pair[1].is_certain]:
+        raise UnclearGap(describe(*unclear[0]))
+    if torn := _first_torn(paths[:-1], found):
+        later = paths[paths.index(torn) + 1 :]
+        yield from _empty_later_files(torn, later)
+        found = [(path, transaction) for path, transaction in found if path not in later]
     for path, transaction in found:
         yield _remove(path, transaction.start, transaction.end, "transaction")
-    for path in paths[:-1]:  # Redis itself removes an incomplete command only from the last file
-        yield from _remove_incomplete_command(path)
+    if torn:  # Redis itself removes an incomplete command only from the last file
+        yield from _remove_incomplete_command(torn)
     if os.path.exists(notice):
         os.remove(notice)
 
@@ -95,7 +105,7 @@ def _unquoted(name: bytes) -> str:
     return os.fsdecode(name)
 
 
-def _remove_zeros(path: str) -> Iterator[str]:
+def _remove_zeros(path: str, later: list[str]) -> Iterator[str]:
     """Zeros stand for data that had not reached the disk. No command ends with one."""
     with mapped(path) as data:
         size = end = len(data)
@@ -103,6 +113,7 @@ def _remove_zeros(path: str) -> Iterator[str]:
             start = max(0, end - WINDOW)
             end = start + len(data[start:end].rstrip(b"\0"))
     if end < size:
+        yield from _empty_later_files(path, later)
         os.truncate(path, end)
         yield (
             f"removed {size - end} zeros from the end of {os.path.basename(path)}: "
@@ -136,26 +147,65 @@ def _may_be_in_value(data: mmap.mmap, position: int) -> bool:
     )
 
 
+def _first_torn(paths: list[str], found: list[tuple[str, Transaction]]) -> str:
+    """Return the first file that ends inside a transaction or a command; empty for none."""
+    torn = {path for path, transaction in found if transaction.state == TORN}
+    for path in paths:
+        if path in torn or _complete_size(path) < os.path.getsize(path):
+            return path
+    return ""
+
+
 def _remove_incomplete_command(path: str) -> Iterator[str]:
-    if _ends_well(path):
-        return
-    with mapped(path) as data, suppress(Damaged):
-        end = size = len(data)
-        if isinstance(data, mmap.mmap):
-            for _ in read_commands(data):
-                pass
-            end = data.tell()
-    if end < size:
+    if (end := _complete_size(path)) < (size := os.path.getsize(path)):
         yield _remove(path, end, size, "command")
+
+
+def _complete_size(path: str) -> int:
+    """Return the size of a file without an incomplete command at its end."""
+    if not _ends_well(path):
+        with mapped(path) as data, suppress(Damaged):
+            if isinstance(data, mmap.mmap):
+                for _ in read_commands(data):
+                    pass
+                return data.tell()
+    return os.path.getsize(path)
+
+
+def _empty_later_files(torn: str, later: list[str]) -> Iterator[str]:
+    """Save and empty the files after a torn one.
+
+    This comes before the repair of that file, so an interrupted run finds it torn again.
+
+    Raises:
+        Refusal: one of them cannot be saved.
+    """
+    cause = f"{os.path.basename(torn)} has lost its end"
+    for path in reversed(later):
+        try:
+            if not (size := os.path.getsize(path)):
+                continue
+            with mapped(path) as data, open(path, "r+b") as file:
+                copy = _save(path, 0, data)
+                file.truncate(0)
+                os.fsync(file.fileno())
+        except OSError as error:
+            raise Refusal(
+                f"{cause}, and the later writes in {path} cannot be saved: {error.strerror}; "
+                "correct that, and start Redis again"
+            ) from None
+        yield f"removed {size} bytes of later writes, because {cause}; they are saved in {copy}"
 
 
 def _remove(path: str, start: int, end: int, what: str) -> str:
     """Remove a part of a file, and return that in words. Later commands keep their positions."""
     with open(path, "r+b") as file:
         file.seek(start)
-        result = _keep(
-            f"{path}.{time.strftime('%Y-%m-%d-%H%M%S')}-{start}.cut", file.read(end - start)
-        )
+        content = file.read(end - start)
+        try:
+            result = f"they are saved in {_save(path, start, content)}"
+        except OSError as error:
+            result = f"they could not be saved: {error.strerror}"
         is_last = not file.read(1)
         file.seek(start)
         if is_last:
@@ -173,18 +223,19 @@ def _annotations(size: int) -> bytes:
     return b"".join(b"#" * (line - 2) + b"\r\n" for line in (*[LINE] * count, size - count * LINE))
 
 
-def _keep(path: str, content: bytes) -> str:
-    """Save removed bytes, all or none; return the result in words."""
+def _save(source: str, start: int, content: bytes | mmap.mmap) -> str:
+    """Save removed bytes beside their file, all or none; return the path of the copy."""
+    path = f"{source}.{time.strftime('%Y-%m-%d-%H%M%S')}-{start}.cut"
     try:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-    except OSError as error:
+    except OSError:
         with suppress(OSError):
             os.remove(path)
-        return f"they could not be saved: {error.strerror}"
-    return f"they are saved in {path}"
+        raise
+    return path
 
 
 def _print(line: str) -> None:
@@ -197,8 +248,8 @@ def mend(data: str, folder: str, name: str) -> int:
     try:
         for line in repair(f"{data}/{folder}", name):
             _print(line)
-    except UnclearGap as gap:
-        _print(f"{REFUSAL}{gap}")
+    except Refusal as refusal:
+        _print(f"{REFUSAL}{refusal}")
         return REFUSED
     except Exception as error:  # Redis decides whether it can load them
         _print(f"cannot repair the append-only files: {error}")

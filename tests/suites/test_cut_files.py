@@ -17,7 +17,12 @@ from redis_ha.guard.mark import Mark
 from redis_ha.wait import wait_until
 from tests.php.servers import free_port
 from tests.servers import SERVERS, Server
+from tests.soak.disk import Disk
+from tests.soak.nodes import MACHINE, Setup, started
+from tests.soak.writer import KEY, RETURNS_S, Writer, in_memory
 from tests.suites.support.bare_sets import provided
+from tests.suites.support.guard_case import Case
+from tests.suites.support.local_set import succeeded
 from tests.unit.backup.half_transactions import install_repair
 
 DATABASES, CUTS_PER_FILE = 3, 10
@@ -211,3 +216,45 @@ def test_no_value_is_taken_for_commands(machine_of, server: Server, files: int) 
 
 def test_server_alone_applies_half_a_transaction_or_drops_writes(machine_of) -> None:
     assert [*faults(machine_of(SERVERS[0], 0, mends=False), Random(0))]
+
+
+BY_TIER = [SERVERS[0], *(pytest.param(one, marks=pytest.mark.night) for one in SERVERS[1:])]
+
+
+def write_to_all(case: Case) -> set[int]:
+    """Return the numbers of new writes, when all nodes have them."""
+    before = case.writer.confirmed.copy()
+    assert case.writer.write(50)
+    wait_until(
+        lambda: all(case.writer.confirmed <= in_memory(case.nodes, name) for name in case.replicas),
+        what="both replicas have the writes",
+        timeout_s=RETURNS_S,
+    )
+    return case.writer.confirmed - before
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("server", BY_TIER, ids=lambda server: server.name)
+def test_master_with_a_torn_older_file_does_not_look_up_to_date(server: Server) -> None:
+    """All machines lose power as a rewrite begins."""
+    with started(Setup(), variables=provided(server)) as nodes:
+        writer = Writer(nodes)
+        assert writer.write()
+        master = wait_until(nodes.master, what="a master", timeout_s=RETURNS_S)
+        case = Case(nodes, writer, master, [name for name in nodes.names if name != master])
+        disk = Disk(nodes, master)
+        earlier = write_to_all(case)
+        (older,) = disk.data.glob("appendonlydir/*.incr.aof")
+        assert nodes.ask(master, "CONFIG", "SET", "rdb-key-save-delay", "1000000")
+        assert nodes.ask(master, "BGREWRITEAOF")
+        write_to_all(case)
+        case.wait_written()
+        nodes.kill(nodes.names, *MACHINE)
+
+        content = older.read_bytes()
+        first = next(key for key in KEY.finditer(content) if int(key[1]) in earlier)
+        older.write_bytes(content[: first.start()])
+        succeeded(nodes.run("up"))
+
+        case.assert_nothing_lost()
+        assert ".cut" in " ".join(nodes.run("status", "--json").record["warnings"])

@@ -119,21 +119,55 @@ def test_unclear_gap_changes_nothing_and_keeps_its_notice(folder, capfd):
     assert not [*folder.path.glob("*.cut")]
 
 
-@pytest.mark.parametrize("last", [b"", LATER], ids=["empty", "with writes"])
-@pytest.mark.parametrize("zeros", [0, 3 * repair.WINDOW])
-@pytest.mark.parametrize("torn", [b"", TORN, commands("MULTI, SET a 1"), commands("SET a 1")[:-3]])
-def test_file_before_a_rewrite_is_repaired_too(folder, torn, zeros, last):
-    assert folder.mend(BEFORE + torn + bytes(zeros), last) == (BEFORE, last, torn)
+ENDINGS = {
+    "in a transaction": TORN,
+    "between its commands": commands("MULTI, SET a 1"),
+    "in a command": commands("SET a 1")[:-3],
+    "zeros": bytes(3 * repair.WINDOW),
+    "in a transaction and zeros": TORN + bytes(10),
+}
 
 
-def test_full_disk_leaves_no_partial_copy(folder, monkeypatch):
+@pytest.mark.parametrize("last", [b"", LATER, LATER + TORN], ids=["empty", "writes", "torn too"])
+@pytest.mark.parametrize("ending", ENDINGS.values(), ids=ENDINGS)
+def test_writes_after_a_torn_file_are_saved_and_removed(folder, ending, last):
+    saved = ending.rstrip(b"\0") + LATER + last
+    assert folder.mend(LATER, BEFORE + ending, LATER, last) == (LATER, BEFORE, b"", b"", saved)
+
+
+def test_gap_in_an_earlier_file_keeps_the_later_writes(folder):
+    half = commands("MULTI, SET a 1")
+    first, last, saved = folder.mend(BEFORE + half + LATER, LATER)
+    assert (encode(aof.read_commands(io.BytesIO(first))), last, saved) == (
+        BEFORE + LATER,
+        LATER,
+        half,
+    )
+
+
+@pytest.fixture
+def full_disk(folder, monkeypatch):
     def fsync(descriptor):
         if os.path.realpath(f"/proc/self/fd/{descriptor}").endswith(".cut"):
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "fsync", fsync)
-    assert folder.mend(BEFORE + TORN) == (BEFORE, b"")
-    assert folder.lines[0].endswith("they could not be saved: No space left on device")
+    return folder
+
+
+@pytest.mark.parametrize("ending", ENDINGS.values(), ids=ENDINGS)
+def test_no_start_if_the_writes_after_a_torn_file_cannot_be_saved(full_disk, capfd, ending):
+    with pytest.raises(repair.Refusal):
+        full_disk.mend(BEFORE + ending, LATER)
+    assert repair.mend(str(full_disk.path), ".", "a") == repair.REFUSED
+    assert "cannot be saved: No space left on device" in capfd.readouterr().out
+    files = sorted(full_disk.path.glob("*.aof*"))
+    assert [file.read_bytes() for file in files] == [BEFORE + ending, LATER]
+
+
+def test_full_disk_leaves_no_partial_copy(full_disk):
+    assert full_disk.mend(BEFORE + TORN) == (BEFORE, b"")
+    assert full_disk.lines[0].endswith("they could not be saved: No space left on device")
 
 
 @pytest.mark.parametrize("name", ['"my files"', "'my files'", r'"my\x20files"'])
