@@ -87,3 +87,11 @@ mend() {
 	cp "$BATS_FILE_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR"
 	bash "$BATS_TEST_TMPDIR/mend-aof.sh" "$BATS_TEST_TMPDIR/data"
 }
+
+@test "a failure of setpriv does not either" {
+	aof 'text\0'
+	run bash "$BATS_FILE_TMPDIR/mend-aof.sh" --as no-such-user:no-such-group "$BATS_TEST_TMPDIR/data"
+	[ "$status" -eq 0 ]
+	[[ $output == setpriv:* ]]
+	printf 'text\0' | cmp - "$aof/a.4.incr.aof"
+}

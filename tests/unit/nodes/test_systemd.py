@@ -177,9 +177,10 @@ def test_restart_returns_whether_systemd_killed_the_unit(
     assert SystemdUnits(Says(), PROCESSES).restart("redis") is killed
 
 
-def test_redis_may_load_its_data_for_any_time() -> None:
+@pytest.mark.parametrize("folder", ["redis", "adopted"])
+def test_redis_may_repair_and_load_its_data_for_any_time(folder: str) -> None:
     """Redis is ready after that, and Debian's unit would kill it after 90 s."""
-    drop_in = (PROJECT / "files/redis/10-redis-ha.conf.j2").read_text()
+    drop_in = (PROJECT / "files" / folder / "10-redis-ha.conf.j2").read_text()
     assert "\nTimeoutStartSec=infinity\n" in drop_in
 
 
