@@ -5,10 +5,15 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha.backup import undo
+from redis_ha.backup.plan import Plan
+from redis_ha.backup.request import RestoreRequest
+from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import audit
 from redis_ha.operations import lifecycle
 from redis_ha.provision import first_master
+from tests.unit.procedures.fake import scripts
 from tests.unit.procedures.fake.machine import DATA
 from tests.unit.procedures.steps import Machines
 
@@ -47,3 +52,18 @@ def test_down_stops_our_redis_although_its_file_is_empty(fake):
     fake.machine("redis2").files["/etc/redis/redis.conf"] = b""
     lifecycle.down(opened(fake))
     assert "redis2 stop redis" in fake.events
+
+
+def test_stale_configuration_blocks_a_restore_but_not_the_undo(fake, monkeypatch):
+    stale = ["appendonlydir\t/etc/redis/redis-old.conf"]
+    monkeypatch.setitem(scripts.SCRIPTS, "redis/other-instances.sh", lambda *_: stale)
+    monkeypatch.setattr(undo, "planned", lambda *_: nullcontext(Plan("undo", (), None, {}, {})))
+
+    def question(until, without):
+        request = RestoreRequest("", until, without, Key())
+        with request.planned(opened(fake), fake.log, is_check=True) as plan:
+            return plan.question
+
+    assert question("", "ef8737ad80") == "undo"
+    with pytest.raises(RedisHaError, match=r"another Redis \(/etc/redis/redis-old.conf\)"):
+        question("14:05", "")
