@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
+    from redis_ha.operations.rotation import Rotation
 
 
 @environment_task(
@@ -21,32 +23,51 @@ if TYPE_CHECKING:
     help={
         "only": Option("the ACL user whose password changes", None, "all users", "USER"),
         "finish": "remove the old passwords of a begun rotation, even if clients still use them",
+        "revoke": "after a leak: replace all valid passwords at once, and lock their clients out",
     },
 )
-def rotate(environment: Environment, only: str = "", finish: bool = False) -> None:
+def rotate(
+    environment: Environment, only: str = "", finish: bool = False, revoke: bool = False
+) -> None:
     """Change the passwords under load.
 
     Old and new passwords are valid until everything has the new ones.
-    Exit status 1 if a client may still use an old one, which then stays valid.
-    On production servers, those of applications always stay until a second run.
+    Exit status 1 if a client may still use an old one, which then stays valid;
+    one request of that client may fail. On production servers, the old
+    passwords of applications always stay until a second run.
     """
     from redis_ha.monitor import credentials
     from redis_ha.operations import rotation
 
     environment = require_servers(environment)
+    run = rotation.revoke if revoke else partial(rotation.rotate, finish=finish)
     with environment.changing(), output.Steps() as steps:
-        result = rotation.rotate(environment, only, steps.add, progress, finish=finish)
-    note(steps.summary)
+        result = run(environment, only, steps.add, progress)
     credentials.report_outdated(environment, note)
-    if result.done:
-        say(f"new passwords: {', '.join(result.done)}")
+    _show_rotation(result)
+
+
+def _show_rotation(result: Rotation) -> None:
+    """Print which passwords were created and removed, and the next step.
+
+    Raises:
+        CheckFailed: old passwords are still valid.
+    """
+    say(f"new passwords: {', '.join(result.created) or 'none'}")
+    say(f"old passwords removed: {', '.join(result.done) or 'none'}")
     if result.waiting:
         clients = "; ".join(f"{user}: {', '.join(at)}" for user, at in result.waiting.items())
         raise CheckFailed(
-            f"clients may still use old passwords ({clients}), so these stay valid; give the "
-            f"clients the new ones, then `{CMD} secrets.rotate` removes the old ones, with "
-            "--finish also if these clients are idle or send a wrong password"
+            f"clients may still use old passwords ({clients}), so these stay valid",
+            fix=f"give the clients the new ones from `{CMD} connect env`, then run `{CMD} "
+            "secrets.rotate` again to remove the old ones. That run makes a request fail for each "
+            "client that still has an old one. Add --finish if these clients are idle or send a "
+            "wrong password",
         )
+    if result.created:
+        say(f"`{CMD} connect env` prints the new login for your applications")
+    else:
+        say(f"the current passwords stay valid; after a leak, run `{CMD} secrets.rotate --revoke`")
 
 
 @environment_task(

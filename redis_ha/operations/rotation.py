@@ -16,6 +16,7 @@ servers accept the new one.
 The saved passwords show how far a rotation is, so an interrupted one continues with the next run.
 """
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -63,6 +64,7 @@ POLL_S = 0.05
 LOG_LENGTH = "128"
 """The default length of ACL LOG."""
 STEP = "password"
+ROUTINE_LINE = re.compile(r"(; nothing restarts| \([\d.]+ s\))$")
 APPLICATIONS = "your applications"
 UNANNOUNCED = "rotation"
 """The file in the state folder that lists the users with new passwords until a run has ended. The
@@ -78,10 +80,12 @@ class Rotation:
     Args:
         done: the users with only their new password.
         waiting: users whose old password may still be in use, each with its clients.
+        created: the users who got their new password in this run, or in an interrupted one.
     """
 
     done: tuple[str, ...]
     waiting: dict[str, list[str]] = field(default_factory=dict)
+    created: tuple[str, ...] = field(default=(), compare=False)
 
 
 def rotate(
@@ -98,10 +102,35 @@ def rotate(
             application server out; nothing was changed.
         RedisHaError: there is no such user, or a variable sets its password; nothing was changed.
     """
-    _check_request(environment, only, finish=finish)
-    started = rotating_users(environment)
-    if started and not only:
-        log(f"continues the rotation of {', '.join(started)}")
+    _check_request(environment, only)
+    if finish:
+        if not (started := _started(environment, only)):
+            raise NotApplicable(
+                f"--finish: no rotation of {only or 'a password'} has begun",
+                fix="to replace a leaked password at once, use --revoke",
+            )
+        _require_no_lockout(environment, started)
+    return _rotate(environment, only, on_step, log, finish=finish)
+
+
+def revoke(environment: Environment, only: str, on_step: OnStep, log: Log) -> Rotation:
+    """Replace every password that is valid now, whatever clients do. It fails as `rotate` does."""
+    _check_request(environment, only)
+    _require_no_lockout(environment, [only] if only else user_names(environment))
+    if _started(environment, only):  # either of the two passwords may have leaked
+        _rotate(environment, only, on_step, log, finish=True)
+    return _rotate(environment, only, on_step, log, finish=True)
+
+
+def _started(environment: Environment, only: str) -> list[str]:
+    return [user for user in rotating_users(environment) if only in ("", user)]
+
+
+def _rotate(
+    environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool
+) -> Rotation:
+    if started := _started(environment, only):
+        log(f"continuing the earlier rotation of {', '.join(started)}")
     changing = [only] if only else started or user_names(environment)
     beginning = [user for user in changing if user not in started]
     names = [name for user in beginning for name in secrets_of(user)]
@@ -117,8 +146,9 @@ def rotate(
     secrets.begin_rotation(environment.folder, names)
     start_s = now_s()
     environment.reload_secrets()
-    apply.provision(environment, plan.available_roles(environment), on_step, log)
-    waiting = {} if finish else _spared(environment, changing, unannounced, log)
+    log("updating the servers and the services")
+    apply.provision(environment, plan.available_roles(environment), on_step, _without_steps(log))
+    waiting = {} if finish else _spared(environment, changing, unannounced)
     tried = [user for user in changing if user not in waiting]
     waiting |= _Trial(environment, tried, start_s, log).run(is_final=finish)
     done = tuple(user for user in changing if user not in waiting)
@@ -126,12 +156,17 @@ def rotate(
     environment.reload_secrets()
     if users.DEFAULT in done:
         _set_default(environment, lambda server: _require_password(environment, server))
-    apply.provision(environment, plan.required_roles(), on_step, log)
+    apply.provision(environment, plan.required_roles(), on_step, _without_steps(log))
     _save_unannounced(environment, unannounced - {*changing})
-    return Rotation(done, waiting)
+    return Rotation(done, waiting, tuple(user for user in changing if user in unannounced))
 
 
-def _check_request(environment: Environment, only: str, *, finish: bool) -> None:
+def _without_steps(log: Log) -> Log:
+    """Return a log that drops the routine lines of `provision`, which repeat for each server."""
+    return lambda line: None if ROUTINE_LINE.search(line) else log(line)
+
+
+def _check_request(environment: Environment, only: str) -> None:
     if is_adopted(environment.topology):
         raise NotApplicable("adopted servers have their passwords in their own files")
     if environment.phase not in (Phase.USERS, Phase.ONE_PASSWORD):
@@ -140,12 +175,10 @@ def _check_request(environment: Environment, only: str, *, finish: bool) -> None
         raise RedisHaError(unknown_name("user", only, user_names(environment)))
     application_servers.require_no_lockout(environment)
     _require_servers(environment)
-    if not finish:
-        return
-    started = [user for user in rotating_users(environment) if only in ("", user)]
-    if not started:
-        raise NotApplicable(f"--finish: no rotation of {only or 'a password'} has begun")
-    for user in started:
+
+
+def _require_no_lockout(environment: Environment, changing: Iterable[str]) -> None:
+    for user in changing:
         if names := application_servers.with_password_of(environment, user):
             raise application_servers.lockout(f"removing the old password of `{user}`", names)
 
@@ -164,7 +197,7 @@ def _save_unannounced(environment: Environment, names: set[str]) -> None:
 
 
 def _spared(
-    environment: Environment, changing: Sequence[str], unannounced: set[str], log: Log
+    environment: Environment, changing: Sequence[str], unannounced: set[str]
 ) -> dict[str, list[str]]:
     """Return the users whose old password gets no trial, each with the clients that may have it."""
     clients = {user: application_servers.with_password_of(environment, user) for user in changing}
@@ -174,7 +207,6 @@ def _spared(
         for user in changing:
             if user in unannounced and (user == users.APP or user not in users.USERS):
                 clients[user].append(APPLICATIONS)
-                log(f"{user} has a new password; the old one stays valid until the next run")
     return {user: names for user, names in clients.items() if names}
 
 
@@ -271,6 +303,8 @@ class _Trial:
         Args:
             is_final: no old password is accepted again.
         """
+        if self._selected:
+            self._log("removing the old passwords" + ("" if is_final else " on trial"))
         self._trial_s = now_s()
         try:
             self._set_old(self._selected, is_valid=False)

@@ -5,8 +5,9 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha.cli import secrets as task
 from redis_ha.cluster.changing import switchover
-from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes import audit
 from redis_ha.operations import drift, rotation
@@ -46,6 +47,15 @@ def test_no_login_of_a_node_is_refused(empty, begin):
     assert accepted(fake, old, "default") == {False}
     assert environment.secrets == fake.environment.secrets  # the caller has the new ones
     assert not [event for event in fake.events if event.endswith("stop redis")]
+
+
+def test_progress_names_the_phases_and_not_each_server(fake):
+    fake.lines.clear()
+    rotate(fake, "")
+    assert fake.lines == [
+        "updating the servers and the services",
+        "removing the old passwords on trial",
+    ]
 
 
 def test_password_in_use_stays_valid_until_its_client_has_the_new_one(fake):
@@ -193,3 +203,44 @@ def test_run_that_continues_an_interrupted_one_still_keeps_them(fake, on_machine
     assert fake.environment.secrets.old("user_app") == old
     assert ([*on_machines().waiting], accepted(fake, old)) == (["app"], {True})
     assert on_machines().done == ("app",)
+
+
+@pytest.mark.parametrize("state", ["no rotation", "after the first run", "interrupted"])
+@pytest.mark.parametrize("only", ["app", ""])
+def test_revoking_ends_every_password_that_was_valid(fake, on_machines, state, only):
+    leaked = {fake.environment.secrets["user_app"]}
+    if state == "interrupted":
+        fake.world.interrupt_at = 8
+        with pytest.raises(KeyboardInterrupt):
+            on_machines("app")
+    elif state == "after the first run":
+        on_machines()
+    leaked.add(current := fake.environment.secrets["user_app"])
+    thief = fake.add_application("app", current)
+    fake.sleep(5)
+    environment = replace(fake.environment, provider=Machines(fake))
+    result = rotation.revoke(environment, only, fake.on_step, fake.log)
+    assert ("app" in result.created, result.created, result.waiting) == (True, result.done, {})
+    assert [accepted(fake, password) for password in leaked] == [{False}] * len(leaked)
+    assert (accepted(fake, fake.environment.secrets["user_app"]), thief.is_connected) == (
+        {True},
+        False,
+    )
+
+
+def test_revoking_the_only_password_in_the_middle_of_a_rotation(empty, on_machines):
+    fake = sets.with_one_password(empty)
+    on_machines()
+    leaked = fake.environment.secrets.redis
+    rotation.revoke(fake.environment, "", fake.on_step, fake.log)
+    assert (accepted(fake, leaked, "default"), fake.problems()) == ({False}, [])
+
+
+def test_output_says_what_was_created_and_removed_and_what_comes_next(fake, on_machines, capsys):
+    with pytest.raises(CheckFailed, match=r"connect env.* makes a request fail"):
+        task._show_rotation(on_machines("app"))
+    assert capsys.readouterr().out == "new passwords: app\nold passwords removed: none\n"
+    task._show_rotation(on_machines("app"))
+    created, removed, advice = capsys.readouterr().out.splitlines()
+    assert (created, removed) == ("new passwords: none", "old passwords removed: app")
+    assert "--revoke" in advice
