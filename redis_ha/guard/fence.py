@@ -121,11 +121,12 @@ class Fence:
         known_s = min(asked_s, self._look.asked_s + TICK_S) if self._look else -math.inf
         self._look = Look(asked_s, known_s, now_s - asked_s, info["master_replid"], min_replicas)
         is_master, sent = info["role"] == "master", int(info["master_repl_offset"])
+        needs_replicas = "min_slaves_good_slaves" in info
         self._links = {
             one["ip"]: support.follow_link(
                 self._links.get(one["ip"]), one, self._received(one["ip"], self._look), sent, now_s
             )
-            for one in (replicas_in(info) if is_master and min_replicas else ())
+            for one in (replicas_in(info) if is_master and needs_replicas else ())
             if one["state"] == "online"
         }
         if not is_master:
