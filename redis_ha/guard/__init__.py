@@ -12,7 +12,7 @@ held.
     server, election, handover, priority
                               what it does
     reporter, memory, mark    what it knows about the data of its own server
-    system, connection, stream, disk, replaced, history, watchdog
+    system, connection, stream, disk, storage, replaced, history, watchdog
                               the machine
 
 Nodes get a copy of this package and run it with their own Python. So it needs only the standard

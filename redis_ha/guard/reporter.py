@@ -10,6 +10,7 @@ from . import disk
 from .mark import Mark, Tail, reaches, tail_after
 from .memory import Memory
 from .server import OwnServer
+from .storage import StorageReport
 from .system import System
 from .view import CHANGES, LOADING, Report, ServerView
 
@@ -84,6 +85,7 @@ class Reporter:
         self._file = AppendOnlyFile(own, system)
         self._kept_copies, self._alarms, self._free = 0, 0, -1
         self._holds_undo_files = False
+        self._storage = StorageReport()
         self._writer: Thread | None = None
         """Only one writes the note at a time, so an older note never replaces a newer one."""
         self._final_tail = UNKNOWN
@@ -104,6 +106,7 @@ class Reporter:
     def save(self) -> None:
         """Measure the disk, count the replaced data, and begin to write the note if it is new."""
         self._free = self._disk.free_percent(self._own.settings)
+        self._storage = self._system.storage.check(self._own.info, self._own.settings)
         self._kept_copies, self._alarms = self._system.replaced.counts()
         self._holds_undo_files = self._system.history.holds_undo_files(self._own.settings)
         is_writing = self._writer is not None and self._writer.is_alive()
@@ -140,6 +143,7 @@ class Reporter:
             free=self._free,
             is_complete=self._is_complete,
             holds_undo_files=self._holds_undo_files,
+            **self._storage._asdict(),
         )
         return report._replace(lost_mark=self.memory.lost_mark(server._replace(report=report)))
 

@@ -7,6 +7,7 @@ import socket
 from . import disk, mark
 from .config import Config
 from .connection import Connection, checked, pairs
+from .storage import DISKLESS_LOAD
 from .stream import Command, Refused
 from .survey import INFO, parse_info, parse_server
 from .system import System
@@ -21,7 +22,10 @@ from .view import (
     released_user,
 )
 
-SETTINGS = ("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", *disk.PLACES)
+SETTINGS = (
+    *("masteruser", "masterauth", "replica-priority", "min-replicas-to-write"),
+    *(*disk.PLACES, DISKLESS_LOAD),
+)
 POLL_S = 0.005
 ENDS_WITHIN = 20
 """The attempts to connect after which a process that has ended must refuse connections."""

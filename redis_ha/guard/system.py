@@ -17,6 +17,7 @@ from .config import Config
 from .disk import Disk
 from .history import History
 from .replaced import Replaced
+from .storage import Storage
 from .stream import Stream
 
 
@@ -34,7 +35,7 @@ class System:
 
     def __init__(self, config: Config, beat: Callable[[], None] = lambda: None) -> None:
         self.disk, self.replaced = Disk(config.state), Replaced(config.state)
-        self.history = History(config.history_hours)
+        self.history, self.storage = History(config.history_hours), Storage()
         self.beat = beat
         self._lock_path = config.path
 

@@ -53,6 +53,10 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
     "maintenance": str,
     "is_complete": FLAG,
     "undo": FLAG,
+    "damage": str,
+    "rewrites": int,
+    "free_mib": int,
+    "dump_mib": int,
 }
 """The word and the parser for each field of `Report`. Guards of all releases read these words."""
 REQUIRED_WORDS = 11
@@ -78,6 +82,10 @@ class Report(NamedTuple):
         maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
         is_complete: no power cut can have taken its writes. Older guards do not tell: None.
         holds_undo_files: the node keeps append-only files for an unfinished undo.
+        damage: why a restart could not load all data from the append-only files; empty if it could.
+        rewrites: `aof_rewrites` when the damage was found. A later rewrite outdates that finding.
+        free_mib: the space for the next rewrite or full sync, -1 if unknown.
+        dump_mib: the size of the RDB file that a full sync replaces, -1 if it writes none.
     """
 
     state: str = "waiting"
@@ -95,6 +103,10 @@ class Report(NamedTuple):
     maintenance: str = ""
     is_complete: bool | None = None
     holds_undo_files: bool = False
+    damage: str = ""
+    rewrites: int = -1
+    free_mib: int = -1
+    dump_mib: int = -1
 
     @property
     def in_maintenance(self) -> set[str]:

@@ -10,6 +10,7 @@ from greenlet import getcurrent
 from redis_ha.guard import main
 from redis_ha.guard.config import Config, Login
 from redis_ha.guard.fence import Fence
+from redis_ha.guard.storage import StorageReport
 from tests.unit.guard.simulation.clock import Process, Signal, sleep
 from tests.unit.guard.simulation.data import File
 from tests.unit.guard.simulation.network import Stream
@@ -114,6 +115,7 @@ class Program(Process):
     """A process of `redis-guard`. It is the `System` of the code that runs in it."""
 
     history = NO_HISTORY
+    storage = SimpleNamespace(check=lambda *_: StorageReport())
     sleep = staticmethod(sleep)
 
     def __init__(self, node):

@@ -11,6 +11,7 @@ from redis_ha.guard.disk import ALARM
 from redis_ha.guard.loop import Guard
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.rules import Step
+from redis_ha.guard.storage import StorageReport
 from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, REPLACED, STATE
 from tests.unit.procedures.fake.world import Refused
 
@@ -72,7 +73,7 @@ class System:
 
     def __init__(self, machine, *, is_command=False):
         self.machine, self.world, self._is_command = machine, machine.world, is_command
-        self.disk = self.replaced = self.history = self
+        self.disk = self.replaced = self.history = self.storage = self
         self.streams, self._waited_s = {}, 0
 
     @property
@@ -155,6 +156,9 @@ class System:
 
     def free_percent(self, settings):
         return -1
+
+    def check(self, info, settings):
+        return StorageReport()
 
     def marks(self, settings):
         """In the fake, each write has its mark at once."""
