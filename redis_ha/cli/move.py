@@ -18,6 +18,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.unfinished_move import MoveRecord, Phase
 from redis_ha.operations import move_in
 from redis_ha.operations.lifecycle import Display
+from redis_ha.places import CMD
 from redis_ha.provision.scripts import ScriptRun
 
 VARIABLE = "REDIS_HA_REDIS_PASSWORD"
@@ -95,6 +96,7 @@ def _ask(facts: str, keep_up: Callable[[], object], *, yes: bool) -> bool:
     ERR.print(output.wrapped(facts, ERR))
     if yes:
         return True
+    note(f"To prepare them, run `{CMD} connect env` or `{CMD} typo3.settings` in another shell.")
     ERR.print("Switch now? [y/N] ", end="")
     while not select.select([sys.stdin], [], [], ANSWER_POLL_S)[0]:
         keep_up()

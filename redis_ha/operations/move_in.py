@@ -87,8 +87,8 @@ def _require_new(environment: Environment) -> None:
             (environment.folder / unfinished_move.FILE).unlink()
         raise RedisHaError(
             f"`--from` is for new nodes, and there are data on {others}",
-            fix=f"they were not changed: `{CMD} status` shows the set, and `{CMD} down --purge` "
-            "deletes it",
+            fix=f"they were not changed: `{CMD} up` starts the set with them, and "
+            f"`{CMD} down --purge` removes them",
         )
 
 
@@ -168,7 +168,6 @@ def _question(environment: Environment, state: CopyState) -> str:
     lines = [
         "All nodes have caught up with the source, and have the data on disk.",
         "The switch makes the source reject writes. Applications must then use the set.",
-        f"Prepare them now: `{CMD} connect env` and `{CMD} typo3.settings` work in another shell.",
     ]
     if replicas:
         lines.append(

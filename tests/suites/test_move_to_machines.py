@@ -20,11 +20,7 @@ def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):
     nodes = NewSet(machines.inventory(f'[access]\ntls = true\nallow_from = ["{gateway}/32"]\n'))
     (password_file := tmp_path / "password").write_text(PASSWORD)
     password_file.chmod(0o600)
-    # A machine on which the distribution's Redis once ran has its empty snapshot.
     with running(SourceServer(tmp_path / "source", gateway, password=PASSWORD)) as source:
-        source("SAVE")
-        with first.upload({"dump.rdb": (source.folder / "dump.rdb").read_bytes()}) as folder:
-            first.run("install", "-D", f"{folder}/dump.rdb", "/var/lib/redis/dump.rdb", sudo=True)
         words = (source.url, "--password-file", str(password_file))
         with writing(source, pause_s=0.02) as writes, nodes.asking(*words) as question:
             assert docker("restart", container(machines.environment, first))
@@ -48,7 +44,6 @@ def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):
             wait.wait_healthy(environment)
             for node in environment.redis_nodes:
                 places = ("/etc", "/var/lib/redis", "/var/lib/redis-ha", "/var/log")
-                assert not node.run(
-                    "grep", "-rlF", PASSWORD, *places, sudo=True, check=False
-                ).stdout
+                search = ("grep", "-rlFf", "-", *places)  # sudo logs its arguments
+                assert not node.feed(PASSWORD, *search, sudo=True).stdout
         assert " 0 changed" in succeeded(nodes.inv("provision")).out

@@ -85,7 +85,8 @@ def test_held_package_lock_is_named(inv: Inv, machines: Machines) -> None:
 def test_other_redis_stops_up(inv: Inv, machines: Machines) -> None:
     shell(machines, "systemctl start redis-server", "server1")
     result = inv("up")
-    shell(machines, "systemctl stop redis-server; rm -f /var/lib/redis/dump.rdb", "server1")
+    # It leaves a snapshot without keys, which must not stop the next run.
+    shell(machines, "systemctl stop redis-server && test -s /var/lib/redis/dump.rdb", "server1")
     assert result.status == 2
     assert "redis1: redis-ha did not install the Redis that runs there" in result.error
 

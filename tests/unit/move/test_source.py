@@ -1,0 +1,55 @@
+"""The address of a source, and the checks that need no server."""
+
+import pytest
+
+from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.move import checks
+from redis_ha.move.source import SourceAddress
+from redis_ha.nodes import unfinished_move
+
+ADDRESSES = {
+    "redis://192.0.2.5": "redis://192.0.2.5:6379",
+    " REDIS://Old.Example:6380/ ": "redis://old.example:6380",
+    "valkey://mover:@192.0.2.5/0": "redis://mover@192.0.2.5:6379",
+    "rediss://a%40b@[2001:db8::5]:6380": "rediss://a%40b@[2001:db8::5]:6380",
+}
+
+
+@pytest.mark.parametrize(("typed", "recorded"), ADDRESSES.items())
+def test_address_is_recorded_in_one_form(typed, recorded):
+    assert str(SourceAddress.parse(typed)) == recorded
+    assert SourceAddress.parse(recorded) == SourceAddress.parse(typed)
+
+
+@pytest.mark.parametrize(
+    ("typed", "message"),
+    [
+        ("redis://:secret@192.0.2.5", "contains a password"),
+        ("redis://user:secret/#@192.0.2.5", "contains a password"),
+        ("redis://192.0.2.5?password=secret", "contains a password"),
+        ("redis://192.0.2.5:secret", "expected an address"),
+        ("redis://192.0.2.5:0", "expected an address"),
+        ("redis://", "expected an address"),
+        ("redis://[secret", "expected an address"),
+        ("https://secret", "expected an address"),
+        ("redis://192.0.2.5/3", "all databases are copied"),
+    ],
+)
+def test_other_addresses_are_refused_without_being_printed(typed, message):
+    with pytest.raises(RedisHaError, match=message) as caught:
+        SourceAddress.parse(typed)
+    assert "secret" not in str(caught.value)
+
+
+def test_node_needs_the_modules_of_the_source():
+    plain = {"redis_version": "7.0.15"}
+    with_module = {**plain, "modules": [{"name": "ReJSON"}]}
+    checks.require_compatible(plain, {"redis1": with_module})
+    with pytest.raises(NotApplicable, match="redis1 lacks modules of the source: ReJSON"):
+        checks.require_compatible(with_module, {"redis1": plain})
+
+
+def test_damaged_record_is_not_taken_for_a_finished_move(tmp_path):
+    (tmp_path / unfinished_move.FILE).write_text('{"url": "redis://192.0.2.5:6379", "phase": "?"}')
+    with pytest.raises(RedisHaError, match="is damaged"):
+        unfinished_move.require_none(tmp_path)
