@@ -5,11 +5,12 @@ from __future__ import annotations
 import gc
 import sys
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing
 from functools import partial
+from itertools import groupby
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from redis_ha.backup import history_files, temporary_server
 from redis_ha.backup.deletions import Command, Deletion
@@ -37,6 +38,7 @@ batches, so its time grows with the square of their number."""
 RELEASED = "the files of the deletion are gone; a nearly full disk releases them"
 Names = dict[int, set[bytes]]
 """Keys by their database."""
+T = TypeVar("T")
 
 
 class MergeRequest(NamedTuple):
@@ -105,22 +107,19 @@ class Run:
 
         The `INDEXES` wait for the other keys of all portions, which may take a second load.
         """
-        wanted = [
-            (portion, found[:number]) for number, portion in enumerate(found) if portion.is_wanted
-        ]
-        waiting: list[tuple[Portion, Sequence[Portion], Names]] = []
-        for portion, later in wanted:
-            with ExitStack() as stack:
-                undo, old, removed = self._prepare(portion, later, stack)
+        wanted = [portion for portion in found if portion.is_wanted]
+        waiting: dict[str, Names] = {}
+        with closing(self._prepared(wanted, found)) as prepared:
+            for portion, undo, old, removed in prepared:
                 indexes = self._handle_all(undo, old, removed, delays=True)
-                if portion is wanted[-1][0] and not waiting:
+                if portion is wanted[-1] and not waiting:
                     self._handle_all(undo, old, indexes)
                 elif indexes:
-                    waiting.append((portion, later, indexes))
-        for portion, later, indexes in waiting:
-            with ExitStack() as stack:
-                undo, old, _ = self._prepare(portion, later, stack)
-                self._handle_all(undo, old, indexes)
+                    waiting[portion.name] = indexes
+        again = [portion for portion in wanted if portion.name in waiting]
+        with closing(self._prepared(again, found)) as prepared:
+            for portion, undo, old, _ in prepared:
+                self._handle_all(undo, old, waiting[portion.name])
 
     def _count_left(self, wanted: Sequence[Deletion], undone: Sequence[Portion]) -> None:
         """Count the keys with the same prefix that other commands have deleted meanwhile."""
@@ -143,19 +142,32 @@ class Run:
         may_be_copy = self._request.is_on_replica and info["sync_full"] != self._copies
         return info["role"] == "master" and not may_be_copy
 
+    def _prepared(
+        self, wanted: Sequence[Portion], found: Sequence[Portion]
+    ) -> Generator[tuple[Portion, Undo, OldData, Names], None, None]:
+        """Yield portions with the keys that they have removed. Those of a run share a load."""
+        for _, run in groupby(wanted, lambda portion: portion.run):
+            for group in _batches([*run]):
+                with ExitStack() as server:
+                    for portion, old, removed in self._load(group, server):
+                        with ExitStack() as files:
+                            later = found[: found.index(portion)]
+                            undo = self._prepare(portion, later, old, removed, files)
+                            yield portion, undo, old, removed
+
     def _prepare(
-        self, portion: Portion, later: Sequence[Portion], stack: ExitStack
-    ) -> tuple[Undo, OldData, Names]:
-        """Load the keys that a portion has removed, and read the writes since then."""
-        files, first = self._source.files(), portion.commands[0]
-        if first.file not in files:
-            raise FileNotFoundError(RELEASED)
+        self,
+        portion: Portion,
+        later: Sequence[Portion],
+        old: OldData,
+        removed: Names,
+        stack: ExitStack,
+    ) -> Undo:
+        """Read the writes since a portion."""
         writes = LaterWrites(self._source.files, self._gaps, portion, later, stack)
-        old, databases = self._load(files, portion.commands, stack)
-        removed = old.names(databases if first.name == "FLUSHALL" else [first.database])
         changes = Changes(removed)
         writes.read(changes)
-        undo = Undo(
+        return Undo(
             portion.name,
             old,
             writes,
@@ -164,33 +176,38 @@ class Run:
             saved=self._saved,
             announce=partial(_print, "writing"),
         )
-        return undo, old, removed
 
     def _load(
-        self, files: Files, commands: Sequence[Command], stack: ExitStack
-    ) -> tuple[OldData, list[int]]:
-        """Load old keys into a temporary server; return it, and its databases.
+        self, group: Sequence[Portion], stack: ExitStack
+    ) -> Iterator[tuple[Portion, OldData, Names]]:
+        """Load the old keys of portions, the latest first, into a temporary server.
 
-        It loads the data before a flush. Other deletions move their keys to a spare database there,
-        so each key has the writes up to its own command.
+        It loads the data before a flush. Each other portion moves its keys to a spare database
+        there, so each key has the writes up to its own command.
         """
-        folder, last = Path(self._request.folder), commands[-1]
+        files, last = self._source.files(), max(portion.commands[-1] for portion in group)
+        if group[-1].commands[0].file not in files:
+            raise FileNotFoundError(RELEASED)
+        folder = Path(self._request.folder)
         paths = [str(folder / BASE), str(folder / COMMANDS)]
         words = [*self._request.server, f"--manifest={MANIFEST}", *paths]
         options = temporary_server.parse_options(words)
-        spare = temporary_server.count_databases(options)
-        moves = {
-            command: encode(("MOVE", key, spare) for key in keys)
-            for command, keys in history_files.with_keys(files, commands)
-            if not command.is_flush
-        }
+        spares = dict(enumerate(group, temporary_server.count_databases(options)))
+        moves = {} if last.is_flush else _moves(files, spares)
         end = last._replace(start=last.end) if moves else last
         history_files.write_before(files, end, folder, self._gaps, moves)
-        loaded = temporary_server.load(options, stack, f"databases {spare + 1}")
+        loaded = temporary_server.load(options, stack, f"databases {max(spares) + 1}")
         if "counts" not in loaded:
             reason = loaded.get("error") or loaded["obstacle"]
             raise OSError(f"no temporary server loads the data before the deletion: {reason}")
-        return OldData(stack, spare if moves else None), [*map(int, loaded["counts"])]
+        old = OldData(stack)
+        if last.is_flush:
+            databases = map(int, loaded["counts"]) if last.name == "FLUSHALL" else [last.database]
+            yield group[0], old, old.names([*databases])
+            return
+        for spare, names in old.names(spares).items():
+            old.spare = spare
+            yield spares[spare], old, {last.database: names}
 
     def _handle_all(self, undo: Undo, old: OldData, keys: Names, *, delays: bool = False) -> Names:
         """Preview or copy keys; with `delays`, return the `INDEXES` among them in place of that."""
@@ -235,9 +252,18 @@ def _print(line: str) -> None:
     sys.stdout.flush()
 
 
-def _batches(names: list[bytes]) -> Iterator[list[bytes]]:
-    for start in range(0, len(names), BATCH):
-        yield names[start : start + BATCH]
+def _moves(files: Files, spares: Mapping[int, Portion]) -> dict[Command, bytes]:
+    """Return a replacement for each command. DEL removes a key that a batch names again."""
+    return {
+        command: encode([*(("MOVE", key, spare) for key in keys), ("DEL", *keys)])
+        for spare, portion in spares.items()
+        for command, keys in history_files.with_keys(files, portion.commands)
+    }
+
+
+def _batches(items: list[T]) -> Iterator[list[T]]:
+    for start in range(0, len(items), BATCH):
+        yield items[start : start + BATCH]
 
 
 def main(**fields: Any) -> dict[str, Any]:

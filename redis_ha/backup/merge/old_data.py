@@ -101,12 +101,13 @@ def numbered(values: Sequence[bytes]) -> list[Item]:
 class OldData:
     """The temporary server in the current folder, which has loaded the data.
 
-    Args:
-        spare: the database that has the keys of a deletion, in place of their own.
+    Attributes:
+        spare: the database that has the keys of the current portion, in place of their own.
     """
 
-    def __init__(self, stack: ExitStack, spare: int | None = None) -> None:
-        self._server, self._spare = stack.enter_context(closing(temporary_server.connect())), spare
+    def __init__(self, stack: ExitStack) -> None:
+        self._server = stack.enter_context(closing(temporary_server.connect()))
+        self.spare: int | None = None
 
     def names(self, databases: Collection[int]) -> dict[int, set[bytes]]:
         """Return the keys of some databases, also those that have expired.
@@ -116,25 +117,22 @@ class OldData:
         with closing(temporary_server.connect()) as events:
             events.call("PSUBSCRIBE", "__keyevent@*__:expired")
             self._server.pipeline(temporary_server.PROMOTION)
-            names = {self._place(database): {*self._scan(database)} for database in databases}
+            names = {database: {*self._scan(database)} for database in databases}
             self._server.call("PUBLISH", "__keyevent@-1__:expired", "")
             while (event := events.receive())[2] != b"__keyevent@-1__:expired":
                 database = int(event[2].partition(b"@")[2].partition(b"_")[0])
                 names.get(database, set()).add(event[3])
-        return {database: names[self._place(database)] for database in databases}
-
-    def _place(self, database: int) -> int:
-        return database if self._spare is None else self._spare
+        return names
 
     def _scan(self, database: int) -> Iterator[bytes]:
-        self.select(database)
+        self._server.call("SELECT", database)
         cursor = None
         while cursor != b"0":
             cursor, names = self._server.call("SCAN", cursor or 0, "COUNT", CHUNK)
             yield from names
 
     def select(self, database: int) -> None:
-        self._server.call("SELECT", self._place(database))
+        self._server.call("SELECT", database if self.spare is None else self.spare)
 
     def describe(self, names: Sequence[bytes]) -> list[OldKey]:
         """Return some keys of the selected database."""

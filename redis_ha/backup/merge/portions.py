@@ -1,4 +1,4 @@
-"""Divide deletions into the portions that one temporary server can give back."""
+"""Divide deletions into the portions that name no key twice."""
 
 from __future__ import annotations
 
@@ -22,13 +22,18 @@ class Portion(NamedTuple):
     Args:
         name: stands in the records of its undo.
         names: those of all portions that share commands with it, such as a run and a part of it.
-        is_wanted: otherwise it only counts as undone, because an earlier undo has begun it.
+        run: the first command of its deletion. None if it only counts as undone, because an earlier
+            undo has begun it.
     """
 
     name: str
     commands: Sequence[Command]
     names: frozenset[str]
-    is_wanted: bool
+    run: Command | None
+
+    @property
+    def is_wanted(self) -> bool:
+        return self.run is not None
 
 
 def places(portions: Iterable[Portion]) -> set[tuple[str, int]]:
@@ -39,11 +44,10 @@ def places(portions: Iterable[Portion]) -> set[tuple[str, int]]:
 def portions(content: Content) -> list[Portion]:
     """Return the portions that are selected or begun, the latest first."""
     files = content.files
-    new = {
-        _name(rules, parts): parts
-        for rules, run in _without_overlaps(content)
-        for parts in _without_repeats(files, run)
-    }
+    new, runs = {}, {}
+    for rules, run in _without_overlaps(content):
+        for parts in _without_repeats(files, run):
+            new[name := _name(rules, parts)], runs[name] = parts, run[0].command
     named = {**dict(_begun(content, {*content.records} - {*new})), **new}
     names: dict[Command, set[str]] = {}
     for name, parts in named.items():
@@ -51,9 +55,10 @@ def portions(content: Content) -> list[Portion]:
             names.setdefault(part.command, set()).add(name)
     found = []
     for name, parts in named.items():
-        commands = history_files.with_keys(files, (part.command for part in parts))
+        singly = history_files.with_keys(files, (part.command for part in parts))
+        commands = sorted(command for command, _ in singly)
         sharing = frozenset(other for part in parts for other in names[part.command])
-        found.append(Portion(name, sorted(one for one, _ in commands), sharing, name in new))
+        found.append(Portion(name, commands, sharing, runs.get(name)))
     # A portion that only counts as undone matters to all that begin before its end.
     return sorted(found, key=lambda one: one.commands[0 if one.is_wanted else -1], reverse=True)
 

@@ -6,6 +6,7 @@ from itertools import accumulate
 
 import pytest
 
+from redis_ha.backup import temporary_server
 from redis_ha.backup.merge import changes, copying, later_writes, master, rules
 from tests.unit.backup.half_transactions import FILLER, replace_filler
 from tests.unit.backup.merge import sequences
@@ -323,6 +324,18 @@ def test_logouts_with_the_prefix_of_a_run_stay_logged_out(bench):
     assert (run["keys"], run["end_s"] - run["at_s"]) == (200, 1)
     bench.undo()
     assert {*bench("KEYS", "*")} == {*living}
+
+
+def test_keys_that_a_run_deletes_again_and_again_need_one_load(bench, monkeypatch):
+    fill(bench, CARTS[:100])
+    bench("DEL", *CARTS[:100])
+    for _ in range(60):
+        bench.run("INCR shop:cart:a", "INCRBY shop:cart:b 2", "DEL shop:cart:a shop:cart:b")
+    loads, load = [], temporary_server.load
+    monkeypatch.setattr(temporary_server, "load", lambda *words: loads.append(1) or load(*words))
+    assert "error" not in bench.undo()
+    assert (bench("MGET", "shop:cart:a", "shop:cart:b"), bench("DBSIZE")) == (["60", "120"], 102)
+    assert len(loads) == 1
 
 
 def test_pages_with_one_key_are_counted_as_left(bench):
