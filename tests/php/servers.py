@@ -6,7 +6,7 @@ import signal
 import socket
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from secrets import token_hex
@@ -52,7 +52,8 @@ php_admin_value[error_log] = {folder}/php.log
 php_admin_flag[log_errors] = on
 php_admin_flag[display_errors] = off
 php_admin_value[error_reporting] = -1
-php_admin_value[opcache.enable] = 0
+php_admin_value[opcache.enable] = {opcache}
+php_admin_value[opcache.file_update_protection] = 0
 php_value[output_buffering] = 4096
 php_value[session.save_path] = {nowhere}
 php_value[session.use_strict_mode] = 1
@@ -192,19 +193,25 @@ def redis_pair(folder: Path) -> Iterator[Pair]:
         master.stop()
 
 
+def served(folder: Path, master: Server, more: str = "") -> AbstractContextManager[Site]:
+    """Run php-fpm with its sessions in a master, and `more` lines in its pool."""
+    login = {"address": ADDRESS, "port": master.port, "password": master.password}
+    return running_fpm(folder, {**login, "database": 1, **PATIENT}, more)
+
+
 @contextmanager
-def served(folder: Path, master: Server, pool_settings: str = "") -> Iterator[Site]:
+def running_fpm(
+    folder: Path,
+    settings: dict[str, Any],
+    more: str = "",
+    *,
+    php: Path = PHP,
+    has_opcache: bool = False,
+) -> Iterator[Site]:
     """Run php-fpm with the pages in `site/`."""
     user = str(os.getuid() or "root")
-    text = POOL.format(folder=folder, php=PHP, nowhere=NOWHERE, user=user)
-    (folder / "php-fpm.conf").write_text(f"{text}{pool_settings}\n")
-    settings = {
-        "address": ADDRESS,
-        "port": master.port,
-        "password": master.password,
-        "database": 1,
-        **PATIENT,
-    }
+    text = POOL.format(folder=folder, php=php, nowhere=NOWHERE, user=user, opcache=int(has_opcache))
+    (folder / "php-fpm.conf").write_text(f"{text}{more}\n")
     command = (fpm(), "--nodaemonize", "--allow-to-run-as-root", "-y", str(folder / "php-fpm.conf"))
     with subprocess.Popen(command, stderr=subprocess.DEVNULL, start_new_session=True) as process:
         site = Site(folder, settings, process)

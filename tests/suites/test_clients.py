@@ -100,14 +100,11 @@ def test_a_drill_records_third_party_clients(
 
 # --- visitors of the web node
 
-MAX_ERRORS = 15
-"""Without a proxy that holds connections, a killed master causes more than fifty errors."""
-
 
 @pytest.mark.usefixtures("web_node", "quick_sentinels")
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("fault", ["switchover", "kill"])
-def test_visitors_stay_logged_in_and_see_few_errors(
+def test_visitors_stay_logged_in_and_see_no_error(
     environment: Environment, save_record: SaveRecord, fault: str
 ) -> None:
     drill = visitor_drills.run_visitor_drill(environment, fault)
@@ -115,7 +112,7 @@ def test_visitors_stay_logged_in_and_see_few_errors(
     visits = visitor_drills.VisitorRound(drill.rounds[0])
     assert drill.verdict == "valid"
     assert (visits.pages.logged_out, visits.pages.went_back, visits.locks.doubled) == (0, 0, 0)
-    assert visits.pages.errors < MAX_ERRORS
+    assert visits.pages.errors == 0
     assert visits.visitors.acknowledged > ENOUGH_WRITES * SWITCHOVERS
     assert visits.locks.holds > ENOUGH_WRITES
 

@@ -39,9 +39,6 @@ BEFORE_S = AFTER_S = 1.5
 TIMEOUT_S = 15
 """The time limit for a page after a failover, which is much shorter."""
 FAULTS = ("switchover", "kill", "hang")
-MAX_ERRORS = 5
-"""The limit for HTTP errors of all 25 visitors. Usually there are none; without the proxy each
-visitor has several."""
 REQUESTS = 150
 LOCK_WAIT_S = 5.0
 """The time limit for a request that finds an abandoned lock; the lock itself lasts longer."""
@@ -141,8 +138,7 @@ def test_visitors_keep_their_sessions_during_a_failover(
     save_record("sessions", {"fault": fault, **results}, f"{fault}: {json.dumps(results)}")
     assert page_s < TIMEOUT_S
     assert (visits.logged_out, visits.steps_back) == (0, 0)
-    assert len(visits.errors) <= MAX_ERRORS, results
-    assert {response.status for response in visits.errors} <= {503}
+    assert visits.errors == [], results
 
 
 @pytest.mark.timeout(300)

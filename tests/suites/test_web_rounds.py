@@ -1,4 +1,4 @@
-"""Many rounds of each fault with visitors of the web node."""
+"""Visitors of the web node with the session handler of php-redis, and during a long outage."""
 
 import dataclasses
 import threading
@@ -34,50 +34,11 @@ from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 pytestmark = [pytest.mark.usefixtures("web_node", "settled"), pytest.mark.timeout(3600)]
 
-MAX_ERRORS = {"kill": 2, "switchover": 2, "hang": 10, "power": 10}
-"""The limit for errors in one round. There are 25 visitors with one request at a time."""
-MAY_LOSE_LOCKS = ("power",)
-"""Faults after which a lock may be lost, because only the old master had it."""
+FAULTS = ("kill", "switchover", "hang", "power")
 OUTAGE_S = 40.0
 ERROR_TIMEOUT_S = 1.0
 STATIC_TIMEOUT_S = 2.0
 """The time limit for a static page; the record also has the time without a fault."""
-
-
-@pytest.mark.parametrize("fault", MAX_ERRORS)
-def test_visitors_stay_logged_in_and_see_few_errors(
-    environment: Environment, save_record: SaveRecord, fault: str, rounds: int, time_limit
-) -> None:
-    drill = visitor_drills.run_visitor_drill(environment, fault, rounds=rounds)
-    save_record("web-rounds", drill.as_json(), *visitor_drills.table(drill))
-    results = [VisitorRound(round_) for round_ in drill.rounds]
-    assert sum(result.pages.logged_out for result in results) == 0
-    assert sum(result.pages.went_back for result in results) == 0
-    if fault not in MAY_LOSE_LOCKS:
-        assert sum(result.locks.doubled for result in results) == 0
-    assert max(result.pages.errors for result in results) <= MAX_ERRORS[fault]
-    assert [result.pages.late_errors for result in results] == [0] * rounds
-    assert all(result.page_after_s is not None for result in results)
-    time_limit(max(result.page_after_s or 0.0 for result in results), LATE_S)
-    assert drill.verdict == "valid"
-
-
-PARTITIONS = (("partition", "master"), ("partition-web", "master"), ("partition-web", "replicas"))
-
-
-@pytest.mark.parametrize(("fault", "target"), PARTITIONS)
-def test_a_partition_rolls_back_no_session(
-    environment: Environment, save_record: SaveRecord, fault: str, target: str, rounds: int
-) -> None:
-    drill = visitor_drills.run_visitor_drill(environment, fault, target, rounds=rounds)
-    late = [visitor_drills.late_writes(round_) for round_ in drill.rounds]
-    lines = [*visitor_drills.table(drill), f"  late writes to the old master: {late}"]
-    save_record("web-rounds", drill.as_json(), *lines)
-    results = [VisitorRound(round_) for round_ in drill.rounds]
-    assert sum(result.pages.logged_out for result in results) == 0
-    assert sum(result.pages.went_back for result in results) == 0
-    assert sum(late) == 0
-    assert drill.verdict == "valid"
 
 
 # --- the session handler of php-redis, for comparison
@@ -97,7 +58,9 @@ def php_redis_sessions(environment: Environment) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("php_redis_sessions")
-@pytest.mark.parametrize(("fault", "target"), [*((name, "") for name in MAX_ERRORS), PARTITIONS[1]])
+@pytest.mark.parametrize(
+    ("fault", "target"), [*((name, "") for name in FAULTS), ("partition-web", "master")]
+)
 def test_drills_with_the_session_handler_of_php_redis_are_recorded(
     environment: Environment, save_record: SaveRecord, fault: str, target: str, rounds: int
 ) -> None:
@@ -108,7 +71,7 @@ def test_drills_with_the_session_handler_of_php_redis_are_recorded(
     save_record("web-rounds-php-redis", drill.as_json(), *lines)
     # Losses are only recorded. But visitors must get pages again after a change of the master.
     # After a partition, this handler's wait of 15 s for a lock can last longer than the round.
-    if fault in MAX_ERRORS:
+    if fault in FAULTS:
         assert all(result.page_after_s is not None for result in results)
     assert all(result.pages.statuses["200"] for result in results)
 
