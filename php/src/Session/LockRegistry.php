@@ -31,7 +31,7 @@ final class LockRegistry
         return Process::current() . ':' . self::pool() . ':' . bin2hex(random_bytes(8));
     }
 
-    /** Claim a session or renew the claim. Return false if another running request has it. */
+    /** Claim a session. Return false if another running request has it. */
     public function claim(string $id): bool
     {
         if (!$this->hasApcu) {
@@ -39,13 +39,18 @@ final class LockRegistry
         }
         $key = self::key($id);
         $holder = $this->holder($key) ?? $this->holder($key); // The first one may have ended just now.
-        if ($holder === null || $holder === $this->claimant) {
-            apcu_store($key, $this->claimant, $this->lifetime);
 
-            return true;
+        return $holder === null
+            || $holder === $this->claimant
+            || ($holder > 0 && !Process::isRunning($holder) && apcu_cas($key, $holder, $this->claimant));
+    }
+
+    /** Let a claim last as long as the lock that this request has just got. */
+    public function renew(string $id): void
+    {
+        if ($this->hasApcu) {
+            apcu_store(self::key($id), $this->claimant, $this->lifetime);
         }
-
-        return $holder > 0 && !Process::isRunning($holder) && apcu_cas($key, $holder, $this->claimant);
     }
 
     public function release(string $id): void

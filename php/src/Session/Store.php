@@ -101,7 +101,7 @@ final class Store
             $this->locks->release($id);
             throw $failure;
         }
-        $this->locks->claim($id); // It has to last as long as the lock, which began only now.
+        $this->locks->renew($id);
 
         return $session;
     }
