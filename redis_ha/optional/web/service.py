@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from math import ceil
-from typing import TYPE_CHECKING
 
 from redis_ha.cluster.judging.processes import DETAIL
 from redis_ha.doctor.hooks import FOUND_ON
@@ -18,9 +17,6 @@ from redis_ha.nodes.pages import wait_for_page
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.web.role import LINKED, PHP, PHP_FPM, Web
 from redis_ha.text import endpoint
-
-if TYPE_CHECKING:
-    pass
 
 PAGE = "ha/"
 """The path of the status page."""
@@ -124,7 +120,7 @@ class Timeouts:
     Args:
         hold_s: how long the proxy holds a connection while there is no master.
         connect_s: PHP's timeout for a connection to the proxy.
-        read_s: PHP's timeout for a reply of Redis; the first one may be held by the proxy.
+        read_s: the session handler's deadline for Redis, which includes the time in the proxy.
         lock_s: PHP's timeout for a session lock of another request, which may be held as well.
         terminate_s: PHP-FPM's timeout for the whole request, including the time for Redis.
         fastcgi_s: nginx's timeout for PHP.
