@@ -1,38 +1,42 @@
 """Bring an environment up, and take it down. Both lock the environment."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
 from redis_ha.backup.source import Source
-from redis_ha.cluster.changing import handover, living, persist, wait
+from redis_ha.cluster.changing import handover, living, periods, persist, wait
 from redis_ha.cluster.judging import processes
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
 from redis_ha.monitor import credentials
 from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, needs_restart, no_log
+from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, no_log
 from redis_ha.provision import (
     application_servers,
     apply,
     inventory_changes,
     machines,
     other_instances,
+    plan,
     records,
     replacement,
+    rollout,
 )
 from redis_ha.provision import hooks as provision_hooks
-from redis_ha.provision.access import team
-from redis_ha.provision.plan import required_roles
+from redis_ha.provision.access import team, tls
+from redis_ha.provision.replacement import PreviousSet, Removal
 from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
-from redis_ha.provision.scripts import OnStep, ScriptRun
+from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 
 Display = AbstractContextManager[object]
 """Shows that work is in progress. It starts after the logins, which may ask for passwords."""
@@ -98,14 +102,21 @@ def up(
     """
     if backup and request.data_from:
         raise RedisHaError("name only one of `--from` and `--data-from`")
-    run = ScriptRun(environment, required_roles(), on_step, log, request)
+    request = replace(request, confirm=cache(request.confirm))  # each question is asked once
+    run = ScriptRun(environment, plan.required_roles(), on_step, log, request)
     _check_start(run, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
-    with opened as file, environment.changing(), display:
+    with opened as file, environment.changing(), display, ExitStack() as stack:
         unusable = _check_machines(run, file)
         run.environment = environment.without(unusable)
         _check_inventory(run, file)
-        removal = _change_nodes(run)
+        previous = stack.enter_context(replacement.previous_set(run.environment))
+        if not only_required:
+            _confirm_impact(run, previous)
+        if previous:
+            run.request = replace(request, keys_fit=apply.check_previous(run, previous))
+        changes = stack.enter_context(_reporting_changes(run))
+        removal = _change_nodes(run, previous, changes)
         snapshot = _provision_servers(run, file, removal)
         if only_required:
             new_set.finish(environment)
@@ -125,12 +136,10 @@ def start_nodes(run: ScriptRun) -> None:
 
 def _check_start(run: ScriptRun, *, only_required: bool) -> None:
     """Ask the operator, and log in, before the lock is taken and the progress is shown."""
-    environment = run.environment
-    inventory_changes.confirm_new_environment(environment, run.request.confirm)
-    if isinstance(environment.provider, ExistingMachines):
-        environment.provider.log_in()
+    inventory_changes.confirm_new_environment(run.environment, run.request.confirm)
+    run.environment.provider.log_in()
     if not only_required:
-        _require_sources(environment)
+        _require_sources(run.environment)
 
 
 def _require_sources(environment: Environment) -> None:
@@ -160,20 +169,90 @@ def _check_inventory(run: ScriptRun, file: Source | None) -> None:
     if file:
         new_set.require_new(environment, file)
     team.require_agreement(environment, run.log, run.request.confirm)
-    if _stops_local_servers(environment):
-        run.request = replace(run.request, has_room=apply.check_before_stop(run))
+    environment.provider.check()
+    tls.require_support(environment)
+    identity.require_no_other_set(environment)
 
 
-def _change_nodes(run: ScriptRun) -> replacement.Removal:
-    """Stop the nodes that have left the inventory, and start the others."""
-    removal = replacement.begin(run.environment, run.log)
-    _start_nodes(run.environment, run.log)
+def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
+    """Ask now about what the last steps will do to users, as far as running nodes show it."""
+    environment, request = run.environment, run.request
+    running = environment.provider.running()
+    for role in plan.optional_roles(environment):
+        is_running = all(node.name in running for node in environment.nodes_with(role.name))
+        try:
+            if is_running and not plan.role_obstacle(environment, role):
+                plan.confirm_impact(environment, role, request.confirm)
+        except ConfirmationNeeded:
+            raise
+        except RedisHaError:  # an optional role must not block the servers; its own run reports it
+            continue
+    if running and environment.next_tls is not environment.tls.phase:
+        current = previous or PreviousSet(environment, (), running)
+        tls.confirm_clients(current.environment, current.read_snapshot(), request.confirm_tls)
+
+
+@contextmanager
+def _reporting_changes(run: ScriptRun) -> Iterator[list[str]]:
+    """Add to an error what has changed in an existing set, and what still runs.
+
+    Yields:
+        A list for the changes that are not provisioning steps.
+    """
+    changes: list[str] = []
+    updated: set[str] = set()
+    on_step, is_installed = run.on_step, bool(records.applied_here(run.environment))
+
+    def record(step: StepResult) -> None:
+        if step.result == "changed":
+            updated.add(step.node)
+        on_step(step)
+
+    run.on_step = record
+    try:
+        yield changes
+    except RedisHaError as error:
+        if is_installed and updated:
+            changes.append(f"updated {', '.join(sorted(updated))}")
+        if changes:
+            report = f"so far `up` has {' and '.join(changes)}; {_still_running(run)}"
+            fix = error.diagnoses[-1].fix
+            longer = f"{fix}; {report}" if fix else report
+            error.revise(lambda item: replace(item, fix=longer) if item.fix == fix else item)
+        raise
+
+
+def _still_running(run: ScriptRun) -> str:
+    try:
+        snapshot = query.read_snapshot(run.environment, requires_password=False)
+    except RedisHaError:
+        return f"`{CMD} status` shows what still runs"
+    servers = [server.name for server in snapshot.nodes if not server.is_down]
+    names = ", ".join(f"{name} (master)" if name == snapshot.master else name for name in servers)
+    sentinels = sum(not sentinel.error for sentinel in snapshot.sentinels)
+    redis = f"Redis on {names}" if names else "no Redis"
+    return f"still running: {redis}, and {sentinels} of {len(snapshot.sentinels)} Sentinels"
+
+
+def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[str]) -> Removal:
+    """Stop the nodes that have left the inventory, rename and start the others."""
+    environment, log = run.environment, run.log
+    renamed = change_of(environment.provider).renamed
+    if previous and previous.running and renamed:  # all servers stop for that
+        persist.persist_all(previous.environment, log)
+    removal = replacement.begin(environment, previous, log) if previous else Removal()
+    changes += removal.changes
+    environment.provider.up(log)
+    changes += (f"renamed {old} to {new}" for old, new in renamed.items())
+    environment.require_not_newer()  # machines that were stopped show it only now
+    state.remember(environment.topology.name, environment.choice.name)
+    if previous and (names := environment.provider.pending_restarts().before):
+        current = previous.environment.without([node.name for node in previous.removed])
+        rollout.restart_nodes(replace(run, environment=current), environment.provider, names)
     return removal
 
 
-def _provision_servers(
-    run: ScriptRun, file: Source | None, removal: replacement.Removal
-) -> Snapshot:
+def _provision_servers(run: ScriptRun, file: Source | None, removal: Removal) -> Snapshot:
     """Revert what killed commands have left, and provision Redis and the Sentinels."""
     log, request = run.log, run.request
     is_undone = recover.undo(run.environment, log, may_postpone=True)
@@ -186,6 +265,10 @@ def _provision_servers(
     if not is_undone:
         recover.undo(environment, log)
     snapshot = replacement.finish(environment, removal, snapshot, log)
+    if names := environment.provider.pending_restarts().after:
+        rollout.restart_nodes(run, environment.provider, names)
+        snapshot = wait.wait_healthy(environment)
+        periods.shorten(environment)
     environment.journal.forget()
     records.finish(environment)
     return snapshot
@@ -214,24 +297,6 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
         return {}
     problems, provider.problems = provider.problems, {}
     return problems
-
-
-def _stops_local_servers(environment: Environment) -> bool:
-    """Say whether local servers stop before they are provisioned: all, or those that leave."""
-    provider = environment.provider
-    is_local = not any(node.is_machine for node in environment.nodes.values())
-    return is_local and (needs_restart(provider) or bool(change_of(provider).leaving))
-
-
-def _start_nodes(environment: Environment, log: Log) -> None:
-    """Start the nodes, and remember their provider."""
-    if needs_restart(environment.provider):
-        identity.require_own(environment)
-        with replacement.as_running(environment) as running:
-            persist.persist_all(running, log)
-    environment.provider.up(log)
-    environment.require_not_newer()  # machines that were stopped show it only now
-    state.remember(environment.topology.name, environment.choice.name)
 
 
 def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:

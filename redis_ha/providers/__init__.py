@@ -114,8 +114,21 @@ class ExistingNode:
     has_redis: bool = True
 
 
+@dataclass(frozen=True)
+class Restarts:
+    """The nodes that `up` restarts, one at a time, because their processes have changed.
+
+    Args:
+        before: those that gain or lose a process. They restart before they are provisioned.
+        after: those with only a new command line, which may need the new files.
+    """
+
+    before: tuple[str, ...] = ()
+    after: tuple[str, ...] = ()
+
+
 class Provider(Protocol):
-    """Starts and stops the nodes of one inventory."""
+    """Starts and stops the nodes of one inventory. Steps that few providers need have defaults."""
 
     name: str
 
@@ -128,8 +141,28 @@ class Provider(Protocol):
     def is_up(self) -> bool:
         """Say whether all nodes run."""
 
+    def log_in(self) -> None:
+        """Log in to the nodes ahead of the work, if that may ask for passwords."""
+        return
+
+    def check(self) -> None:
+        """Refuse an inventory that `up` could not start; change nothing.
+
+        Raises:
+            ProviderError: the reason.
+        """
+        change_of(self)
+
     def up(self, log: Log) -> None:
         """Start all nodes and wait until they accept commands; skip running ones."""
+
+    def pending_restarts(self) -> Restarts:
+        """Return the nodes that need `restart_node`. Machines never do: they have systemd."""
+        return Restarts()
+
+    def restart_node(self, name: str, log: Log) -> None:
+        """Restart a node with the processes that `up` has defined."""
+        del name, log
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         """Stop all nodes; `purge` also removes them and their data.
@@ -173,14 +206,6 @@ class ExistingMachines(Protocol):
 
 
 @runtime_checkable
-class Restarting(Protocol):
-    """A provider that may have to stop all processes for a new one."""
-
-    def needs_restart(self) -> bool:
-        """Say whether `up` does that now."""
-
-
-@runtime_checkable
 class NodeLister(Protocol):
     """A provider that can list existing nodes, also those that left the inventory.
 
@@ -195,29 +220,25 @@ class NodeLister(Protocol):
 
 
 def with_applied_roles(
-    nodes: Iterable[ExistingNode], folder: Path, network: IPv4Network | None = None
+    nodes: Iterable[ExistingNode], folder: Path, network: IPv4Network
 ) -> tuple[ExistingNode, ...]:
     """Return the nodes, without a Redis where the inventory that was applied last has none.
 
-    Such a node may still have old data.
+    Such a node may still have old data. Nodes are matched by address, because a renamed one has
+    its new name before the inventory counts as applied.
 
     Args:
         folder: the state folder of the environment.
-        network: that of nodes that can be renamed. They are matched by address, because they get
-            their new names before the inventory counts as applied.
     """
     try:
         applied = json.loads((folder / state.APPLIED).read_text(encoding="utf-8"))["nodes"]
     except (OSError, ValueError, KeyError):  # no inventory was applied, or an old version did it
         return tuple(nodes)
-    others = [spec for spec in applied if "redis" not in spec["roles"]]
-
-    def is_other(node: ExistingNode) -> bool:
-        if network is None:
-            return node.name in {spec["name"] for spec in others}
-        return node.address in {str(network.network_address + spec["host"]) for spec in others}
-
-    return tuple(replace(node, has_redis=node.has_redis and not is_other(node)) for node in nodes)
+    hosts = (spec["host"] for spec in applied if "redis" not in spec["roles"])
+    others = {str(network.network_address + host) for host in hosts}
+    return tuple(
+        replace(node, has_redis=False) if node.address in others else node for node in nodes
+    )
 
 
 @dataclass(frozen=True)
@@ -257,11 +278,6 @@ def change_of(provider: Provider) -> InventoryChange:
     if change.refusals:
         raise ProviderError("; ".join(change.refusals))
     return change
-
-
-def needs_restart(provider: Provider) -> bool:
-    """Say whether `up` has to stop all running servers for this inventory."""
-    return isinstance(provider, Restarting) and provider.needs_restart()
 
 
 def loses_cache(provider: Provider) -> bool:

@@ -19,6 +19,7 @@ from redis_ha.providers import (
     ExistingNode,
     Host,
     Log,
+    Provider,
     Ssh,
     change_of,
     docker_engine,
@@ -66,7 +67,7 @@ def base_image(system: str) -> str:
     return os.environ.get(BASE_VARIABLE) or f"debian:{system}-slim"
 
 
-class DockerProvider:
+class DockerProvider(Provider):
     """Runs the nodes of an inventory as containers of one Compose project."""
 
     name = "docker"
@@ -242,7 +243,7 @@ class DockerProvider:
             for name, entry in self._entries().items()
             if (settings := entry["NetworkSettings"]["Networks"].get(network))
         )
-        return with_applied_roles(nodes, self._folder)
+        return with_applied_roles(nodes, self._folder, self._subnet)
 
     def _install_keys(self, spec: inventory.NodeSpec, container: "Container") -> None:
         """Copy the host key and the authorized key to a stopped container."""

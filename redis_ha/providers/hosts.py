@@ -10,13 +10,13 @@ from redis_ha import inventory, state
 from redis_ha.errors import CheckFailed, ProviderError, Unreachable
 from redis_ha.inventory.hosts import Hosts, SshAddress
 from redis_ha.places import CMD
-from redis_ha.providers import Host, Log, Ssh, no_log, routes, ssh_config, ssh_login
+from redis_ha.providers import Host, Log, Provider, Ssh, no_log, routes, ssh_config, ssh_login
 from redis_ha.providers.passwords import passwords
 from redis_ha.providers.ssh_config import HostConfig
 from redis_ha.providers.ssh_host_keys import HostKeyRefused
 
 
-class HostsProvider:
+class HostsProvider(Provider):
     """Logs in to the machines of an inventory."""
 
     name = "hosts"

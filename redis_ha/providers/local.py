@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shlex
 import shutil
 import signal
@@ -10,18 +9,18 @@ import socket
 import stat
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cached_property
 from importlib.util import find_spec
 from pathlib import Path
-from types import MappingProxyType
 
 from redis_ha import inventory, proc, state
 from redis_ha import version as version_module
-from redis_ha.errors import ProviderError
+from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.inventory.access import Access
+from redis_ha.inventory.load import restore_inventory
 from redis_ha.inventory.networks import Local
 from redis_ha.places import CMD
 from redis_ha.providers import (
@@ -30,6 +29,8 @@ from redis_ha.providers import (
     Host,
     LocalHost,
     Log,
+    Provider,
+    Restarts,
     change_of,
     no_log,
     with_applied_roles,
@@ -41,13 +42,11 @@ from redis_ha.providers.supervisor import (
     Supervisor,
     supervised_programs,
 )
-from redis_ha.roles.process import STOPS_S, killed_message
+from redis_ha.roles.process import STOPS_S, Process, killed_message
 from redis_ha.templates import render
 from redis_ha.version import Version
 from redis_ha.wait import poll, wait_until
 
-MINOR = re.compile(r"^(;|exitcodes ).*\n|(?<=^command = ).*/redis-repair'? start ", re.MULTILINE)
-"""A part of supervisord.conf whose change is not worth a restart of all processes."""
 SERVER_RECORD = "server.json"
 """The file in the folder of an environment with the version of the server that its nodes start."""
 SERVER_NAMES = ("redis-server", "valkey-server")
@@ -159,7 +158,6 @@ def _bundled_server() -> Path | None:
 DATA = "var/lib/redis"
 RENAMED = ".renamed"
 """The suffix of a node's folder during a rename."""
-NO_NAMES: Mapping[str, str] = MappingProxyType({})
 KILLED_S = 10
 DELETED = " (deleted)"
 """Linux appends this to the path of a running program that was replaced."""
@@ -176,8 +174,13 @@ class NodeProcesses:
     root: Path
     processes: tuple[SupervisedProgram, ...]
 
+    @property
+    def names(self) -> set[str]:
+        """Return the names of its processes in supervisord."""
+        return {f"{self.name}:{program.process.name}" for program in self.processes}
 
-class LocalProvider:
+
+class LocalProvider(Provider):
     """Runs the nodes of an inventory as processes on this machine."""
 
     name = "local"
@@ -209,56 +212,81 @@ class LocalProvider:
     def is_up(self) -> bool:
         return self._supervisor.answers()
 
-    def up(self, log: Log) -> None:
+    def check(self) -> None:
         if self._topology.table(Access).allow_from:
             raise ProviderError(NO_FIREWALL)
         server, version = find_server()
         require_loadable(self._server_record, version)
         renamed = change_of(self).renamed
+        if self.is_up() or not self._orphans():  # orphans keep their ports until `up` stops them
+            self._check_ports(self._nodes(server), renamed)
+
+    def up(self, log: Log) -> None:
         if not self.is_up():
             self._stop_orphans(log)
-        nodes = [self._processes(spec, server) for spec in self._topology.nodes]
-        self._check_ports(nodes, {new: old for old, new in renamed.items()})
-        if self.needs_restart():
-            log("the set of processes changed: restarting supervisord")
+        self.check()
+        server, version = find_server()
+        nodes, renamed = self._nodes(server), change_of(self).renamed
+        if renamed and self.is_up():
+            log("stopping all nodes for the rename")
             self._shutdown(log)
-            is_running = False
-        elif is_running := self.is_up():
-            self._stop_removed(nodes, log)
         self._rename(renamed, log)
         for node in nodes:
             for folder in ("etc/redis", "var/lib/redis", "var/log", "tmp"):
                 (node.root / folder).mkdir(parents=True, exist_ok=True, mode=0o700)
         remember_server(self._server_record, version)
         state.write_private(self._config, self._render(nodes))
-        if is_running:
+        if self.is_up():
+            self._update_groups(log)
             return
         proc.run(sys.executable, "-P", "-m", "supervisor.supervisord", "-c", str(self._config))
         wait_until(self.is_up, what="supervisord answers", timeout_s=10)
         log(f"supervisord runs {version} ({server})")
 
-    def needs_restart(self) -> bool:
-        """Say whether `up` stops all processes: a running supervisord takes no new program."""
+    def _update_groups(self, log: Log) -> None:
+        """Add and remove nodes. Each is a group of supervisord, so the others keep running."""
+        groups = self._supervisor.reload_config()
+        for name in groups.removed:
+            log(f"stopping {name}, which has no processes in the inventory")
+            self._remove_group(name, log)
+        for name in groups.added:
+            self._supervisor.add_group(name)
+        alive = [name for name, now in self._supervisor.processes().items() if now in ALIVE_STATES]
+        for name in groups.changed:
+            if not _of_node(name, alive):  # the others are among the pending restarts
+                self.restart_node(name, log)
+
+    def _remove_group(self, name: str, log: Log) -> None:
+        for process in self._supervisor.remove_group(name):
+            log(killed_message(process))
+
+    def pending_restarts(self) -> Restarts:
         if not self.is_up():
-            return False
-        nodes = [self._processes(spec, locate_server()) for spec in self._topology.nodes]
-        current = _sections(self._config.read_text(encoding="utf-8"))
-        return bool(change_of(self).renamed or _sections(self._render(nodes)) - current)
+            return Restarts()
+        known, nodes = self._supervisor.processes(), self._nodes(locate_server())
+        before = [node.name for node in nodes if node.names != _of_node(node.name, known)]
+        # supervisord compares itself with the file, which is out of date until `up` writes it.
+        changed = self._supervisor.reload_config().changed
+        commands = _commands(self._config.read_text(encoding="utf-8"))
+        after = (
+            node.name
+            for node in nodes
+            if node.name in changed or _commands(self._render([node])) - commands
+        )
+        return Restarts(tuple(before), tuple(name for name in after if name not in before))
+
+    def restart_node(self, name: str, log: Log) -> None:
+        states = self._supervisor.processes()
+        self._remove_group(name, log)
+        self._supervisor.add_group(name)
+        for program in self._processes(self._topology.node(name), locate_server()).processes:
+            if states.get(process := f"{name}:{program.process.name}") in ALIVE_STATES:
+                with suppress(CommandFailed):  # provisioning starts it again, or reports why not
+                    self._supervisor.start(process)
 
     def _render(self, nodes: Sequence[NodeProcesses]) -> str:
         template = "supervisor/supervisord.conf.j2"
         return render(template, folder=self._folder, socket=self._socket, nodes=nodes)
-
-    def _stop_removed(self, nodes: Sequence[NodeProcesses], log: Log) -> None:
-        """Stop the processes that have left the inventory."""
-        wanted = {
-            f"{node.name}:{process.process.name}" for node in nodes for process in node.processes
-        }
-        for name, status in self._supervisor.processes().items():
-            if name not in wanted and status in ALIVE_STATES:
-                log(f"{name} is no longer in the inventory, and stops")
-                if self._supervisor.stop(name):
-                    log(killed_message(name))
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         if self.is_up():
@@ -307,25 +335,34 @@ class LocalProvider:
     def _addresses(self) -> dict[str, str]:
         return {spec.name: self._address(spec) for spec in self._topology.nodes}
 
-    def _check_ports(
-        self, nodes: Sequence[NodeProcesses], old_names: Mapping[str, str] = NO_NAMES
-    ) -> None:
+    def _check_ports(self, nodes: Sequence[NodeProcesses], renamed: Mapping[str, str]) -> None:
         """Check that no other program listens on the ports of the nodes.
-
-        Args:
-            old_names: the old names of renamed nodes by the new ones.
 
         Raises:
             ProviderError: one does.
         """
         states = self._supervisor.processes() if self.is_up() else {}
+        old_names = {new: old for old, new in renamed.items()}
         for node in nodes:
-            address = self._address(self._topology.node(node.name))
-            name = old_names.get(node.name, node.name)
-            for process in (program.process for program in node.processes):
-                is_running = states.get(f"{name}:{process.name}") in ALIVE_STATES
-                if process.port is not None and not is_running:
-                    _check_port(address, process.port)
+            spec, name = self._topology.node(node.name), old_names.get(node.name, node.name)
+            processes = [program.process for program in node.processes]
+            own_ports = {
+                process.port
+                for process in (*processes, *self._applied_processes(spec))
+                if states.get(f"{name}:{process.name}") in ALIVE_STATES
+            }
+            for process in processes:
+                if process.port is not None and process.port not in own_ports:
+                    _check_port(self._address(spec), process.port)
+
+    def _applied_processes(self, spec: inventory.NodeSpec) -> list[Process]:
+        """Return the processes that the last `up` has given the node at this address."""
+        record = self._folder / state.APPLIED
+        text = record.read_text(encoding="utf-8") if record.exists() else ""
+        if not (applied := restore_inventory(self._topology, text)):
+            return []
+        specs = (old for old in applied.nodes if old.host == spec.host)
+        return [process for old in specs for process in applied.processes(old)]
 
     def _stop_orphans(self, log: Log) -> None:
         """Stop the processes of a supervisord that was killed."""
@@ -360,11 +397,15 @@ class LocalProvider:
             server = locate_server()
         except ProviderError:  # it was removed; other programs may still run
             server = SHARED
-        nodes = [self._processes(spec, server) for spec in self._topology.nodes]
-        return {program.path.resolve() for node in nodes for program in node.processes}
+        return {
+            program.path.resolve() for node in self._nodes(server) for program in node.processes
+        }
 
     def _address(self, spec: inventory.NodeSpec) -> str:
         return str(self._topology.table(Local).network[spec.host])
+
+    def _nodes(self, server: Path) -> list[NodeProcesses]:
+        return [self._processes(spec, server) for spec in self._topology.nodes]
 
     def _processes(self, spec: inventory.NodeSpec, server: Path) -> NodeProcesses:
         root = self._folder / spec.name
@@ -373,10 +414,12 @@ class LocalProvider:
         return NodeProcesses(spec.name, root, tuple(programs))
 
 
-def _sections(config: str) -> set[str]:
-    """Return the sections of supervisord.conf, without the lists of the programs of each node."""
-    sections = MINOR.sub("", config).split("\n[")
-    return {section.strip() for section in sections if not section.startswith("group:")}
+def _of_node(node: str, processes: Iterable[str]) -> set[str]:
+    return {name for name in processes if name.startswith(f"{node}:")}
+
+
+def _commands(config: str) -> set[str]:
+    return {line for line in config.splitlines() if line.startswith("command = ")}
 
 
 def _signal(pids: Sequence[int], *signals: signal.Signals) -> None:

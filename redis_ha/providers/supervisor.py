@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from supervisor.xmlrpc import SupervisorTransport
 
@@ -90,6 +90,14 @@ TOO_QUICKLY = "Exited too quickly"
 ALIVE_STATES = (RUNNING, "STARTING")
 BUSY_STATES = ("STARTING", "BACKOFF")
 """The states of a process that supervisord is starting."""
+
+
+class GroupChanges(NamedTuple):
+    """The groups that differ between supervisord.conf and the running supervisord."""
+
+    added: list[str]
+    changed: list[str]
+    removed: list[str]
 
 
 class Supervisor:
@@ -179,6 +187,21 @@ class Supervisor:
     def _pids(self) -> dict[str, int]:
         infos = self._call("getAllProcessInfo")
         return {f"{info['group']}:{info['name']}": info["pid"] for info in infos if info["pid"]}
+
+    def reload_config(self) -> GroupChanges:
+        """Read supervisord.conf again, which starts and stops nothing."""
+        return GroupChanges(*self._call("reloadConfig")[0])
+
+    def add_group(self, group: str) -> None:
+        """Add a group as `reload_config` has read it."""
+        self._call("addProcessGroup", group)
+
+    def remove_group(self, group: str) -> list[str]:
+        """Stop the processes of a group and remove it; return those that had to be killed."""
+        killed = self.terminate([name for name in self.processes() if name.startswith(f"{group}:")])
+        self._call("stopProcessGroup", group)  # supervisord restarts some programs after SIGTERM
+        self._call("removeProcessGroup", group)
+        return killed
 
     def shutdown(self) -> None:
         """Stop supervisord, which kills the remaining processes."""

@@ -19,6 +19,7 @@ from redis_ha.providers import (
     ExistingNode,
     Host,
     Log,
+    Provider,
     Ssh,
     change_of,
     no_log,
@@ -160,7 +161,7 @@ HALT_S = 120
 """The shutdown timeout. Four emulated machines on two cores take 40 s."""
 
 
-class VagrantProvider:
+class VagrantProvider(Provider):
     """Runs the nodes of an inventory as machines of one Vagrant environment."""
 
     name = "vagrant"
@@ -224,7 +225,7 @@ class VagrantProvider:
             for machine in machines
             if machine["name"] in ids
         )
-        return with_applied_roles(nodes, self._folder)
+        return with_applied_roles(nodes, self._folder, self._subnet)
 
     def ids(self) -> dict[str, str]:
         """Return the hypervisor's id of each existing machine by node."""

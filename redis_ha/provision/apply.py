@@ -47,6 +47,7 @@ from redis_ha.provision.access import certificates, firewall, team, tls, users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
+from redis_ha.provision.replacement import PreviousSet
 from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 from redis_ha.roles.guard import NAME as GUARD
@@ -55,9 +56,6 @@ from redis_ha.wait import now_s
 
 PERSIST_STEP = "memory"
 """The step in which servers save settings that they have only in memory."""
-
-
-Request = ProvisionRequest
 
 
 def provision(
@@ -94,32 +92,66 @@ def provision(
     run = _start_run(environment, roles, on_step, log, request)
     only_shows = request.is_check or request.is_planned  # a reviewer has approved the saved plan
     team.require_agreement(run.environment, log, _logged(log) if only_shows else request.confirm)
+    rollout.announce_restarts(run)
     snapshot = _apply(run, snapshot)
     _record(run)
     return snapshot
 
 
-def check_before_stop(run: ScriptRun) -> bool:
-    """Check new settings on the running servers, before their provider stops any of them.
-
-    A refusal after that would leave them stopped.
+def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
+    """Check the new settings on the nodes that the set has now, before any of them stops.
 
     Returns:
-        Whether the settings were checked. They are not if they are the same, or without a master.
+        Whether the running servers have shown that their keys fit.
+
+    Raises:
+        RedisHaError: as for `provision`; nothing was changed.
     """
-    redis, sentinel = run.environment.topology.redis, run.environment.topology.sentinel
-    with replacement.as_running(run.environment) as running:
-        snapshot, old = query.read_snapshot(running, requires_password=False), running.topology
-        if (redis, sentinel) == (old.redis, old.sentinel) or not snapshot.master:
-            return False
-        environment = running.with_tables(
-            replace(redis, port=old.redis.port),
-            replace(sentinel, master_name=old.sentinel.master_name),
-        )
-        run = replace(run, environment=environment)
-        change = _plan_change(run, snapshot)
-        capacity.rewrite_files(run, change.snapshot, change.files)
+    environment, previous = run.environment, current.environment.accepting_expired()
+    if certificates.store_of(environment).own:
+        certificates.check(environment)
+    if not (kept := _kept_nodes(environment, previous)):
+        return False
+    identity.require_own(previous.without(previous.nodes.keys() - kept))
+    snapshot = current.read_snapshot()
+    new, old = environment.topology, previous.topology
+    wanted = previous.with_tables(new.redis, new.sentinel)
+    # The files get the new port and master name, but the servers still answer to the old ones.
+    reachable = previous.with_tables(
+        replace(new.redis, port=old.redis.port),
+        replace(new.sentinel, master_name=old.sentinel.master_name),
+    )
+    master = snapshot.master or min(kept)
+    nodes = [previous.node(name) for name in kept | {master}]
+    files = for_each(
+        nodes, lambda node: _read_files(replace(run, environment=wanted), node, master)
+    )
+    # A node that leaves may be broken, and one that was never installed cannot test a file.
+    installed = frozenset(name for name in kept if any(file.is_managed for file in files[name]))
+    run = replace(run, environment=reachable, only_on=installed)
+    trial = replace(
+        run, on_step=lambda _: None, log=no_log, request=ProvisionRequest(is_check=True)
+    )
+    stops_all = bool(run.request.data_from) and run.request.data_from != snapshot.master
+    _refuse_harm(
+        run, snapshot, repair.disable_refused_lines(trial, snapshot, files), stops_all=stops_all
+    )
+    if not snapshot.master:
+        return False
+    capacity.require_room(run, snapshot, files)
+    capacity.rewrite_files(run, snapshot, files)  # later the servers may be stopped for a rename
     return True
+
+
+def _kept_nodes(environment: Environment, previous: Environment) -> set[str]:
+    """Return the present names of the nodes that keep their servers and accept commands."""
+    running = environment.provider.running()
+    addresses = {
+        node.address
+        for node in environment.server_nodes
+        if node.name in running or not node.is_machine
+    }
+    return {node.name for node in previous.server_nodes if node.address in addresses}
 
 
 def _start_run(
@@ -132,7 +164,7 @@ def _start_run(
     """Check the request and the state folder, and return the run."""
     _check_request(environment, roles, request)
     environment = environment.with_handover_of_nodes().accepting_expired()  # this run replaces them
-    run = ScriptRun(environment, roles, on_step, log, request, data_from=request.data_from)
+    run = ScriptRun(environment, roles, on_step, log, request)
     if _uses_state(run):
         _require_own(run)
     return run

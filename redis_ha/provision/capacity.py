@@ -97,9 +97,9 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
     reductions = _reductions(run, snapshot, files)
     memory = () if run.request.may_evict else reductions.memory
     nodes = [*dict.fromkeys((*reductions.databases, *memory))]
-    if run.request.has_room or not nodes:
-        return snapshot
     is_silent = not any(server.info for server in snapshot.nodes)
+    if not nodes or (is_silent and run.request.keys_fit):
+        return snapshot
     started = _to_start(nodes, _configs(files)) if is_silent else []
     if started and run.is_check:
         run.log(f"no Redis is running: `{CMD} up` first checks that the keys fit the new settings")

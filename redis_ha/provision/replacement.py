@@ -5,7 +5,7 @@ provider of local nodes stops the processes itself.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, ip_address
 
@@ -27,15 +27,37 @@ from redis_ha.provision.plan import Confirm
 
 
 @dataclass(frozen=True)
+class PreviousSet:
+    """The set before a change of its nodes.
+
+    Args:
+        environment: with the nodes, the ports and the master name that the set has now.
+        removed: its nodes with servers that have left the inventory.
+        running: the nodes that run. Another program may have the address of any other.
+    """
+
+    environment: Environment
+    removed: Sequence[Node]
+    running: frozenset[str]
+
+    def read_snapshot(self) -> Snapshot:
+        """Query the servers of the running nodes."""
+        environment = self.environment.accepting_expired()
+        return query.read_snapshot(environment, self.running, requires_password=False)
+
+
+@dataclass(frozen=True)
 class Removal:
     """The machines with servers that have left the inventory.
 
     Args:
         needed: those that still run, because the master takes no writes without them.
+        changes: what has been done so far, for the message of a later error.
     """
 
     addresses: Collection[str] = ()
     needed: Sequence[Node] = ()
+    changes: Sequence[str] = ()
 
 
 def require_known_machines(environment: Environment, confirm: Confirm) -> None:
@@ -74,22 +96,22 @@ def require_known_machines(environment: Environment, confirm: Confirm) -> None:
     (environment.folder / state.APPLIED).unlink()
 
 
-def begin(environment: Environment, log: Log) -> Removal:
-    """Move the master away from nodes that have left the inventory, and stop their machines.
-
-    They stop first if possible: with the new files, no guard knows of their confirmations.
+@contextmanager
+def previous_set(environment: Environment) -> Iterator[PreviousSet | None]:
+    """Yield the set as it is now, or None if it is new or already has the nodes of the inventory.
 
     Raises:
-        ProviderError: the provider cannot make the change; nothing was changed.
-        NotApplicable: one is master, and no other node can take over; nothing was changed.
+        ProviderError: the provider cannot make the change.
     """
-    if not _may_have_lost_nodes(environment):
-        return Removal()
-    applied = _recorded(environment)
-    nodes = tuple(_existing_nodes(environment, applied))
-    if nodes == environment.topology.nodes:
-        return Removal()
-    with _opened(environment, replace(applied, nodes=nodes)) as previous:
+    if not _may_have_other_nodes(environment):
+        yield None
+        return
+    applied = _applied(environment)
+    topology = replace(applied, nodes=tuple(_existing_nodes(environment, applied)))
+    if topology.nodes == environment.topology.nodes and not _needs_restart(environment):
+        yield None
+        return
+    with _opened(environment, _with_current_ports(environment, topology)) as previous:
         # A container that left in an earlier run still exists, and its services are disabled.
         names = {spec.name for spec in applied.nodes}
         removed = [
@@ -97,24 +119,43 @@ def begin(environment: Environment, log: Log) -> Removal:
             for node in previous.server_nodes
             if not environment.node_at(node.address) and (node.name in names or not node.is_machine)
         ]
-        return _take_out(environment, previous, removed, log)
+        lost = [node.name for node in removed if node.is_machine and not _is_own(previous, node)]
+        is_lister = isinstance(previous.provider, NodeLister)
+        running = previous.provider.running() if is_lister else frozenset(previous.nodes)
+        yield PreviousSet(previous.without(lost), removed, running.difference(lost))
 
 
-def as_running(environment: Environment) -> AbstractContextManager[Environment]:
-    """Return the environment with the nodes, names and ports that local nodes have now."""
+def _applied(environment: Environment) -> Inventory:
+    if change_of(environment.provider).renamed:  # their records are still under the old names
+        return records.restored_here(environment) or environment.topology
+    running = environment.provider.running()
+    absent = [n.name for n in environment.nodes.values() if n.is_machine and n.name not in running]
+    return _recorded(environment.without(absent))
 
-    def with_existing_nodes(topology: Inventory) -> AbstractContextManager[Environment]:
-        nodes = tuple(_existing_nodes(environment, topology))
-        return _opened(environment, replace(topology, nodes=nodes))
+
+def _with_current_ports(environment: Environment, recorded: Inventory) -> Inventory:
+    """Return the recorded inventory, with the new ports and master name if the servers have them.
+
+    `provision` can apply those, but records them only on existing machines.
+    """
+    wanted = environment.topology
+    ports = {spec.host: spec.sentinels for spec in wanted.nodes}
+    nodes = (
+        replace(spec, sentinels=ports.get(spec.host, spec.sentinels)) for spec in recorded.nodes
+    )
+    provisioned = replace(recorded, nodes=tuple(nodes)).with_tables(
+        replace(recorded.redis, port=wanted.redis.port),
+        replace(recorded.sentinel, master_name=wanted.sentinel.master_name),
+    )
+    if provisioned == recorded or isinstance(environment.provider, ExistingMachines):
+        return recorded
 
     def silent_servers(topology: Inventory) -> int:
-        with with_existing_nodes(topology) as candidate:
-            return len(query.read_snapshot(candidate, requires_password=False).silent)
+        with _opened(environment, topology) as candidate:
+            running = candidate.provider.running()
+            return len(query.read_snapshot(candidate, running, requires_password=False).silent)
 
-    # The records of the nodes are out of reach if all of them are renamed.
-    applied = records.restored_here(environment) or environment.topology
-    # `provision` may have changed the ports since, because only `up` records them.
-    return with_existing_nodes(min(applied, environment.topology, key=silent_servers))
+    return min(recorded, provisioned, key=silent_servers)
 
 
 def still_to_remove(environment: Environment) -> list[str]:
@@ -135,14 +176,18 @@ def _recorded(environment: Environment) -> Inventory:
     return replace(first, nodes=tuple(specs.values()) or topology.nodes)
 
 
-def _may_have_lost_nodes(environment: Environment) -> bool:
+def _may_have_other_nodes(environment: Environment) -> bool:
     provider = environment.provider
     if not isinstance(provider, NodeLister):
         return isinstance(provider, ExistingMachines)
-    has_other_nodes = any(
-        not environment.node_at(node.address) for node in provider.existing_nodes()
-    )
-    return bool(change_of(provider).leaving) or has_other_nodes
+    existing = {(node.name, node.address) for node in provider.existing_nodes()}
+    wanted = {(node.name, node.address) for node in environment.whole.nodes.values()}
+    has_changed = change_of(provider).leaving or existing != wanted or _needs_restart(environment)
+    return bool(existing and has_changed)
+
+
+def _needs_restart(environment: Environment) -> bool:
+    return bool(environment.provider.pending_restarts().before)
 
 
 def _existing_nodes(environment: Environment, applied: Inventory) -> Iterator[NodeSpec]:
@@ -170,41 +215,48 @@ def _opened(environment: Environment, topology: Inventory) -> Iterator[Environme
             node.close()
 
 
-def _take_out(
-    environment: Environment, previous: Environment, removed: Sequence[Node], log: Log
-) -> Removal:
-    removed_machines = [node for node in removed if node.is_machine]
-    running = [node for node in removed_machines if _is_own(previous, node)]
-    silent = [node for node in removed_machines if node not in running]
-    previous = previous.without([node.name for node in silent])
+def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
+    """Move the master away from nodes that have left the inventory, and stop their machines.
+
+    They stop first if possible: with the new files, no guard knows of their confirmations.
+
+    Raises:
+        NotApplicable: one is master, and no other node can take over; nothing was changed.
+    """
+    previous, removed = current.environment, current.removed
+    silent = [node for node in removed if node.name in previous.dead]
+    running = [node for node in removed if node.is_machine and node not in silent]
     kept = {node.address for node in environment.redis_nodes}
     leaving = {node.name for node in previous.redis_nodes if node.address not in kept}
     needed: Sequence[Node] = ()
+    changes = []
     if leaving:
-        snapshot = query.read_snapshot(previous, requires_password=False)
+        snapshot = current.read_snapshot()
         if _must_wait(environment, snapshot, leaving):
             down = {server.name for server in snapshot.nodes if server.is_down}
             needed = [node for node in running if node.name not in down]
         _require_new_names(environment, needed)
-        _move_master(previous, snapshot, leaving, log)
+        if snapshot.master in leaving:
+            _move_master(previous, snapshot, leaving, log)
+            changes.append(f"moved the master away from {snapshot.master}")
     if removed:
         records.begin(environment, running)
     for node in silent:
         log(f"{_label(node)} and cannot be stopped: {_fence(environment, node)}")
     _stop([node for node in running if node not in needed], log)
-    return Removal({node.address for node in removed}, needed)
+    if stopped := [node.name for node in removed if node not in (*silent, *needed)]:
+        changes.append(f"stopped {', '.join(stopped)}")
+    return Removal({node.address for node in removed}, needed, changes)
 
 
 def _move_master(
     previous: Environment, snapshot: Snapshot, removed: Collection[str], log: Log
 ) -> None:
-    """Make a remaining node master if the master is one of the removed nodes.
+    """Make one of the remaining nodes master.
 
     Raises:
         NotApplicable: none can become master; nothing was changed.
     """
-    if snapshot.master not in removed:
-        return
     log(f"{snapshot.master} is master and will be removed: another node takes over")
     try:
         log(str(living.switch_over(previous, _choose_successor(snapshot, removed), log)))

@@ -17,6 +17,8 @@ class ProvisionRequest:
         may_evict: apply a `maxmemory` that is below the memory in use.
         has_room: the keys were found to fit the new settings before the servers stopped.
         starts_only_redis: a move keeps guards and Sentinels off, so no master is expected.
+        keys_fit: `up` has seen that the keys fit the new settings, so stopped servers need not
+            start to show them.
         data_from: the node whose data to keep if the newest data cannot be determined.
         confirm: asks for confirmation of a change that affects users; not called by a check.
         confirm_tls: the same for a change of TLS that shuts other clients out.
@@ -26,8 +28,8 @@ class ProvisionRequest:
     is_planned: bool = False
     in_place: bool = False
     may_evict: bool = False
-    has_room: bool = False
     starts_only_redis: bool = False
+    keys_fit: bool = False
     data_from: str | None = None
     confirm: Confirm = never_confirm
     confirm_tls: Confirm = never_confirm

@@ -5,30 +5,31 @@ changes node by node. Each node has to be in sync again before the next one chan
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import replace
+from functools import partial
 from itertools import groupby
 
-from redis_ha.cluster.changing import restart, wait
+from redis_ha.cluster.changing import living, persist, restart, wait
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
+from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import needs_restart
+from redis_ha.providers import Provider
 from redis_ha.provision import stored_data, unmanaged
 from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import CONFIGURE, Role
 from redis_ha.wait import timed_out
 
 IN_PLACE = f"`{CMD} up --in-place` or `{CMD} provision --in-place` restarts it without a switchover"
-RESTART_ALL = (
-    f"the set of processes has changed, which only `{CMD} up` applies: it restarts all servers at "
-    "once, and writes pause for some seconds"
-)
+PROCESSES_STEP = "supervisord"
 Announce = Callable[[Collection[str]], None]
 _ANNOUNCE: ContextVar[Announce | None] = ContextVar("announce", default=None)
 
@@ -66,7 +67,6 @@ def install(
         down={server.name for server in snapshot.nodes if server.is_down},
         silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
     )
-    _announce_restart(run)
     announce_history_gap(_restarted_as_replicas(stages, master if in_place else ""))
     if run.is_check:
         number = 0
@@ -104,14 +104,73 @@ def _restarted_as_replicas(stages: Sequence[Stage], staying_master: str) -> set[
     return {task.node for task in tasks if task.restarts_redis} - {staying_master}
 
 
-def _announce_restart(run: ScriptRun) -> None:
-    """Say that `up` restarts all local processes, which `provision` cannot do."""
-    if not (run.has_servers and needs_restart(run.environment.provider)):
+def announce_restarts(run: ScriptRun) -> None:
+    """Name the nodes with changed processes: `up` applies those, and `provision` cannot."""
+    restarts = run.environment.provider.pending_restarts()
+    if not (run.has_servers and (names := (*restarts.before, *restarts.after))):
         return
-    run.log(RESTART_ALL)
+    run.log(
+        f"the processes of {', '.join(names)} have changed, which only `{CMD} up` applies: it "
+        "restarts one node at a time"
+    )
     if run.is_check:
-        for node in run.nodes:
-            run.on_step(StepResult(node.name, "supervisord", "due", 0.0))
+        for name in names:
+            run.on_step(StepResult(name, PROCESSES_STEP, "due", 0.0))
+
+
+def restart_nodes(run: ScriptRun, provider: Provider, names: Collection[str]) -> None:
+    """Have the provider restart nodes with their new processes, the master last.
+
+    Args:
+        run: has the servers as they run now.
+        provider: has the new inventory.
+
+    Raises:
+        TimedOut: a Redis did not come back; the remaining nodes are unchanged.
+    """
+    announce_history_gap({node.name for node in run.environment.redis_nodes} & {*names})
+    remaining = list(names)
+    while remaining:
+        snapshot = query.read_snapshot(run.environment, requires_password=False)
+        name = next((name for name in remaining if name != snapshot.master), remaining[0])
+        remaining.remove(name)
+        change = partial(_restart, run, provider, name, snapshot)
+        run.step(run.environment.node(name), PROCESSES_STEP, change)
+
+
+def _restart(run: ScriptRun, provider: Provider, name: str, before: Snapshot) -> None:
+    environment, node = run.environment, run.environment.node(name)
+    redis_nodes = {host.spec.name for host in provider.hosts() if REDIS in host.spec.roles}
+    persist.persist(environment, node, run.log)
+    in_place = name == before.master and not _switch_over(run, name)
+    with restart.reboot_period(environment, in_place=True) if in_place else nullcontext():
+        run.log(f"restarting {name} with its new processes")
+        provider.restart_node(name, run.log)
+        if _serves(before, name) and name in redis_nodes:
+            snapshot = wait.wait_while_syncing(environment, lambda now: _serves(now, name))
+            if not _serves(snapshot, name):
+                raise timed_out(
+                    f"{name} in sync", wait.SETTLE_S, wait.explain(environment, snapshot)
+                )
+
+
+def _switch_over(run: ScriptRun, master: str) -> bool:
+    """Try to move the master. The Sentinels that this needs may be among the new processes."""
+    if run.request.in_place or not _has_successor(run.environment, master):
+        return False
+    try:
+        run.log(str(living.switch_over(run.environment, None, run.log)))
+    except RedisHaError as error:
+        run.log(f"{master} restarts without a switchover: {error.diagnosis.statement}")
+        return False
+    return True
+
+
+def _serves(snapshot: Snapshot, name: str) -> bool:
+    """Return True if the Redis of a node is the master, or in sync with it."""
+    return name == snapshot.master or any(
+        server.is_in_sync for server in snapshot.nodes if server.name == name
+    )
 
 
 def _has_successor(environment: Environment, master: str) -> bool:

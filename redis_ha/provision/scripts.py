@@ -119,7 +119,6 @@ class ScriptRun:
     on_step: OnStep
     log: Log
     request: ProvisionRequest = DEFAULT_REQUEST
-    data_from: str | None = None
     only_on: frozenset[str] | None = None
     has_changed: bool = field(default=False, init=False)
 

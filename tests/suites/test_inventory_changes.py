@@ -143,7 +143,6 @@ def test_settings_are_checked_before_all_servers_restart(nodes: Nodes) -> None:
 
 
 @pytest.mark.night
-@pytest.mark.only_on("local", reason="machines that leave are stopped before the check")
 def test_settings_are_checked_before_a_node_is_removed(nodes: Nodes) -> None:
     nodes.write("key", database=3)
     before, old = nodes.servers(), nodes.topology
@@ -186,6 +185,27 @@ def test_the_only_redis_node_can_swap_names_with_a_proxy(nodes: Nodes) -> None:
     for specs in ((server, proxy), swapped):
         change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=True)
         assert nodes.topology.nodes == specs
+
+
+@pytest.mark.night
+def test_a_new_node_restarts_no_other_one(nodes: Nodes) -> None:
+    nodes.write("key", database=0)
+    before, old = nodes.servers(), nodes.topology
+    change(nodes, replace(old, nodes=(*old.nodes, redis_node("extra", host=14))), is_down=False)
+    after = nodes.servers()
+    assert ({name: after[name] for name in before}, "extra" in after) == (before, True)
+
+
+@pytest.mark.night
+@pytest.mark.only_on("local", reason="systemd takes a new unit without a restart")
+def test_a_master_with_a_new_process_restarts_alone_and_as_a_replica(nodes: Nodes) -> None:
+    nodes.write("key", database=0)
+    before, (master, *others) = nodes.servers(), nodes.topology.nodes
+    specs = replace(master, sentinels=(26379, 26380)), *others
+    change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=False)
+    assert [name for name, now in nodes.servers().items() if now != before[name]] == [master.name]
+    with nodes.environment() as environment:
+        assert query.read_snapshot(environment).master != master.name
 
 
 @pytest.mark.night

@@ -20,7 +20,7 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.run import run_drill
 from redis_ha.guard.heir import YOUNG_S
 from redis_ha.nodes.environment import Environment, opened
-from redis_ha.providers import needs_restart
+from redis_ha.providers import Restarts
 from redis_ha.provision import apply, plan, records, rollout
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import OLD_NOTE
@@ -133,10 +133,10 @@ def test_up_upgrades_an_environment_of_a_release(
     before = checkout("status", "--json", *options).record
     assert (before["problems"], before["changed"], before["failover_ready"]) == ([], [], True)
     assert [line.rpartition("; ")[2] for line in before["warnings"]] == ["`./inv up` is due"]
-    restarts_all = needs_restart(environment.provider)
+    restarts = environment.provider.pending_restarts() != Restarts()
     for words in (("provision", "--check"), ("diff",)):
         text = " ".join(checkout(*words, *options).out.split())
-        assert ("restarts all servers at once" in text) is restarts_all, text
+        assert ("restarts one node at a time" in text) is restarts, text
     writes = under_load(
         environment, lambda: succeed(checkout, "up", *options), "release", share=FULL_LOAD
     )

@@ -20,7 +20,7 @@ from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
 from redis_ha.memory.model import ServerMemory
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import HOSTS, Choice, Host, LocalHost, Log, Ssh, no_log
+from redis_ha.providers import HOSTS, Choice, Host, LocalHost, Log, Provider, Ssh, no_log
 from redis_ha.secrets import Secrets, names
 from redis_ha.text import MIB
 
@@ -33,7 +33,7 @@ def secrets_with(*more: str) -> Secrets:
     return Secrets({name: f"{name}-password" for name in (*names(), *more)})
 
 
-class StaticProvider:
+class StaticProvider(Provider):
     """A provider whose nodes always run."""
 
     name = "local"

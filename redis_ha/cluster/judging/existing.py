@@ -30,7 +30,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Connect, Environment
 from redis_ha.nodes.limited import LimitedNode, LimitedUnits
-from redis_ha.providers import EXISTING, Choice, Host
+from redis_ha.providers import EXISTING, Choice, Host, Provider
 from redis_ha.roles.process import Processes
 from redis_ha.roles.sentinel import Sentinel
 from redis_ha.roles.users import DEFAULT
@@ -140,7 +140,7 @@ class ExistingNode(LimitedNode):
         self.processes, self.units = Processes(()), LimitedUnits()
 
 
-class ExistingProvider:
+class ExistingProvider(Provider):
     """Stands for the tool that runs the servers."""
 
     name = EXISTING

@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import state
-from redis_ha.errors import ConfirmationNeeded, NotApplicable
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
@@ -13,7 +14,7 @@ from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.steps import lose
+from tests.unit.procedures.steps import change_redis, lose
 
 pytestmark = pytest.mark.slow
 
@@ -70,6 +71,46 @@ def test_dead_master_is_forgotten_and_the_log_says_how_to_keep_it_out(fake):
     assert (fake.problems(), fake.redis("redis1").is_linked) == ([], False)
 
 
+MISTAKES = {
+    "refuses its configuration": {"directives": {"maxclient": 1}},
+    "would not find them": {"directives": {"appendfilename": "keys.aof"}},
+}
+
+
+@pytest.mark.parametrize("reason", MISTAKES)
+@pytest.mark.parametrize("name", ["redis1", "redis3"])
+def test_refused_setting_leaves_the_machine_running_that_was_to_go(fake, name, reason):
+    up(fake)
+    swap(fake, name)
+    change_redis(fake, **MISTAKES[reason])
+    with pytest.raises(RedisHaError, match=reason) as refusal:
+        up(fake)
+    assert (fake.events, "so far" in str(refusal.value)) == ([], False)
+
+
+def test_clients_without_tls_are_named_before_a_machine_stops(fake):
+    up(fake)
+    fake.add_application("app", fake.environment.secrets["user_app"])
+    swap(fake, "redis1")
+    fake.change(Access(tls=True))
+    with pytest.raises(ConfirmationNeeded, match="can then connect only with TLS"):
+        up(fake)
+    assert fake.events == []
+
+
+def test_later_failure_says_what_has_changed_and_what_still_runs(fake):
+    up(fake)
+    swap(fake, "redis1")
+    environment = fake.environment
+    environment.provider.up = lambda _: lose(fake, "newredis1")
+    report = (
+        r"; so far `up` has moved the master away from redis1 and stopped redis1.*; "
+        r"still running: Redis on redis2 \(master\), redis3, and 2 of 3 Sentinels$"
+    )
+    with pytest.raises(RedisHaError, match=report):
+        lifecycle.up(environment, fake.on_step, fake.log)
+
+
 def test_master_stays_if_no_node_can_take_over(fake):
     up(fake)
     maintenance.begin(fake.environment, "all", fake.log)
@@ -87,8 +128,11 @@ def test_machine_that_is_needed_for_writes_cannot_pass_its_name_on(fake):
     fake.topology = replace(fake.topology, nodes=(first, moved, third))
     environment = fake.environment
     environment.node("redis2").address = "192.0.2.22"
-    with pytest.raises(NotApplicable, match="give the new machine another name"):
-        replacement.begin(environment, fake.log)
+    with (
+        replacement.previous_set(environment) as previous,
+        pytest.raises(NotApplicable, match="give the new machine another name"),
+    ):
+        replacement.begin(environment, previous, fake.log)
     assert fake.events == []
 
 

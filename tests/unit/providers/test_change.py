@@ -8,6 +8,8 @@ import pytest
 
 from redis_ha.providers import ExistingNode, InventoryChange, plan_change, with_applied_roles
 
+NETWORK = IPv4Network("10.0.0.0/24")
+
 
 def places(**hosts: int) -> list[ExistingNode]:
     return [ExistingNode(name, f"10.0.0.{host}") for name, host in hosts.items()]
@@ -74,10 +76,10 @@ def test_no_change_without_existing_nodes() -> None:
 
 def test_node_that_lost_its_redis_has_no_current_data(tmp_path: Path) -> None:
     nodes = places(redis1=11, redis2=12, new=13)
-    assert list(with_applied_roles(nodes, tmp_path)) == nodes
-    applied = [{"name": "redis1", "roles": ["proxy"]}, {"name": "redis2", "roles": ["redis"]}]
+    assert list(with_applied_roles(nodes, tmp_path, NETWORK)) == nodes
+    applied = [{"host": 11, "roles": ["proxy"]}, {"host": 12, "roles": ["redis"]}]
     (tmp_path / "applied.json").write_text(json.dumps({"nodes": applied}))
-    existing = with_applied_roles(nodes, tmp_path)
+    existing = with_applied_roles(nodes, tmp_path, NETWORK)
     assert [node.has_redis for node in existing] == [False, True, True]
 
 
@@ -87,5 +89,5 @@ def test_renamed_nodes_keep_the_applied_roles_of_their_addresses(tmp_path: Path)
         {"name": "two", "host": 12, "roles": ["redis"]},
     ]
     (tmp_path / "applied.json").write_text(json.dumps({"nodes": applied}))
-    existing = with_applied_roles(places(two=11, one=12), tmp_path, IPv4Network("10.0.0.0/24"))
+    existing = with_applied_roles(places(two=11, one=12), tmp_path, NETWORK)
     assert [node.has_redis for node in existing] == [False, True]

@@ -15,7 +15,7 @@ from redis_ha import inventory, proc, tool
 from redis_ha.errors import ProviderError
 from redis_ha.providers import LocalHost, local
 from redis_ha.providers.local import LocalProvider
-from redis_ha.providers.supervisor import Supervisor
+from redis_ha.providers.supervisor import GroupChanges, Supervisor
 from redis_ha.version import Version
 from tests.unit.builders import program
 
@@ -39,6 +39,7 @@ def without_supervisord(monkeypatch: pytest.MonkeyPatch, provider: LocalProvider
     monkeypatch.setattr(Supervisor, "answers", lambda self: bool(calls))
     monkeypatch.setattr(local, "locate_server", lambda: found[0])
     monkeypatch.setattr(Supervisor, "processes", lambda self: {})
+    monkeypatch.setattr(Supervisor, "reload_config", lambda self: GroupChanges([], [], []))
     monkeypatch.setattr(provider, "_check_ports", lambda *_: None)  # others may run here
     return calls
 
@@ -129,60 +130,6 @@ def test_up_does_not_restart_a_current_supervisord(
     provider, calls = started
     provider.up(pytest.fail)  # no message
     assert len(calls) == 1
-
-
-def test_changed_comment_restarts_nothing(started: tuple[LocalProvider, list[str]]) -> None:
-    provider, calls = started
-    provider._config.write_text(f"; of an older version\n{provider._config.read_text()}")
-    provider.up(pytest.fail)
-    assert len(calls) == 1
-
-
-def test_exit_statuses_of_an_earlier_release_restart_nothing(
-    started: tuple[LocalProvider, list[str]],
-) -> None:
-    provider, _ = started
-    config = provider._config.read_text()
-    assert config.count("exitcodes = 0,1") == 3
-    provider._config.write_text(config.replace("exitcodes = 0,1", "exitcodes = 0"))
-    assert not provider.needs_restart()
-
-
-def test_repair_before_the_start_is_no_reason_to_restart(
-    started: tuple[LocalProvider, list[str]],
-) -> None:
-    provider, _ = started
-    earlier, count = re.subn(r"= .*/redis-repair start ", "= ", provider._config.read_text())
-    provider._config.write_text(earlier)
-    assert (count, provider.needs_restart()) == (3, False)
-
-
-def test_changed_processes_restart_supervisord(
-    started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    provider, calls = started
-    provider._config.write_text("of an older inventory")
-    ended: list[bool] = []
-    monkeypatch.setattr(provider, "_shutdown", lambda _: ended.append(True))
-    lines: list[str] = []
-    provider.up(lines.append)
-    assert (len(calls), ended) == (2, [True])
-    assert lines[0] == "the set of processes changed: restarting supervisord"
-    assert "[program:redis1-redis]" in provider._config.read_text()
-
-
-def test_only_the_processes_of_a_removed_role_stop(
-    started: tuple[LocalProvider, list[str]], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    provider, calls = started
-    config = provider._config.read_text()
-    more = config.replace("= redis1-redis,", "= redis1-mailer,redis1-redis,")
-    provider._config.write_text(f"{more}\n[program:redis1-mailer]\ncommand = mailer\n")
-    states = dict.fromkeys(("redis1:redis", "redis1:mailer"), "RUNNING")
-    monkeypatch.setattr(Supervisor, "processes", lambda _: states)
-    monkeypatch.setattr(Supervisor, "stop", lambda _, name: calls.append(name))
-    provider.up(lambda line: None)
-    assert (calls[1:], provider._config.read_text()) == (["redis1:mailer"], config)
 
 
 def test_files_are_rendered_for_the_server_that_the_nodes_start(
@@ -344,9 +291,9 @@ def test_ports_of_running_nodes_are_allowed(
     monkeypatch.setattr(Supervisor, "answers", lambda self: True)
     monkeypatch.setattr(Supervisor, "processes", lambda self: states)
     with socket.create_server((f"{OURS}.12", 26379)):
-        provider._check_ports(nodes)
+        provider._check_ports(nodes, {})
     with socket.create_server((f"{OURS}.13", 6379)), pytest.raises(ProviderError, match=":6379"):
-        provider._check_ports(nodes)
+        provider._check_ports(nodes, {})
 
 
 def own_network(folder: Path) -> Path:

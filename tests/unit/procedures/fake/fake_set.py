@@ -11,7 +11,7 @@ from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.status import read_status
-from redis_ha.providers import Choice, no_log
+from redis_ha.providers import Choice, Provider, no_log
 from redis_ha.provision import apply, plan, upgrade
 from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures.fake import connection
@@ -32,7 +32,7 @@ def three_nodes():
     return replace(default, nodes=nodes)
 
 
-class FakeProvider:
+class FakeProvider(Provider):
     name = PROVIDER
     loses_cache = False
 
