@@ -330,6 +330,7 @@ def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
 
 def _refuse_harm(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
     """Refuse files with which a server would not start, lose data or lock out a program."""
+    inventory_changes.require_known_master(files)
     config_check.test_configs(run, files)
     stored_data.check_renames(files)
     if run.has_servers:

@@ -2,9 +2,10 @@
 
 from collections import Counter
 
-from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.reading import config_file, own_master
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
+from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
 
@@ -48,26 +49,23 @@ def master_in_files(environment: Environment) -> str | None:
     for node in environment.sentinel_nodes:
         texts = (files[node.name][name] for name in node.processes.of("sentinel").names)
         for text in filter(None, texts):
-            epoch, address = _monitored_address(environment, text)
+            epoch, address = _monitored_address(environment, node, text)
             if master := environment.node_at(address):
                 masters.append((epoch, master.name))
     newest = {name for epoch, name in masters if epoch == max(masters)[0]}
     return newest.pop() if len(newest) == 1 else None
 
 
-def _monitored_address(environment: Environment, text: str) -> tuple[int, str]:
+def _monitored_address(environment: Environment, node: Node, text: str) -> tuple[int, str]:
     """Return the configuration epoch and the address of the master in a Sentinel's file.
 
     The file may have the master by an old name.
     """
     settings = config_file.parse_config(text)
-    addresses = {
-        key[-1]: values[-1][0]
-        for key, values in settings.items()
-        if key[:2] == config_file.MONITOR and environment.node_at(values[-1][0])
-    }
     name = environment.topology.sentinel.master_name
-    if name not in addresses:
-        name = next(iter(addresses), name)
+    if (*config_file.MONITOR, name) not in settings:
+        master = own_master.in_config(provision_files.own_servers(environment, node), text)
+        name = next(iter(master.former_names), name)
     epoch = settings.get(("sentinel", "config-epoch", name), (("0",),))
-    return int(epoch[0][0]), addresses.get(name, "")
+    monitor = settings.get((*config_file.MONITOR, name), ((),))
+    return int(epoch[0][0]), "".join(monitor[-1][:1])

@@ -8,15 +8,17 @@ from hashlib import sha1
 from typing import Any
 
 from redis_ha import roles
-from redis_ha.cluster.reading import acl_rules, config_damage, config_file
+from redis_ha.cluster.reading import acl_rules, config_damage, config_file, own_master
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
+from redis_ha.inventory.load import restore_inventory
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.networks import placeholder_address
 from redis_ha.nodes import Node, read_from_all
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.identity import INVENTORY
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
 from redis_ha.provision import hooks
 from redis_ha.roles import guard
@@ -94,6 +96,7 @@ class NodeFile:
         restart_pending: an interrupted run has not restarted the process.
         damaged: the numbers of lines on the node with which its server would not start. In
             `current` they are comments.
+        doubt: for a Sentinel, why it is not certain which master in `current` is ours.
     """
 
     target: TargetFile
@@ -104,6 +107,7 @@ class NodeFile:
     preserved: tuple[str, ...] = ()
     restart_pending: bool = False
     damaged: Sequence[int] = ()
+    doubt: str = ""
 
     @property
     def path(self) -> str:
@@ -295,7 +299,7 @@ def read_files(
         role.name: context.with_variables(_role_variables(environment, node, role, current))
         for role in own_roles
     }
-    return [
+    files = (
         NodeFile(
             target,
             render_file(contexts[target.role.name], target, current[target.path]),
@@ -306,7 +310,29 @@ def read_files(
             damaged=damaged.get(target.path, ()),
         )
         for target in targets
-    ]
+    )
+    return [_with_former_names(environment, node, file) for file in files]
+
+
+def _with_former_names(environment: Environment, node: Node, file: NodeFile) -> NodeFile:
+    """Return the file of a Sentinel with the former names of our master, which it has to lose."""
+    names = {*config_file.master_names(file.current or "")} if file.is_managed else set()
+    if file.is_adopted or names <= {environment.topology.sentinel.master_name}:
+        return file
+    master = own_master.in_config(own_servers(environment, node), file.current or "")
+    lines = "".join(f"{config_file.FORMER_NAME}{name}\n" for name in master.former_names)
+    return replace(file, text=file.text + lines, doubt=master.doubt)
+
+
+def own_servers(environment: Environment, node: Node) -> own_master.OwnServers:
+    """Return how the Sentinels of a node may know our servers, by the record on that node."""
+    topology, path = environment.topology, node.path(INVENTORY)
+    applied = restore_inventory(topology, node.read(path)[path] or "") or topology
+    return own_master.OwnServers(
+        topology.sentinel.master_name,
+        {redis.address for redis in environment.whole.redis_nodes},
+        {str(topology.redis.port), str(applied.redis.port)},
+    )
 
 
 def _repaired(text: str | None) -> str | None:

@@ -14,16 +14,17 @@ import redis
 from redis_ha import state
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.judging.health import all_servers_up
+from redis_ha.cluster.reading import own_master
 from redis_ha.cluster.reading.client import send, sentinel_connection
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import ConfirmationNeeded, RedisHaError
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.guard.connection import pairs
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import records
-from redis_ha.provision.files import NodeFile
+from redis_ha.provision.files import NodeFile, own_servers
 from redis_ha.provision.live_settings import SCRIPTS, LiveFiles, preview
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import ScriptRun
@@ -141,12 +142,37 @@ def _old_names(
             masters = [pairs(entry) for entry in send(client, "SENTINEL", "MASTERS")]
     except RedisHaError:  # it is not running, and will read the new name from its file
         return None
-    new = run.environment.topology.sentinel.master_name
-    own = [master for master in masters if run.environment.node_at(master["ip"])]
-    if not own or file is None or any(master["name"] == new for master in masters):
+    own = own_servers(run.environment, node)
+    addresses = {master["name"]: (master["ip"], master["port"]) for master in masters}
+    if file is None or own.name in addresses:
         return None
-    old = tuple(master["name"] for master in own)
-    return RenamedMaster(node, port, file, old, new, (own[0]["ip"], own[0]["port"]))
+    found = own_master.identify(own, {name: [address] for name, address in addresses.items()})
+    if found.doubt:
+        raise _uncertain(node.name, file, found.doubt)
+    if not (old := found.former_names):
+        return None
+    return RenamedMaster(node, port, file, old, own.name, addresses[old[0]])
+
+
+def require_known_master(files: LiveFiles) -> None:
+    """Check that it is certain for each Sentinel which of its masters is ours.
+
+    Raises:
+        NotApplicable: it is not.
+    """
+    for name in sorted(files):
+        for file in files[name]:
+            if file.doubt:
+                raise _uncertain(name, file, file.doubt)
+
+
+def _uncertain(node: str, file: NodeFile, doubt: str) -> NotApplicable:
+    return NotApplicable(
+        f"cannot tell which master in {file.path} belongs to this set: {doubt}",
+        node=node,
+        fix="keep the old `sentinel.master_name` or choose an unused one, and change `redis.port` "
+        "in a separate step; or remove the entry that is out of date (SENTINEL REMOVE)",
+    )
 
 
 def _send_commands(

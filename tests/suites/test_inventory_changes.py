@@ -17,6 +17,7 @@ from redis_ha.cluster.changing.persist import NOT_SAVED
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.concurrency import run_each
+from redis_ha.guard.connection import pairs
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
@@ -219,6 +220,48 @@ def test_a_new_master_name_with_another_port_replaces_the_old_one(nodes: Nodes) 
         for node in environment.sentinel_nodes:
             with sentinel_connection(environment, node, 26379) as client:
                 assert "master1" not in client.info("sentinel")
+
+
+def monitor(nodes: Nodes, name: str, port: int) -> None:
+    """Have all Sentinels monitor another Redis on the first node. It need not run."""
+    with nodes.environment() as environment:
+        address = environment.redis_nodes[0].address
+        for node in environment.sentinel_nodes:
+            with sentinel_connection(environment, node, 26379) as client:
+                send(client, "SENTINEL", "MONITOR", name, address, str(port), "2")
+
+
+def monitored_ports(nodes: Nodes) -> list[dict[str, int]]:
+    """Return the port of each master by its name, for each Sentinel."""
+    ports = []
+    with nodes.environment() as environment:
+        for node in environment.sentinel_nodes:
+            with sentinel_connection(environment, node, 26379) as client:
+                masters = map(pairs, send(client, "SENTINEL", "MASTERS"))
+                ports.append({master["name"]: int(master["port"]) for master in masters})
+    return ports
+
+
+def with_master_name(topology: Inventory, name: str) -> Inventory:
+    return topology.with_tables(replace(topology.sentinel, master_name=name))
+
+
+@pytest.mark.night
+def test_a_new_master_name_leaves_other_sets_alone(nodes: Nodes) -> None:
+    first = nodes.topology.sentinel.master_name
+    nodes.write("key", database=0)
+    monitor(nodes, "other", 7000)
+    before = monitored_ports(nodes)
+    result = nodes.up(with_master_name(nodes.topology, "other"))
+    assert (result.status, "another Redis as other" in result.error) == (REFUSED, True)
+    assert monitored_ports(nodes) == before
+
+    change(nodes, with_master_name(nodes.topology, "second"), is_down=False)
+    assert monitored_ports(nodes) == [{"second": 6379, "other": 7000}] * 3
+
+    monitor(nodes, first, 7001)  # the files still record this name as ours
+    change(nodes, with_master_name(nodes.topology, "third"), is_down=True)
+    assert monitored_ports(nodes) == [{"third": 6379, "other": 7000, first: 7001}] * 3
 
 
 def test_fewer_databases_with_another_port_are_refused_without_a_stop(nodes: Nodes) -> None:

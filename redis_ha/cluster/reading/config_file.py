@@ -61,6 +61,9 @@ INVENTORY = "# Directives of the inventory: "
 """Starts the list of these directives. One that leaves the inventory leaves the file as well."""
 MASTER = "# Master of the inventory: "
 """Starts the name of our master in a Sentinel's file. Releases up to 0.5.0 did not write it."""
+FORMER_NAME = "# Former name of that master: "
+"""Starts a name whose settings leave a Sentinel's file. It counts only in the newly rendered text,
+because another set may take the name later."""
 UNKNOWN = "# ??? "
 """A rewrite puts this before a directive that the server ignores, such as an obsolete one."""
 SOMETIMES = frozenset(
@@ -224,10 +227,14 @@ def _add_save_points(points: tuple[str, ...], more: tuple[str, ...]) -> tuple[st
     return (*filter(None, points), *more) if any(more) else more
 
 
+def comments(text: str, prefix: str) -> list[str]:
+    """Return the rest of each line that starts with a prefix."""
+    return [line.removeprefix(prefix) for line in text.splitlines() if line.startswith(prefix)]
+
+
 def from_inventory(text: str) -> frozenset[str]:
     """Return the directives of a rendered file that come from its inventory."""
-    lines = text.splitlines()
-    lists = [line.removeprefix(INVENTORY) for line in lines if line.startswith(INVENTORY)]
+    lists = comments(text, INVENTORY)
     return frozenset(NAMES.get(name, name) for names in lists for name in names.split(", "))
 
 
@@ -281,7 +288,10 @@ def unmanaged(expected: str, current: str) -> frozenset[Key]:
     if not any(line.startswith(MANAGED) for line in current.splitlines()):
         return frozenset(key for key in parse_config(current) if key[0] == "loadmodule")
     new, old = parse_config(expected), parse_config(current)
-    masters = _other_masters(new, old) - _earlier_name(new, current)
+    masters = frozenset(master_names(current)) - {
+        *master_names(expected),
+        *comments(expected, FORMER_NAME),
+    }
     directives = from_inventory(current)
     return frozenset(
         key
@@ -289,6 +299,11 @@ def unmanaged(expected: str, current: str) -> frozenset[Key]:
         if key not in new and _is_unmanaged(key, new, old, masters)
         if not directives & {key[0], " ".join(key[:2])}
     )
+
+
+def master_names(text: str) -> list[str]:
+    """Return the names of the masters in the file of a Sentinel."""
+    return [key[2] for key in parse_config(text) if key[:2] == MONITOR and key[2:]]
 
 
 def has_tls(text: str) -> bool:
@@ -347,32 +362,6 @@ def _is_restricted(rules: tuple[str, ...], password: Values | None) -> bool:
     """Say whether `default` has the rendered password, but not the rights of a new server."""
     login = hashed(" ".join(password[-1])) if password else ""
     return login in rules and {*rules} - IMPLICIT != {login, *ALL_RIGHTS}
-
-
-def _other_masters(new: Mapping[Key, Values], old: Mapping[Key, Values]) -> frozenset[str]:
-    """Return the masters of other clusters that a Sentinel monitors.
-
-    A name whose master or replicas have the address of our master is an earlier name of ours.
-    """
-    addresses = {values[-1][:2] for key, values in new.items() if key[:2] == MONITOR}
-    names = {key[2] for key in old if key[:2] == MONITOR and len(key) > 2 and key not in new}  # noqa: PLR2004
-    return frozenset(name for name in names if not addresses & _cluster_addresses(name, old))
-
-
-def _earlier_name(new: Mapping[Key, Values], current: str) -> set[str]:
-    """Return the name for which a Sentinel's file was rendered, unless it has the new one already.
-
-    The addresses do not show it if the port has changed too, or if the node was away for long.
-    """
-    if any(key[:2] == MONITOR for key in new.keys() & parse_config(current).keys()):
-        return set()
-    return {line.removeprefix(MASTER) for line in current.splitlines() if line.startswith(MASTER)}
-
-
-def _cluster_addresses(master: str, settings: Mapping[Key, Values]) -> set[tuple[str, ...]]:
-    """Return the addresses and ports of a master and its replicas."""
-    keys = [("sentinel", word, master) for word in ("monitor", "known-replica", "known-slave")]
-    return {value[:2] for key in keys for value in settings.get(key, ())}
 
 
 def _split_words(line: str) -> list[str]:

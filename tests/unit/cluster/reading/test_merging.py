@@ -5,6 +5,7 @@ from hashlib import sha256
 import pytest
 
 from redis_ha.cluster.reading.config_file import (
+    FORMER_NAME,
     MASTER,
     config_lines,
     merge_config,
@@ -44,13 +45,9 @@ DROPPED = {
     "the default user of another password": (REDIS, "user default on #00 ~* +@read\n"),
     "its last master": (REDIS, "replicaof 10.0.0.9 6379\n"),
     "a script of before": (SENTINEL, "sentinel notification-script mymaster /etc/redis/n.sh\n"),
-    "an earlier name of our master": (
-        SENTINEL,
+    "a former name of our master": (
+        f"{SENTINEL}{FORMER_NAME}before\n",
         "sentinel monitor before 10.0.0.1 6379 2\nsentinel auth-pass before pw\n",
-    ),
-    "an earlier name of one that has moved": (
-        SENTINEL,
-        "sentinel monitor before 10.0.0.2 6379 2\nsentinel known-replica before 10.0.0.1 6379\n",
     ),
     "half a line": (SENTINEL, "sentinel\nsentinel monitor\n"),
 }
@@ -74,11 +71,12 @@ def test_old_lines_of_this_project_and_of_the_server_do_not_stay(wanted: str, fo
 
 def test_an_earlier_name_with_another_port_is_dropped_and_other_masters_stay() -> None:
     before = f"{HEAD}{MASTER}before\nport 26379\nsentinel monitor before 10.0.0.1 6380 2\n"
-    assert merge_config(SENTINEL, before + OTHERS_MASTER) == SENTINEL + OTHERS_MASTER
+    wanted = f"{SENTINEL}{FORMER_NAME}before\n"
+    assert merge_config(wanted, before + OTHERS_MASTER) == wanted + OTHERS_MASTER
 
 
 def test_another_master_may_take_the_name_that_ours_had_before_a_manual_change() -> None:
-    current = f"{SENTINEL}{MASTER}others\n{OTHERS_MASTER}"
+    current = f"{SENTINEL}{MASTER}others\n{FORMER_NAME}others\n{OTHERS_MASTER}"
     assert merge_config(SENTINEL, current) == current
 
 
