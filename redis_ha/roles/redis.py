@@ -314,11 +314,26 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
+def _announcement_contradictions(settings: Redis) -> Iterator[Contradiction]:
+    """Refuse the values with which the Sentinels would not list the replicas correctly."""
+    ports = {"0", str(settings.port)}
+    allowed = {
+        "replica-announced": {"yes"},
+        "replica-announce-port": ports,
+        "slave-announce-port": ports,
+    }
+    for name, value in settings.directives.items():
+        if name in allowed and _as_text(value).lower().strip("\"'") not in allowed[name]:
+            reason = "would keep the Sentinels from listing the replicas correctly; remove it"
+            yield Contradiction(f"redis.directives.{name}", reason)
+
+
 def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, priorities and the number of replicas."""
     settings = topology.table(Redis)
     keys = ADOPTED_KEYS if is_adopted(topology) else REDIS_KEYS
     yield from directive_contradictions(NAME, settings.directives, keys)
+    yield from _announcement_contradictions(settings)
     if is_adopted(topology) and settings.appendfsync and "appendfsync" in settings.directives:
         yield Contradiction("redis.directives.appendfsync", "is set by redis.appendfsync")
     if settings.appendfsync == "always" and not settings.is_append_only:

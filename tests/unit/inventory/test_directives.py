@@ -83,6 +83,18 @@ def test_directive_of_the_template_is_refused(
 
 
 @pytest.mark.parametrize(
+    ("name", "harmless", "harmful"),
+    [("replica-announced", "yes", "no"), ("replica-announce-port", 6379, 7000)],
+)
+def test_replicas_must_announce_themselves(
+    name: str, harmless: object, harmful: object, tmp_path: Path
+) -> None:
+    planned(tmp_path, "redis", {name: harmless})
+    with pytest.raises(InventoryError, match=f"{name}: would keep the Sentinels from listing"):
+        planned(tmp_path, "redis", {name: harmful})
+
+
+@pytest.mark.parametrize(
     ("directives", "why"),
     [
         ({"Max Clients": 1}, "the name of a directive"),
