@@ -4,12 +4,19 @@ Work on the set continues without them. Their programs keep their configuration 
 clients, so the servers must remain reachable with the same addresses, logins and CA.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+import json
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+
+from pydantic import TypeAdapter, ValidationError
 
 from redis_ha import roles
+from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.inventory import Inventory
-from redis_ha.nodes import Node, identity
+from redis_ha.inventory.load import applied_text, restore_inventory
+from redis_ha.nodes import Node, identity, read_from_all, write_file
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
@@ -25,6 +32,9 @@ LOGINS = {
     roles.COMMANDER: users.CONSOLE,
 }
 """The ACL user of each service. Any other role may have the password of any user."""
+BEHIND = "/var/lib/redis-ha/application-servers.json"
+"""On the server nodes: the inventory of each application server that has missed a change."""
+_BEHIND = TypeAdapter(dict[str, str])
 
 
 def _unreachable(environment: Environment) -> list[Node]:
@@ -68,10 +78,62 @@ def require_no_lockout(environment: Environment, change: str = "") -> None:
     nodes = _unreachable(environment)
     if not nodes or not (applied := inventory_changes.last_applied(environment)):
         return
-    installed = {*map(records.place, applied.nodes)}
-    names = [node.name for node in nodes if records.place(node.spec) in installed]
-    if names and (change := change or next(_lockouts(environment, applied), "")):
-        raise lockout(change, names)
+    installed, behind = {*map(records.place, applied.nodes)}, _read_behind(environment)
+    lockouts: dict[str, list[str]] = defaultdict(list)
+    for node in nodes:
+        if (place := records.place(node.spec)) in installed:
+            known = restore_inventory(applied, behind.get(place, "")) or applied
+            if reason := change or next(_lockouts(environment, known), ""):
+                lockouts[reason].append(node.name)
+    for reason, names in lockouts.items():
+        raise lockout(reason, names)
+
+
+def record_behind(environment: Environment) -> None:
+    """Before the servers change, record which inventory the application servers still have."""
+    nodes = _application_servers(environment.whole)
+    if not nodes or not (applied := inventory_changes.last_applied(environment)):
+        return
+    if (text := applied_text(applied)) != applied_text(environment.topology):
+        installed = {*map(records.place, applied.nodes)} & {*nodes}
+        _write_behind(environment, dict.fromkeys(installed, text) | _read_behind(environment))
+
+
+def record_current(environment: Environment, provisioned: Collection[Role]) -> None:
+    """Forget the application servers that now have the inventory for all of their roles."""
+    nodes = _application_servers(environment.whole)
+    if not nodes or not (behind := _read_behind(environment)):
+        return
+    remaining = {
+        place: behind[place]
+        for place, node in nodes.items()
+        if place in behind
+        if node.name in environment.dead or not {*roles.of(node.spec)} <= {*provisioned}
+    }
+    if remaining != behind:
+        _write_behind(environment, remaining)
+
+
+def _application_servers(environment: Environment) -> dict[str, Node]:
+    """Return them by `records.place`."""
+    if not isinstance(environment.provider, ExistingMachines):
+        return {}
+    return {
+        records.place(node.spec): node for node in environment.nodes.values() if not node.servers
+    }
+
+
+def _read_behind(environment: Environment) -> dict[str, str]:
+    behind: dict[str, str] = {}
+    for text in read_from_all(environment.server_nodes, BEHIND).values():
+        with suppress(ValidationError):  # the file is missing or damaged
+            behind |= _BEHIND.validate_json(text)
+    return behind
+
+
+def _write_behind(environment: Environment, behind: Mapping[str, str]) -> None:
+    text = f"{json.dumps(behind, indent=2, sort_keys=True)}\n"
+    for_each(environment.server_nodes, lambda node: write_file(node, BEHIND, text))
 
 
 def lockout(change: str, names: Sequence[str]) -> NotApplicable:
@@ -84,7 +146,7 @@ def lockout(change: str, names: Sequence[str]) -> NotApplicable:
 
 
 def _lockouts(environment: Environment, applied: Inventory) -> Iterator[str]:
-    """Yield the changes that a proxy with the applied inventory could not follow.
+    """Yield the changes that a proxy with this inventory could not follow.
 
     A change of TLS or users that has already begun is not among them: `up` has to continue it.
     """

@@ -25,6 +25,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
+    application_servers,
     capacity,
     config_check,
     current_master,
@@ -262,6 +263,7 @@ def _record(run: ScriptRun) -> None:
     is_shared = isinstance(run.environment.provider, ExistingMachines)
     if run.is_check or not is_shared:
         return
+    application_servers.record_current(run.environment, run.roles)
     if not run.has_servers:
         records.finish_tables(run.environment, [role.name for role in run.roles])
     elif names := ", ".join(replacement.still_to_remove(run.environment)):
@@ -342,6 +344,7 @@ def _refuse_harm(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_
 def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     """Prepare the data, change running servers, and then install files and restart."""
     if run.has_servers and not run.is_check:
+        application_servers.record_behind(run.environment)
         records.begin(run.environment)
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)

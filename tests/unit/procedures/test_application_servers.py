@@ -7,7 +7,7 @@ from ipaddress import ip_network
 
 import pytest
 
-from redis_ha import ports
+from redis_ha import ports, roles
 from redis_ha.cli import provision as cli
 from redis_ha.cli.task import require_servers
 from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
@@ -16,7 +16,7 @@ from redis_ha.nodes import audit
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import checks, lifecycle, renewal, rotation
 from redis_ha.operations.status import heal
-from redis_ha.provision import uninstall
+from redis_ha.provision import application_servers, uninstall
 from redis_ha.provision.access import certificates, firewall
 from redis_ha.provision.request import ProvisionRequest
 from tests.unit.builders import changed
@@ -147,6 +147,30 @@ def test_the_way_on_is_to_remove_it_from_the_inventory(fake):
 def test_node_that_never_becomes_master_locks_nobody_out(fake):
     add_redis(fake, priority=0)
     assert len(up(fake).snapshot.replicas) == 3
+
+
+def test_node_that_its_proxy_has_missed_must_not_become_master_later(fake):
+    add_redis(fake, priority=0)
+    up(fake)
+    up(fake)
+    *others, new = fake.topology.nodes
+    fake.topology = replace(fake.topology, nodes=(*others, replace(new, priority=100)))
+    with pytest.raises(NotApplicable, match=f"new node redis4 {LOCKOUT}"):
+        up(fake)
+    application_servers.record_current(opened(fake), roles.registry().values())  # app1 was back
+    assert fake.redis(up(fake).snapshot.replicas[-1].name).settings["replica-priority"] == "100"
+
+
+def test_its_proxy_does_not_lose_the_sentinels_one_by_one(fake):
+    def move_sentinel(name):
+        nodes = fake.topology.nodes
+        moved = (replace(one, sentinels=(26380,)) if one.name == name else one for one in nodes)
+        fake.topology = replace(fake.topology, nodes=tuple(moved))
+        up(fake)
+
+    move_sentinel("redis2")
+    with pytest.raises(NotApplicable, match=f"half of the Sentinels or more {LOCKOUT}"):
+        move_sentinel("redis3")
 
 
 def test_machine_that_was_never_installed_blocks_no_change(empty):
