@@ -10,7 +10,7 @@ from redis_ha.errors import ConfirmationNeeded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
-from redis_ha.roles import redis, sentinel
+from redis_ha.roles import guard, redis, sentinel
 from redis_ha.roles.file import Then
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -124,11 +124,16 @@ class Task:
         return "restarted" if restarts else "reloaded"
 
     def __str__(self) -> str:
-        names = ", ".join(file.path.rpartition("/")[2] for file in self.changed_files)
-        changes = [f"{names or 'no file'} changes"]
+        code = [file for file in self.changed_files if _is_guard_code(file)]
+        names = [file.path.rpartition("/")[2] for file in self.changed_files if file not in code]
+        changes = ["guard updated"] if code else []
+        if names or not code:
+            changes.append(f"{', '.join(names) or 'no file'} changes")
         if restarts := self.processes_to_restart(Then.RESTART):
             changes.append(f"{', '.join(restarts)} restarts")
-        if reloads := self.processes_to_restart(Then.RELOAD):
+        if reloads := [
+            name for name in self.processes_to_restart(Then.RELOAD) if name not in restarts
+        ]:
             changes.append(f"{', '.join(reloads)} reloads")
         master = " (master)" if self.is_master and self.is_clustered else ""
         return f"{self.node}{master}: {'; '.join(changes)}"
@@ -161,6 +166,10 @@ class Stage:
         if self.restarts_master and not in_place:
             yield f"a switchover: {self.nodes[0]} is restarted as a replica"
         yield from (str(task) for task in self.tasks if task.changed_files)
+
+
+def _is_guard_code(file: NodeFile) -> bool:
+    return file.path == guard.PROGRAM or file.path.startswith(f"{guard.PACKAGE}/")
 
 
 def has_new_port(file: NodeFile) -> bool:

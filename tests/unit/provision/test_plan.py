@@ -7,6 +7,7 @@ import pytest
 from redis_ha import roles
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task, plan_stages
+from redis_ha.roles import guard
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.role import Role
 from tests.unit.builders import NAMES
@@ -98,6 +99,19 @@ def test_stage_lists_changed_files_and_affected_processes(then: Then, words: str
     assert list(Stage(tasks).lines()) == [
         f"redis2 (master): {words}",
     ]
+
+
+def test_stage_sums_up_the_code_of_the_guard_and_names_one_action_for_a_process() -> None:
+    files = (
+        NodeFile(TargetFile(guard.ROLE, file, file.path, None), "new", "old", "", ("guard",))
+        for file in (
+            File("rules.py", f"{guard.PACKAGE}/rules.py", then=Then.RESTART),
+            File("redis-guard", guard.PROGRAM, then=Then.RESTART),
+            File("guard.conf", guard.CONFIG, then=Then.RELOAD),
+        )
+    )
+    task = Task("redis1", (guard.ROLE,), ("guard",), tuple(files))
+    assert str(task) == "redis1: guard updated; guard.conf changes; guard restarts"
 
 
 @pytest.mark.parametrize(
