@@ -1,6 +1,6 @@
 """The errors that end a command, each with its exit status, and the parts of their messages."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -44,12 +44,21 @@ class RedisHaError(Exception):
 
     Args:
         problems: diagnoses, or a text that makes one with `server`, `node` and `fix`.
+        details: a list that follows the message, one entry on each line.
     """
 
     exit_status = 2
 
-    def __init__(self, *problems: object, server: str = "", node: str = "", fix: str = "") -> None:
+    def __init__(
+        self,
+        *problems: object,
+        server: str = "",
+        node: str = "",
+        fix: str = "",
+        details: Sequence[str] = (),
+    ) -> None:
         super().__init__(*problems)
+        self.details = details
         self.diagnoses = [
             item if isinstance(item, Diagnosis) else Diagnosis(str(item), server, node, fix)
             for item in problems or ("",)
@@ -66,11 +75,11 @@ class RedisHaError(Exception):
         self.args = tuple(self.diagnoses)
 
     def __str__(self) -> str:
-        """Return one line; a fix that all diagnoses share comes once, at the end."""
+        """Return one line, and the details. A fix that all diagnoses share comes once, last."""
         *others, last = self.diagnoses
         is_shared = all(other.fix == last.fix for other in others)
         parts = [other.statement if is_shared else str(other) for other in others]
-        return printable("; ".join([*parts, str(last)]))
+        return "\n  ".join(map(printable, ["; ".join([*parts, str(last)]), *self.details]))
 
 
 class InventoryError(RedisHaError):

@@ -48,7 +48,8 @@ def confirm(*, yes: bool) -> Callable[[str], bool]:
     def ask(consequence: str) -> bool:
         if yes or not sys.stdin.isatty():
             return yes
-        sys.stderr.write(f"{consequence}. Continue? [y/N] ")
+        separator = "\n" if "\n" in consequence else ". "
+        sys.stderr.write(f"{consequence}{separator}Continue? [y/N] ")
         sys.stderr.flush()
         return sys.stdin.readline().strip().lower() in ("y", "yes")
 
@@ -131,7 +132,8 @@ def error_text(message: str) -> str:
     """Return an error for stderr. In a terminal it leaves out the verdict, and may be empty."""
     if ERR.is_terminal and _verdicts and message.startswith(_verdicts[-1]):
         message = message.removeprefix(_verdicts[-1]).lstrip("; ")
-    return "\n".join(wrapped(f"redis-ha: {line}", ERR) for line in message.splitlines())
+    lines = (line if line.startswith(" ") else f"redis-ha: {line}" for line in message.splitlines())
+    return "\n".join(wrapped(line, ERR) for line in lines)
 
 
 def paragraph(text: str, style: str = "") -> Text:
@@ -265,7 +267,7 @@ class Steps:
         self.steps: list[StepResult] = []
         self._listed, self._verbose = listed or verbose, verbose
         self._lock = threading.Lock()
-        self._spinner = Spinner("dots", "reading the nodes …" if listed else "starting the nodes …")
+        self._spinner = Spinner("dots", "reading the nodes …" if listed else "checking the nodes …")
         self._live = Live(console=ERR, get_renderable=self._render, transient=True)
 
     def __enter__(self) -> Self:

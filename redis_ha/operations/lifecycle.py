@@ -1,7 +1,7 @@
 """Bring an environment up, and take it down. Both lock the environment."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
@@ -106,17 +106,13 @@ def up(
     run = ScriptRun(environment, plan.required_roles(), on_step, log, request)
     _check_start(run, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
-    with opened as file, environment.changing(), display, ExitStack() as stack:
+    with opened as file, environment.changing(), display, _reporting_changes(run) as changes:
         unusable = _check_machines(run, file)
         run.environment = environment.without(unusable)
         _check_inventory(run, file)
-        previous = stack.enter_context(replacement.previous_set(run.environment))
-        if not only_required:
-            _confirm_impact(run, previous)
-        if previous:
-            run.request = replace(request, keys_fit=apply.check_previous(run, previous))
-        changes = stack.enter_context(_reporting_changes(run))
-        removal = _change_nodes(run, previous, changes)
+        with replacement.previous_set(run.environment) as previous:
+            _check_running_set(run, previous, only_required=only_required)
+            removal = _change_nodes(run, previous, changes)
         snapshot = _provision_servers(run, file, removal)
         if only_required:
             new_set.finish(environment)
@@ -129,7 +125,9 @@ def start_nodes(run: ScriptRun) -> None:
     _check_start(run, only_required=False)
     run.environment = run.environment.without(_check_machines(run, None))
     _check_inventory(run, None)
-    _change_nodes(run)
+    with replacement.previous_set(run.environment) as previous:
+        _check_running_set(run, previous, only_required=False)
+        _change_nodes(run, previous, [])
     recover.undo(run.environment, run.log, may_postpone=True)
     run.environment = run.environment.with_handover_of_nodes()
 
@@ -174,6 +172,16 @@ def _check_inventory(run: ScriptRun, file: Source | None) -> None:
     identity.require_no_other_set(environment)
 
 
+def _check_running_set(
+    run: ScriptRun, previous: PreviousSet | None, *, only_required: bool
+) -> None:
+    """Make the checks that need the servers, if provisioning would come to them too late."""
+    if not only_required:
+        _confirm_impact(run, previous)
+    if previous:
+        run.request = replace(run.request, keys_fit=apply.check_previous(run, previous))
+
+
 def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
     """Ask now about what the last steps will do to users, as far as running nodes show it."""
     environment, request = run.environment, run.request
@@ -215,16 +223,15 @@ def _reporting_changes(run: ScriptRun) -> Iterator[list[str]]:
         if is_installed and updated:
             changes.append(f"updated {', '.join(sorted(updated))}")
         if changes:
-            report = f"so far `up` has {' and '.join(changes)}; {_still_running(run)}"
-            fix = error.diagnoses[-1].fix
-            longer = f"{fix}; {report}" if fix else report
-            error.revise(lambda item: replace(item, fix=longer) if item.fix == fix else item)
+            changed = f"changed so far: {'; '.join(changes)}"
+            error.details = [*error.details, changed, _still_running(run)]
         raise
 
 
 def _still_running(run: ScriptRun) -> str:
     try:
-        snapshot = query.read_snapshot(run.environment, requires_password=False)
+        running = run.environment.provider.running()
+        snapshot = query.read_snapshot(run.environment, running, requires_password=False)
     except RedisHaError:
         return f"`{CMD} status` shows what still runs"
     servers = [server.name for server in snapshot.nodes if not server.is_down]

@@ -15,7 +15,6 @@ class ProvisionRequest:
         in_place: restart the master without a switchover; writers wait until it has loaded its
             data.
         may_evict: apply a `maxmemory` that is below the memory in use.
-        has_room: the keys were found to fit the new settings before the servers stopped.
         starts_only_redis: a move keeps guards and Sentinels off, so no master is expected.
         keys_fit: `up` has seen that the keys fit the new settings, so stopped servers need not
             start to show them.

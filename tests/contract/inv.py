@@ -33,8 +33,9 @@ class Result:
 
     @property
     def errors(self) -> list[str]:
-        """Return the error messages, which are the last lines on stderr."""
-        lines = self.err.splitlines()
+        """Return the error messages, which are the last lines on stderr, each with its details."""
+        joined = re.sub(r"(?m)^redis-ha: .*(\n  .*)+", lambda m: " ".join(m[0].split()), self.err)
+        lines = joined.splitlines()
         errors = [line for line in lines if line.startswith("redis-ha: ")]
         assert "Traceback" not in self.err
         assert errors == lines[-len(errors) :]

@@ -88,7 +88,7 @@ def require_question(team, command, *differences):
     """Fail unless Ben's command stops, and names Anna and the differences."""
     result = team.ben(command)
     assert result.status == 2, result.out + result.err
-    for text in (f"{team.anna.folder}: ", *differences, "nothing was changed"):
+    for text in (str(team.anna.folder), *differences, "nothing was changed"):
         assert text in result.error
 
 

@@ -4,7 +4,6 @@ A command compares its inventory with the records of the nodes, and shows what i
 work of another operator. It needs a confirmation if that takes protection away.
 """
 
-from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -38,6 +37,10 @@ class ForeignChange:
     needs_confirmation: bool
 
     @property
+    def operator(self) -> str:
+        return self.author or "another operator"
+
+    @property
     def part(self) -> str:
         return "the nodes" if self.table == NODES else f"the table [{self.table}]"
 
@@ -53,14 +56,15 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
     changes = _changes_of_others(environment, records.read(environment))
     if not changes:
         return
-    impact = _impact(changes)
+    impact, lines = _impact(changes)
     if not any(change.needs_confirmation for change in changes):
-        log(impact)
-    elif not confirm(impact):
+        log("\n  ".join([impact, *lines]))
+    elif not confirm("\n  ".join([impact, *lines])):
         task = "up" if any(change.table == NODES for change in changes) else "provision"
         raise ConfirmationNeeded(
             f"{impact}; nothing was changed",
             fix=f"update your inventory, or apply it with `{CMD} {task} --yes`",
+            details=lines,
         )
 
 
@@ -112,14 +116,17 @@ def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
     return topology.with_tables(read_table(record.inventory[name], kind, ()).value or kind())
 
 
-def _impact(changes: list[ForeignChange]) -> str:
-    """Return a sentence for each author."""
-    by_author = defaultdict(list)
-    for change in changes:
-        by_author[change.author or "another operator"].append(change)
-    sentences = (
-        f"the inventory changes {' and '.join(dict.fromkeys(change.part for change in own))} of "
-        f"{author}: {'; '.join(change.text for change in own)}"
-        for author, own in by_author.items()
-    )
-    return printable("; ".join(sentences))
+def _impact(changes: list[ForeignChange]) -> tuple[str, list[str]]:
+    """Return a sentence, and for several changes a line each, the harmful ones first."""
+    authors = dict.fromkeys(change.operator for change in changes)
+    if len(changes) == 1:
+        (change,) = changes
+        return printable(
+            f"the inventory changes {change.part} of {change.operator}: {change.text}"
+        ), []
+    lines = []
+    for change in sorted(changes, key=lambda change: not change.needs_confirmation):
+        table = "" if change.table == NODES else f"[{change.table}] "
+        author = f" ({change.operator})" if len(authors) > 1 else ""
+        lines.append(printable(f"{table}{change.text}{author}"))
+    return printable(f"the inventory changes the work of {' and '.join(authors)}"), lines

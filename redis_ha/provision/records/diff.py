@@ -106,7 +106,8 @@ def _describe(old: Any, new: Any) -> str:
     if is_digest(old) or is_digest(new):
         return "has another value"
     if not (isinstance(old, list | dict) or isinstance(new, list | dict)):
-        return f"from {json.dumps(old)} to {json.dumps(new)}"
+        shown = ("unset" if value is None else json.dumps(value) for value in (old, new))
+        return "from {} to {}".format(*shown)
     before, after = _entries(old), _entries(new)
     kinds = {
         "loses": before.keys() - after.keys(),

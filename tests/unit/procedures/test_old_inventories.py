@@ -151,8 +151,9 @@ def test_old_inventory_removes_no_server_without_a_confirmation(team, empty):
     anna, ben = team
     anna.edit(FIVE, quorum=3, min_replicas_to_write=2).up()
     impact = (
-        rf"{anna.folder}: it removes redis4; it removes redis5; `min_replicas_to_write` from 2 to "
-        r"1; `quorum` from 3 to 2; nothing was changed; .* up --yes`$"
+        rf"{anna.folder}; nothing was changed; .* up --yes`\n  it removes redis4\n  it removes "
+        r"redis5\n  \[redis\] `min_replicas_to_write` from 2 to 1\n"
+        r"  \[sentinel\] `quorum` from 3 to 2$"
     )
     for command in (ben.up, ben.provision, lambda: ben.run(rotation.rotate, "")):
         with pytest.raises(ConfirmationNeeded, match=impact):
@@ -198,7 +199,10 @@ def test_other_changes_are_only_shown_and_a_saved_plan_needs_no_answer(team, emp
     anna, ben = team
     anna.edit(maxmemory="100mb").provision()
     ben.edit(quorum=3).provision()
-    assert empty.lines[0].endswith('`maxmemory` from "100mb" to "256mb"; `quorum` from 2 to 3')
+    assert empty.lines[0].splitlines()[1:] == [
+        '  [redis] `maxmemory` from "100mb" to "256mb"',
+        "  [sentinel] `quorum` from 2 to 3",
+    ]
     assert "`quorum` from 3 to 2" in anna.plan().steps[0]
     anna.provision(is_planned=True)
     assert records.read(ben.environment).applied.inventory["sentinel"]["quorum"] == 2
@@ -441,7 +445,8 @@ def test_records_of_an_earlier_release_ask_only_the_colleague(team, empty, relea
     assert "history_hours" not in empty.machine("redis1").text(identity.INVENTORY)
     shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
     impact = (
-        rf"{anna.folder}: it removes app1; .*`quorum` from 3 to 2; .*`history_hours` from 24 to 0"
+        rf"{anna.folder}; .*\n  it removes app1\n.*`quorum` from 3 to 2\n"
+        r".*`history_hours` from 24 to 0"
     )
     with pytest.raises(ConfirmationNeeded, match=impact):
         load(ben).up()

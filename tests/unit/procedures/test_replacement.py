@@ -104,8 +104,8 @@ def test_later_failure_says_what_has_changed_and_what_still_runs(fake):
     environment = fake.environment
     environment.provider.up = lambda _: lose(fake, "newredis1")
     report = (
-        r"; so far `up` has moved the master away from redis1 and stopped redis1.*; "
-        r"still running: Redis on redis2 \(master\), redis3, and 2 of 3 Sentinels$"
+        r"\n  changed so far: moved the master away from redis1; stopped redis1.*"
+        r"\n  still running: Redis on redis2 \(master\), redis3, and 2 of 3 Sentinels$"
     )
     with pytest.raises(RedisHaError, match=report):
         lifecycle.up(environment, fake.on_step, fake.log)
