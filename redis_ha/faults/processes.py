@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
-from math import factorial
+from itertools import cycle, islice, permutations
 from typing import TypeVar
 
 from redis_ha.concurrency import for_each
@@ -115,12 +115,7 @@ def restart_all_machines(target: Target) -> AbstractContextManager[float]:
 
 def order_of_return(items: Sequence[Item], number: int) -> list[Item]:
     """Return a permutation of `items` by its number; 0 keeps their order."""
-    rest, order = list(items), []
-    number %= factorial(len(rest))
-    while rest:
-        index, number = divmod(number, factorial(len(rest) - 1))
-        order.append(rest.pop(index))
-    return order
+    return list(next(islice(cycle(permutations(items)), number, None)))
 
 
 @contextmanager
