@@ -7,7 +7,7 @@ from invoke.collection import Collection
 from invoke.tasks import Task
 
 from redis_ha import roles
-from redis_ha.cli import hooks
+from redis_ha.cli import hooks, suggestions
 
 
 def namespace() -> Collection:
@@ -19,7 +19,15 @@ def namespace() -> Collection:
     collection.collections["certificates"].default = "show"
     collection.collections["monitor"].default = "serve"
     collection.collections["report"].default = "make"
+    suggestions.register(_environment_tasks(collection))
     return collection
+
+
+def _environment_tasks(collection: Collection) -> Iterator[str]:
+    """Yield all names of the tasks that take `--inventory`."""
+    for name, aliases in collection.task_names.items():
+        if any(flag.name == "--inventory" for flag in getattr(collection[name], "flags", ())):
+            yield from (name, *aliases)
 
 
 def _single_tasks() -> Iterator[Task[Any]]:

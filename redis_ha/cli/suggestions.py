@@ -5,9 +5,8 @@ Without them, a suggested `down --purge` would delete another environment.
 
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from functools import cache
 
 from redis_ha.places import CMD
 
@@ -15,6 +14,12 @@ COMMAND = re.compile(rf"(?:(?<=`)|^)({re.escape(CMD)} ([\w.-]+)[^`\n]*?)(?= -- |
 """A command between backticks, or a text that is only a command; up to the words after `--`."""
 INSTEAD_OF_INVENTORY = {"--sentinels", "--credentials"}
 _selection: dict[str, str] = {}
+_environment_tasks: set[str] = set()
+
+
+def register(tasks: Iterable[str]) -> None:
+    """Name the tasks that take `--inventory` and `--provider`."""
+    _environment_tasks.update(tasks)
 
 
 @contextmanager
@@ -35,17 +40,9 @@ def completed(text: str) -> str:
 def _with_selection(match: re.Match[str]) -> str:
     command, task = match.groups()
     words = {*command.split()}
-    if task not in _environment_tasks() or words & INSTEAD_OF_INVENTORY:
+    if task not in _environment_tasks or words & INSTEAD_OF_INVENTORY:
         return command
     missing = (
         f" {name} {shlex.quote(value)}" for name, value in _selection.items() if name not in words
     )
     return command + "".join(missing)
-
-
-@cache
-def _environment_tasks() -> set[str]:
-    from redis_ha.cli import namespace, program  # they import this module
-
-    tasks = program.by_name(namespace())
-    return {name for name in tasks if any(flag.name == "--inventory" for flag in tasks[name].flags)}

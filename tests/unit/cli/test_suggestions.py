@@ -2,10 +2,15 @@
 
 import pytest
 
-from redis_ha.cli import suggestions
+from redis_ha.cli import namespace, suggestions
 
 SELECTION = {"--inventory": "my shop.toml", "--provider": "local"}
 ADDED = "--inventory 'my shop.toml' --provider local"
+
+
+@pytest.fixture(autouse=True)
+def _tasks():
+    namespace()
 
 
 @pytest.mark.parametrize(
