@@ -17,7 +17,7 @@ class Offsets(Enum):
 
 
 def covers(one: ServerView, other: ServerView) -> bool:
-    """Say whether a server has all writes of another one, or is of a later term."""
+    """Return whether a server has all writes of another one, or is of a later term."""
     if one.address == other.address or other.is_replica_of(one):
         return True
     if not (_has_stored_mark(one) and _has_stored_mark(other)):
@@ -34,7 +34,7 @@ def covers(one: ServerView, other: ServerView) -> bool:
 
 
 def _has_stored_mark(server: ServerView) -> bool:
-    """Say whether its data have their mark: no client has removed or replaced it."""
+    """Return whether its data have their mark: no client has removed or replaced it."""
     return server.mark is not None and server.mark == server.stored_mark
 
 
@@ -85,7 +85,7 @@ def enough(size: int, min_replicas: int) -> int:
 
 
 def is_backed(view: View, server: ServerView) -> bool:
-    """Say whether a server has every confirmed write that still exists."""
+    """Return whether a server has every confirmed write that still exists."""
     if server.is_loading:
         return False
     if any(other.is_chosen for other in view.servers):
@@ -100,7 +100,7 @@ def is_backed(view: View, server: ServerView) -> bool:
 
 
 def is_proven(view: View, server: ServerView) -> bool:
-    """Say whether a server is backed by servers from which no power cut has taken writes."""
+    """Return whether a server is backed by servers from which no power cut has taken writes."""
     if server.is_chosen or (server.is_master and not server.is_complete):
         return False
     return _has_witnesses(view, server)
@@ -123,7 +123,7 @@ def witnesses(view: View, server: ServerView) -> frozenset[str]:
 
 
 def _is_witness(other: ServerView, server: ServerView) -> bool:
-    """Say whether a server shows for certain that another one has all that it has confirmed."""
+    """Return whether a server shows for certain that another one has all that it has confirmed."""
     if not (other.is_intact and other.is_complete and covers(server, other)):
         return False
     # A full copy has replaced what it had. It also leaves only one replication history.
@@ -132,7 +132,7 @@ def _is_witness(other: ServerView, server: ServerView) -> bool:
 
 
 def _may_hide_writes(one: ServerView, other: ServerView) -> bool:
-    """Say whether the other server may have writes that no mark, offset or file shows."""
+    """Return whether the other server may have writes that no mark, offset or file shows."""
     if one.mark is None or one.mark != other.mark or other.details.is_exact:
         return False
     histories, others = dict(one.offsets).keys(), dict(other.offsets).keys()
@@ -140,7 +140,7 @@ def _may_hide_writes(one: ServerView, other: ServerView) -> bool:
 
 
 def has_newer(view: View, server: ServerView) -> bool:
-    """Say whether another server has a newer mark, or has had one."""
+    """Return whether another server has a newer mark, or has had one."""
     mark = server.mark
     others = [other for other in view.servers if not other.is_replica_of(server)]
     return mark is not None and any(
@@ -167,7 +167,7 @@ def successor(view: View) -> ServerView | None:
 
 
 def may_stand_in(view: View, server: ServerView) -> bool:
-    """Say whether a server may take over in place of a successor that does not act."""
+    """Return whether a server may take over in place of a successor that does not act."""
     backed = _backed(view)
     if view.expects_restart or server not in backed or not _may_take_over(view, server):
         return False
@@ -183,13 +183,13 @@ def source(view: View) -> ServerView | None:
 
 
 def has_better_successor(view: View, master: ServerView) -> bool:
-    """Say whether a master should make way for a server with more data."""
+    """Return whether a master should make way for a server with more data."""
     best = successor(view) or source(view)
     return best is not None and _shows_more(view, best, master)
 
 
 def awaits_tail(view: View, server: ServerView) -> bool:
-    """Say whether a restarted server cannot be compared yet with one that has kept running.
+    """Return whether a restarted server cannot be compared yet with one that has kept running.
 
     A power cut closes no link, and a replica's guard measures the tail only without a link.
     """
@@ -200,7 +200,7 @@ def awaits_tail(view: View, server: ServerView) -> bool:
 
 
 def _shows_more(view: View, other: ServerView, server: ServerView) -> bool:
-    """Say whether another server shows more data than one that is not proven."""
+    """Return whether another server shows more data than one that is not proven."""
     if covers(server, other) or is_proven(view, server):
         return False
     return other.mark != server.mark or other.details.tail > 0

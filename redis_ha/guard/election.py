@@ -30,7 +30,7 @@ class Announcer:
         }
 
     def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
-        """Say whether a Sentinel has this epoch afterwards, or a later one."""
+        """Return whether a Sentinel has this epoch afterwards, or a later one."""
         read_back = ("SENTINEL", "MASTER", self._config.master_name)
         sentinels = [sentinel for sentinel in self.senders if only in (None, sentinel)]
         replies = exchange(

@@ -223,18 +223,18 @@ class Fence:
         return {address: max(support_s, late_s(address)) for address in self._links}, is_urgent
 
     def _is_down(self, patience: Patience, now_s: float) -> bool:
-        """Return True if a quorum says that the master is down."""
+        """Return whether a quorum says that the master is down."""
         recent = (one for one in self._opinions if now_s - one.asked_s < patience.silent_s)
         return sum(one.is_down for one in recent) >= support.quorum(self._opinions)
 
     def _has_quorum(self, patience: Patience, now_s: float) -> bool:
-        """Return True if a quorum of running Sentinels may be replacing the master."""
+        """Return whether a quorum of running Sentinels may be replacing the master."""
         running = (probe.answer for probe in self._sentinels if not probe.is_refused)
         doubts = sum(not one or support.reaches_until(one, patience) <= now_s for one in running)
         return self._is_tolerant and doubts >= support.quorum(self._opinions)
 
     def _late_s(self, address: str, patience: Patience, now_s: float, *, is_urgent: bool) -> float:
-        """A replica has to get data, and to answer: a cut in one direction may stop only one."""
+        """Return when a replica becomes late. It has to receive data, and to answer the guard."""
         link, limit_s = self._links[address], patience.silent_s
         heard_s = link.alive_s + now_s - (self._look.known_s if self._look else -math.inf)
         if probe := self._servers.get(address):

@@ -85,7 +85,7 @@ class History:
         return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
 
     def holds_undo_files(self, settings: disk.Settings) -> bool:
-        """Say whether the folder of an undo exists."""
+        """Return whether the folder of an undo exists."""
         return Path(settings["dir"], UNDO_FOLDER).exists()
 
     def prune(self, settings: disk.Settings) -> bool:
@@ -144,7 +144,7 @@ def _loaded_files(settings: disk.Settings) -> dict[str, Path]:
 
 
 def _has_room(folder: Path, old: list[Path], present: list[Path]) -> bool:
-    """Say whether the free space exceeds the old files, besides two copies of the present ones."""
+    """Return whether the free space exceeds the old files plus twice the current ones."""
     space = os.statvfs(folder)
     needed = sum(file.stat().st_size for file in (*old, *present, *present))
     is_free = disk.free_percent(str(folder)) >= FREE_PERCENT

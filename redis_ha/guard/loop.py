@@ -22,13 +22,13 @@ from .system import System
 from .view import HELLO_S, PASSING, ServerView, View
 
 TICK_S = 0.1
-"""The time between two looks at the own server, and between two marks."""
+"""The interval at which the guard reads its server and writes marks."""
 IDLE_S = 0.25
 """The same for a replica with a link, and for a master without writes."""
 SLOW_S = 1.0
-"""The time between two notes, and between two surveys in a state that lasts."""
+"""The interval between notes, and between surveys once a state is old."""
 LASTING_S = 60
-"""A state lasts if it is this old."""
+"""Poll less often once a state is this old."""
 CALM_S = 3
 """The time between two questions to Sentinels that agree on the master."""
 STALE_S = 1.0
@@ -130,7 +130,7 @@ class Guard:
         start_s, server = self._system.monotonic(), self._own.read()
         self._observe(server)
         self._own.hold()
-        self._keep_house(server)
+        self._housekeeping(server)
         own = self._with_report(server)
         view, action = self._decide(own)
         self._log(action)
@@ -156,8 +156,8 @@ class Guard:
     def _links(self, server: ServerView) -> tuple[bool, bool]:
         return server.is_linked, server.replicas >= max(1, self._own.min_replicas)
 
-    def _keep_house(self, server: ServerView) -> None:
-        """Look after the files. A full disk must not stop the guard."""
+    def _housekeeping(self, server: ServerView) -> None:
+        """Save the note and prune old files. A full disk must not stop the guard."""
         system = self._system
         with suppress(OSError):
             system.history.follow(server, self._own.info, self._own.settings)
@@ -212,7 +212,7 @@ class Guard:
         return SLOW_S if is_lasting or own.is_loading else 0
 
     def _replica_interval_s(self, view: View, own: ServerView) -> float:
-        """An early survey finds out which servers hang, so that later ones do not wait for them."""
+        """Return a replica's survey interval. An early survey finds the servers that hang."""
         if own.silence_s > max(HELLO_S, view.down_after_s) or self._has_stray_clients:
             return 0
         sentinels = self._survey.last_sentinels()
@@ -225,7 +225,7 @@ class Guard:
         )
 
     def _ask_sentinels(self, view: View, own: ServerView) -> None:
-        """Spare a healthy master the surveys."""
+        """Poll only the Sentinels, which puts no load on a healthy master."""
         interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
         if self._looked_s - self._asked_s >= interval_s:
             self._asked_s = self._looked_s
@@ -292,7 +292,7 @@ class Guard:
             self._has_stray_clients = False
 
     def _is_still_right(self, action: Action, view: View, own: ServerView, start_s: float) -> bool:
-        """A slow machine needs more time. Then the servers must still have the same roles."""
+        """Return whether a decision still holds. After a slow one, check the roles again."""
         age_s = self._system.monotonic() - start_s
         if age_s < STALE_S:
             return True

@@ -76,7 +76,7 @@ class Mark(NamedTuple):
 
     @property
     def is_first(self) -> bool:
-        """Say whether it begins a term. Each replica that joins may write that mark, also late."""
+        """Whether it begins a term. Each replica that joins may write that mark, also late."""
         return self.time_ms == self.parent_ms + 1
 
     @property
@@ -104,7 +104,7 @@ class Mark(NamedTuple):
 
 
 def reaches(mark: Mark | None, other: Mark) -> bool:
-    """Say whether a mark is of the same set as another one, and not older."""
+    """Return whether a mark is of the same set as another one, and not older."""
     return mark is not None and mark.set_id == other.set_id and mark.order >= other.order
 
 

@@ -49,7 +49,7 @@ class Memory:
         self._advance_note(now_s)
 
     def _has_lost_its_memory(self, server: ServerView) -> bool:
-        """Say whether it is a new process, or has dropped its data for a full copy."""
+        """Return whether it is a new process, or has dropped its data for a full copy."""
         return server.run_id != self._run_id or not (server.has_replicated or server.is_master)
 
     def _keep_latest_as_note(self, server: ServerView) -> None:

@@ -30,7 +30,7 @@ class Priority:
 
     @property
     def is_eligible(self) -> bool:
-        """Say whether no operator keeps the server from becoming master."""
+        """Whether no operator keeps the server from becoming master."""
         return not (self._is_excluded or self._is_in_maintenance)
 
     def observe(self, server: ServerView) -> None:

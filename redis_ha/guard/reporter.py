@@ -33,7 +33,7 @@ class AppendOnlyFile:
 
     @property
     def is_behind(self) -> bool:
-        """Say whether it may still have the data from before a full copy."""
+        """Whether it may still have the data from before a full copy."""
         return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
     def follow(self, server: ServerView, mark: Mark | None) -> None:

@@ -61,14 +61,14 @@ def _is_outside_the_proof(own: Mark, server: ServerView, term: Mark) -> bool:
 
 
 def _is_ahead(own: Mark, server: ServerView, term: Mark) -> bool:
-    """Say whether the server has writes from after the start of the term, or of a rival."""
+    """Return whether the server has writes from after the start of the term, or of a rival."""
     # A power cut may take all marks of a term. Then the next master uses its number again.
     is_rival = own.term == term.parent_term and own.master_id != term.parent_master_id
     return is_rival or (own.term, own.time_ms, server.details.tail) > term.start
 
 
 def _is_probably_ahead(view: View, own: Mark, server: ServerView, term: Mark) -> bool:
-    """Say whether a rewrite of the server's file is likely to hide such writes."""
+    """Return whether a rewrite of the server's file is likely to hide such writes."""
     file = server.details
     if file.is_exact:
         return False

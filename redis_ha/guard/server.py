@@ -65,7 +65,7 @@ class OwnServer:
         return server
 
     def has_ended(self) -> bool:
-        """Say whether its process has ended."""
+        """Return whether its process has ended."""
         for _ in range(ENDS_WITHIN):
             try:
                 self.read()
@@ -154,7 +154,7 @@ class OwnServer:
 
     @property
     def has_changed(self) -> bool:
-        """Say whether data have changed since the last mark, or a replica has copied them.
+        """Whether data have changed since the last mark, or a replica has copied them.
 
         A copy has the mark in its base file, which hides later writes. A snapshot resets the count.
         """
@@ -191,7 +191,7 @@ def _is_application(client: dict[str, str]) -> bool:
 
 
 def is_out_of_memory(reply: object) -> bool:
-    """Say whether a server has refused a command because it is full."""
+    """Return whether a server has refused a command because it is full."""
     return isinstance(reply, Refused) and str(reply).startswith("OOM")
 
 

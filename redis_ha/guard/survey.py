@@ -214,7 +214,7 @@ class Survey:
         )
 
     def _has_answered(self, server: Mapping[str, str]) -> bool:
-        """Say whether a server answers a Sentinel. One in TILT does not update its flags."""
+        """Return whether a server answers a Sentinel. One in TILT does not update its flags."""
         has_replied = int(server["last-ok-ping-reply"]) < PING_MS + self._config.down_after_ms
         is_overdue = int(server["last-ping-sent"]) > PING_MS / 2  # or the reply was an error
         return bool(server["runid"]) and has_replied and not is_overdue

@@ -9,7 +9,7 @@ from .view import ServerView, View
 
 
 def has_term(view: View, master: ServerView) -> bool:
-    """Say whether a master has written a mark since the Sentinels named it."""
+    """Return whether a master has written a mark since the Sentinels named it."""
     mark = master.mark
     return mark is not None and mark.master_id == master.run_id and mark.epoch >= view.epoch
 
@@ -25,7 +25,7 @@ def next_mark(view: View, master: ServerView) -> Mark:
 
 
 def is_due(mark: Mark, stored: Mark | None) -> bool:
-    """Say whether a master needs a new mark although its data have not changed."""
+    """Return whether a master needs a new mark although its data have not changed."""
     return stored is None or stored._replace(time_ms=mark.time_ms) != mark
 
 

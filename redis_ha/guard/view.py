@@ -247,7 +247,7 @@ class ServerView(NamedTuple):
 
     @property
     def is_complete(self) -> bool:
-        """Say whether no power cut can have taken writes that it has confirmed."""
+        """Whether no power cut can have taken writes that it has confirmed."""
         if self.details.is_complete is not None:
             return self.details.is_complete
         has_resumed = self.is_master and not self.offsets[1:]
@@ -255,7 +255,7 @@ class ServerView(NamedTuple):
 
     @property
     def is_intact(self) -> bool:
-        """Say whether it still has all writes that it has confirmed, but for a power cut."""
+        """Whether it still has all writes that it has confirmed, but for a power cut."""
         if self.is_loading or self.lost_mark:
             return False
         return self.has_replicated or (self.report is not None and self.mark is not None)
@@ -265,17 +265,17 @@ class ServerView(NamedTuple):
         return self.is_linked and self.silence_s < 2 * HELLO_S
 
     def is_replica_of(self, master: ServerView) -> bool:
-        """Say whether it has a link to this master. After a power cut, an old link still shows."""
+        """Return whether it has a link to this master. A dead link outlasts a power cut."""
         has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
         return self.is_linked and self.follows == master.address and has_history
 
     def has_role_of(self, earlier: ServerView) -> bool:
-        """Say whether it is the same process as at an earlier look, with the same role."""
+        """Return whether it is the same process as at an earlier look, with the same role."""
         return (self.run_id, self.is_master) == (earlier.run_id, earlier.is_master)
 
 
 def is_rewriting(info: Mapping[str, str]) -> bool:
-    """Say whether INFO shows a rewrite of the append-only file that runs or is due."""
+    """Return whether INFO shows a rewrite of the append-only file that runs or is due."""
     return "1" in (info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"])
 
 
@@ -331,16 +331,16 @@ class Sentinel(NamedTuple):
 
     @property
     def is_leader(self) -> bool:
-        """Say whether it runs a failover, and has won its election."""
+        """Whether it runs a failover, and has won its election."""
         return bool(self.replaces) and not self.is_candidate
 
     @property
     def is_promoting(self) -> bool:
-        """Say whether it is a leader that has not promoted a replica yet."""
+        """Whether it is a leader that has not promoted a replica yet."""
         return self.is_leader and self.replaces == self.master
 
     def considers_down(self, address: str, duration_s: float) -> bool:
-        """Say whether it has considered a master down for some time.
+        """Return whether it has considered a master down for some time.
 
         A leader names the promoted replica, but watches the old master until its failover ends.
         """
@@ -420,7 +420,7 @@ class View(NamedTuple):
 
     @property
     def has_majority(self) -> bool:
-        """Say whether most Sentinels answer."""
+        """Whether most Sentinels answer."""
         return len(self.sentinels) >= self.majority
 
     @property
@@ -442,7 +442,7 @@ class View(NamedTuple):
         return sum(address in sentinel.unreachable for sentinel in self.sentinels)
 
     def is_stranded(self, master: ServerView) -> bool:
-        """Say whether a master cannot get its replicas, because too few nodes reach it.
+        """Return whether a master cannot get its replicas, because too few nodes reach it.
 
         The Sentinel of a node shows that, unless the node's guard or replica hears the master.
         """
@@ -457,10 +457,10 @@ class View(NamedTuple):
 
     @property
     def has_guarantee(self) -> bool:
-        """Say whether a write needs so many replicas that only one master can confirm it."""
+        """Whether a write needs so many replicas that only one master can confirm it."""
         return self.min_replicas >= max(1, self.size // 2)
 
     @property
     def expects_restart(self) -> bool:
-        """Say whether the master restarts in place."""
+        """Whether the master restarts in place."""
         return any(sentinel.expects_restart for sentinel in self.sentinels)

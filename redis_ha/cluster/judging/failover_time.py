@@ -52,16 +52,6 @@ HANDOVER_S = {"elected_s": 0.02, "promoted_s": 0.04, "visible_s": 0.05, "first_w
 """When each phase of a hand-over is reached, in seconds after the crash or the pause."""
 HANDOVER_TRIPS = 30
 """Its round trips in sequence: those of two guards, a replica and a client."""
-LAG_ROUNDS_S = 2
-"""Redis stops a master this much later than `min-replicas-max-lag`: it checks the lag once a
-second, in whole seconds."""
-FENCED_S = 2.5
-"""Within this time the guard's fence stops a master that is cut off."""
-
-
-def stop_time_s(max_lag_s: int, *, is_fenced: bool) -> float:
-    """Return the time within which a master stops taking writes when its replicas fall silent."""
-    return FENCED_S if is_fenced else max_lag_s + LAG_ROUNDS_S
 
 
 @dataclass(frozen=True, kw_only=True)
