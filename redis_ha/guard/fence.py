@@ -20,7 +20,7 @@ from .stream import Command, Refused
 from .support import Link, Opinion, Patience, Stall
 from .survey import address_of, parse_info, place_of
 from .system import System
-from .timing import SHORTEST_DOWN_AFTER_S, silent_s
+from .timing import MARGIN_S, SHORTEST_DOWN_AFTER_S, silent_s
 from .view import replicas_in
 
 TICK_S, QUICK_TICK_S, REPLICA_TICK_S = 0.15, 0.05, 0.5
@@ -77,7 +77,9 @@ class Fence:
             for name in config.sentinels
         ]
         self._servers = {
-            address: Probe(system, partial(connect, (address, config.port), config.redis), _ask)
+            address: Probe(
+                system, partial(connect, (address, config.port), config.redis), _ask_replica
+            )
             for address in config.servers
             if address != config.address
         }
@@ -175,12 +177,8 @@ class Fence:
             self._urgent_until_s = 0
             return
         drops_s, is_urgent = self._drop_times(self._patience(waited_s), now_s)
-        self._late = {address for address, drop_s in drops_s.items() if drop_s <= now_s}
-        if (
-            self._late
-            and self._look
-            and len(self._links) - len(self._late) < self._look.min_replicas
-        ):
+        self._late = _due(drops_s, now_s)
+        if self._leaves_too_few(self._late):
             self._stop(replies_due)
             return
         next_drop_s = min((one for one in drops_s.values() if one > now_s), default=math.inf)
@@ -199,7 +197,7 @@ class Fence:
 
     @property
     def _down_after_s(self) -> float:
-        """The values differ while the setting changes, and during a planned restart."""
+        """The smallest D. They differ while the setting changes, and during a planned restart."""
         own_s = self._config.down_after_ms / 1000
         return min([own_s, *(opinion.down_after_s for opinion in self._opinions)])
 
@@ -217,14 +215,32 @@ class Fence:
         if support_s > now_s or (self._urgent_until_s > now_s and self._is_down(patience, now_s)):
             self._urgent_until_s = now_s + FAILOVER_S
         is_urgent = support_s <= now_s < self._urgent_until_s and self._has_quorum(patience, now_s)
-        if is_urgent and any(map(self._is_promoted, self._links)):
-            return dict.fromkeys(self._links, now_s), True
-        late_s = partial(self._late_s, patience=patience, now_s=now_s, is_urgent=is_urgent)
-        return {address: max(support_s, late_s(address)) for address in self._links}, is_urgent
+        late_s = {
+            one: self._late_s(one, patience, now_s, is_urgent=is_urgent) for one in self._links
+        }
+        is_replaced = is_urgent and any(self._position(one).is_master for one in self._links)
+        # Sentinels that ping late must not delay the stop of a master whose links are long dead.
+        is_lost = self._leaves_too_few(_due(late_s, now_s)) and self._is_overdue(patience, now_s)
+        if is_replaced or is_lost:
+            return dict.fromkeys(self._links, now_s), is_urgent
+        return {address: max(support_s, one) for address, one in late_s.items()}, is_urgent
+
+    def _leaves_too_few(self, late: set[str]) -> bool:
+        needed = self._look.min_replicas if self._look else 0
+        return bool(late) and len(self._links) - len(late) < needed
+
+    def _recent_opinions(self, patience: Patience, now_s: float) -> list[Opinion]:
+        return [one for one in self._opinions if now_s - one.asked_s < patience.silent_s]
+
+    def _is_overdue(self, patience: Patience, now_s: float) -> bool:
+        """Return whether a quorum has waited for the master longer than in a short disturbance."""
+        waits_s = (one.asked_s - one.reached_s for one in self._recent_opinions(patience, now_s))
+        count = sum(wait_s > patience.silent_s - MARGIN_S for wait_s in waits_s)
+        return self._is_tolerant and count >= support.quorum(self._opinions)
 
     def _is_down(self, patience: Patience, now_s: float) -> bool:
         """Return whether a quorum says that the master is down."""
-        recent = (one for one in self._opinions if now_s - one.asked_s < patience.silent_s)
+        recent = self._recent_opinions(patience, now_s)
         return sum(one.is_down for one in recent) >= support.quorum(self._opinions)
 
     def _has_quorum(self, patience: Patience, now_s: float) -> bool:
@@ -251,9 +267,6 @@ class Fence:
         is_current = probe and link and probe.asked_s >= link.since_s
         return (probe.answer if probe and is_current else None) or Position()
 
-    def _is_promoted(self, address: str) -> bool:
-        return self._position(address).is_master
-
     def _received(self, address: str, look: Look) -> int | None:
         position = self._position(address)
         return position.offset if position.history == look.history and self._is_tolerant else None
@@ -274,7 +287,11 @@ class Fence:
         )
 
 
-def _ask(connection: Connection, _: Position | None) -> Position:
+def _due(times_s: dict[str, float], now_s: float) -> set[str]:
+    return {address for address, time_s in times_s.items() if time_s <= now_s}
+
+
+def _ask_replica(connection: Connection, _: Position | None) -> Position:
     try:
         info = parse_info(connection.call("INFO", "replication"))
     except Refused:  # an error is a reply too

@@ -77,6 +77,19 @@ def test_master_stops_before_its_successor_after_a_cut_in_two_steps(start, size,
     assert all(node.redis.refusal() for node in others)
 
 
+@pytest.mark.parametrize("timing", range(6))
+def test_long_ping_period_does_not_delay_the_stop(start, timing):
+    bench = start(hands_over=True, timing=timing)
+    others = bench.nodes[1:]
+    for node in others:
+        node.sentinel._ping_s = 0.85
+    bench.run(2 + timing / 6)
+    block_sentinels(others)
+    for node in others:
+        faults.lag(node)
+    assert stop_s(bench) < 2.6
+
+
 def test_master_keeps_its_replicas_while_no_sentinel_can_replace_it(start):
     bench = start(hands_over=True)
     master, *others = bench.nodes
