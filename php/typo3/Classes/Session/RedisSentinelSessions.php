@@ -145,13 +145,14 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         $receipt = 'redis-sentinel:receipt:' . bin2hex(random_bytes(16));
         // A login removes the session and creates it again. In between, a parallel request may create it without a user.
         $isLogin = $key === $this->lastRemoved && self::userOf($session) !== 0;
+        $this->lastRemoved = null;
         if ($this->write(['EVAL', self::CREATE, 2, $key, $receipt, $data, (int) $isLogin], $tries) !== 1) {
             throw new SessionNotCreatedException('The session exists already.', 1481895647);
         }
         if ($tries === 1) { // Otherwise an earlier try may still be on its way.
             $this->discard($receipt);
         }
-        $this->rememberUser($key, self::userOf($session) ?: $this->knownUsers[$key] ?? 0);
+        $this->rememberUser($key, self::userOf($session));
 
         return $session;
     }

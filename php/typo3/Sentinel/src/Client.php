@@ -245,7 +245,9 @@ final class Client
         try {
             return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts);
         } catch (Unavailable $failure) {
-            $this->breaker->failed($address);
+            if ($failure->isPassing) { // Otherwise the breaker would hide the cause.
+                $this->breaker->failed($address);
+            }
             throw $failure;
         }
     }

@@ -55,7 +55,7 @@ final class Settings
         public readonly float $readTimeoutS = 0.4,
         public readonly float $addressLifetimeS = 1.0,
         public readonly float $pauseS = 1.0,
-        public readonly float $failoverWaitS = 6.75,
+        public readonly float $failoverWaitS = 7.25,
     ) {
         $listed = is_array($sentinels) ? $sentinels : explode(',', $sentinels);
         $texts = array_filter(array_map('trim', $listed), static fn (string $text): bool => $text !== '');
