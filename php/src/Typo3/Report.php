@@ -77,6 +77,7 @@ final class Report
             'servers' => $test->servers(),
             'garbage' => GarbageCollection::report($site->database(), $jobs),
             'fallbacks' => Traces::fallbacks($site->folder),
+            'ignores_local_settings' => $report['sessions'] + $caches !== [] && Traces::ignoresLocalSettings($site->folder),
             'variables' => $variables->missing($site->folder),
             'unread' => Variables::unreadFiles($site->folder),
             'modes' => $site->modes(),

@@ -27,6 +27,13 @@ final class Traces
         ], array_values($names));
     }
 
+    /** Return true if the site has a `redis.local.php` that its settings have not loaded. */
+    public static function ignoresLocalSettings(Folder $folder): bool
+    {
+        $path = realpath("$folder->system/redis.local.php");
+        return $path !== false && !in_array($path, get_included_files(), true);
+    }
+
     /** @return array<string, mixed> the site's web servers and other sites; empty if its extension cannot tell */
     public static function ofExtension(Site $site): array
     {

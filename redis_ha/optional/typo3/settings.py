@@ -54,7 +54,7 @@ WATCHER = (
     *("autoload.php", "bin/typo3-watch.php", "bin/typo3-edits.php", "src/*.php"),
     *("src/Session/Settings.php", "src/Page/Settings.php", "src/Watch/*.php"),
     *(f"src/Typo3/{name}.php" for name in ("Database", "Folder", "Part", "Site")),
-    *("sentinel/src/Replication.php", "sentinel/src/Secret.php"),
+    *(f"sentinel/src/{name}.php" for name in ("Deadline", "Replication", "Secret", "System")),
 )
 """The files of the service that flushes stale pages."""
 LINE_LENGTH = 120
@@ -349,6 +349,7 @@ def _through_sentinels(
         sentinel_user=asking if environment.accounts.has_users and asking != DEFAULT else "",
         tls=request.tls,
         ca=_ca_file(environment, request, node),
+        wait_s=failover_wait_s(environment.topology),
         is_changing=environment.tls.is_changing,
         min_replicas=environment.topology.table(Redis).min_replicas_to_write,
         prefix=request.prefix,
@@ -357,6 +358,11 @@ def _through_sentinels(
         files=files[:1] if server else files,
         switch=SWITCH,
     )
+
+
+def failover_wait_s(topology: Inventory) -> float:
+    """Return how long the extension waits for a failover: as long as the proxy would."""
+    return proxy_service.grace_s(topology)
 
 
 def _endpoint(address: Address) -> str:

@@ -47,19 +47,18 @@ $cachesInRedis = (static function (): array {
         'news' => ['database' => 14],
     ];
     $names = array_keys($caches);
+    $defaults = ['prefix' => 'shop_', 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
-    $local = is_array($local) ? $local + ['prefix' => 'shop_', 'databases' => []] : [];
+    $local = is_array($local) ? array_replace($defaults, $local) : [];
     $parts = ['sessions', 'locks', ...$names];
     // A misspelled name would leave this installation with the keys of another one.
     if (
-        count($local) !== 2
-        || !is_string($local['prefix'])
-        || !is_array($local['databases'])
+        array_map('gettype', $local) !== array_map('gettype', $defaults)
         || array_intersect_key(array_filter($local['databases'], 'is_int'), array_flip($parts)) !== $local['databases']
     ) {
         throw new \InvalidArgumentException(
-            __DIR__ . "/redis.local.php must return ['prefix' => TEXT, 'databases' => [NAME => NUMBER]] or one of the two."
-            . ' The names are ' . implode(', ', $parts),
+            __DIR__ . '/redis.local.php must return an array with some of these keys and types: ' . json_encode($defaults)
+            . ". 'databases' is [NAME => NUMBER], and the names are " . implode(', ', $parts),
         );
     }
     $server += $local['prefix'] === '' ? [] : ['keyPrefix' => $local['prefix']];
@@ -70,11 +69,20 @@ $cachesInRedis = (static function (): array {
     if (class_exists(\TYPO3\CMS\Core\Core\Environment::class, false) && !defined('RedisHa\ONLY_READS_SETTINGS')) {
         $kind = PHP_SAPI === 'cli' ? 'command' : 'web';
         $account = function_exists('posix_geteuid') ? '-' . posix_geteuid() : '';
-        $note = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-fallback-$kind$account";
+        // Hosts and pools may share var/. FPM shows the pool's name only in the title of the process.
+        $host = function_exists('gethostname') ? '-' . rawurlencode((string)gethostname()) : '';
+        $pool = PHP_SAPI !== 'fpm-fcgi' ? '' : '-' . hash('crc32b', serialize([
+            trim((string)@file_get_contents('/proc/self/cmdline')),
+            PHP_BINARY,
+            function_exists('ini_get') ? [ini_get('open_basedir'), ini_get('error_log')] : [],
+        ]));
+        $note = \TYPO3\CMS\Core\Core\Environment::getVarPath() . "/redis-fallback-$kind$account$host$pool";
     }
     if ($cause !== null) {
         $cause .= ini_get('open_basedir') ? '; open_basedir is ' . ini_get('open_basedir') : '';
-        error_log("TYPO3 works without Redis: $cause");
+        if (function_exists('error_log')) {
+            error_log("TYPO3 works without Redis: $cause");
+        }
         if ($note !== null) {
             @file_put_contents($note, "$cause\n");
         }
@@ -185,7 +193,7 @@ if (class_exists(\TYPO3\CMS\Core\Cache\Frontend\VariableFrontend::class) && !cla
         private static function report(string $message): void
         {
             if (PHP_SAPI !== 'cli') {
-                error_log($message);
+                function_exists('error_log') && error_log($message);
             } elseif (!self::$isReported) {
                 self::$isReported = true;
                 fwrite(STDERR, "$message\n");

@@ -122,7 +122,9 @@ final class OtherSites
         } catch (RuntimeException $failure) {
             return [new Line('Other sites', 'not compared', $failure->getMessage())];
         }
-        $advice = 'give one of them another prefix, then run cache:flush in both';
+        $advice = "give one of them another prefix, then run cache:flush in both.\n"
+            . 'If it is a former release of this site, an imported dump has replaced its token: '
+            . 'run redis:status in that folder, or wait an hour';
 
         return array_map(static fn (array $site): Line => new Line(
             'Another site',

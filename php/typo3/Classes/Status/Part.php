@@ -37,7 +37,7 @@ final class Part
     {
         /** @var array{SYS: array{caching: array{cacheConfigurations: array<string, Entry>}, session: array<string, Entry>}} $variables */
         $variables = $GLOBALS['TYPO3_CONF_VARS'];
-        $parts = Setup::lockDatabase() === null ? [] : [new self(self::LOCKS, ['database' => Setup::lockDatabase()])];
+        $parts = Setup::lockDatabase() === null ? [] : [new self(self::LOCKS, ['database' => Setup::lockDatabase(), 'keyPrefix' => Setup::locks()->site])];
         foreach (array_unique($variables['SYS']['session'], SORT_REGULAR) as $entry) {
             if (is_a($entry['backend'] ?? '', RedisSentinelSessions::class, true)) {
                 $parts[] = new self(self::SESSIONS, $entry['options'] ?? []);

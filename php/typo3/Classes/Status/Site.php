@@ -33,6 +33,7 @@ final class Site
     public static function present(): self
     {
         $traces = [
+            ...LocalSettings::lines(Environment::getConfigPath() . '/system'),
             ...OtherSites::present()->lines(),
             ...(new WebServers())->lines(Setup::places()),
             ...Fallbacks::lines(Environment::getVarPath()),
@@ -53,7 +54,21 @@ final class Site
             $lines = [...$lines, ...(new Overview($parts[0]->client, $parts))->lines()];
         }
 
-        return [...$lines, ...$this->caches(), ...$this->traces, $this->apcu()];
+        return [...$lines, ...$this->keys(), ...$this->caches(), ...$this->traces, $this->apcu()];
+    }
+
+    /** @return list<Line> each prefix with its databases, for a comparison with other sites */
+    private function keys(): array
+    {
+        $databases = [];
+        foreach ($this->parts as $part) {
+            $databases[$part->prefix === '' ? 'no prefix' : "prefix {$part->prefix}"][] = "{$part->name} {$part->database}";
+        }
+
+        return array_map(
+            static fn (string $prefix): Line => new Line('Keys', $prefix, 'in databases: ' . implode(', ', $databases[$prefix])),
+            array_keys($databases),
+        );
     }
 
     /** @return list<Line> the caches that do not exist, or that have the same keys as another */

@@ -319,6 +319,7 @@ class Site:
     fallbacks: tuple[Fallback, ...] = ()
     other_sites: tuple[OtherSite, ...] = ()
     web_servers: int | None = None
+    ignores_local_settings: bool = False
 
     @property
     def version(self) -> Typo3Version | None:
@@ -366,6 +367,7 @@ def read_site(report: Mapping[str, Any]) -> Site:
             for other in report.get("other_sites", {}).values()
         ),
         web_servers=report.get("web_servers"),
+        ignores_local_settings=report.get("ignores_local_settings", False),
     )
 
 

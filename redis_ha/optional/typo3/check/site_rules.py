@@ -182,9 +182,19 @@ def other_sites(site: Site) -> Iterator[Finding]:
         now = f"used the keys of {', '.join(other.parts)} {other.age_s} s ago"
         better = "another prefix for one of them in redis.local.php, then `cache:flush` in both"
         why = (
-            f"{other.folder} has another SQL database, but shares pages or sessions with this site"
+            f"{other.folder} has another SQL database, but shares pages or sessions with this "
+            "site. If it is a former release of this site, an imported dump has replaced its "
+            "token: run `redis:status` in that folder, or wait an hour"
         )
         yield Finding("another site", Severity.WRONG, now, better, why)
+
+
+def local_settings(site: Site) -> Iterator[Finding]:
+    """Check that the site's settings read its `redis.local.php`."""
+    if site.ignores_local_settings:
+        better = f"a new redis.php from `{CMD} typo3.settings`, in the same folder"
+        why = "its prefix and databases have no effect, so this site may use another site's keys"
+        yield Finding("redis.local.php", Severity.WRONG, "not read", better, why)
 
 
 def database_names(site: Site) -> Iterator[Finding]:
@@ -301,6 +311,7 @@ RULES: tuple[Rule, ...] = (
     fallbacks,
     web_servers,
     other_sites,
+    local_settings,
 )
 
 

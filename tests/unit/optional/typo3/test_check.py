@@ -379,6 +379,7 @@ REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
     "sessions task unknown": (site_rules.sessions_task, with_sessions_task(Garbage("no")), NOTE),
     "fallback of a web request": (site_rules.fallbacks, with_fallback("web"), WRONG),
     "fallback of a command": (site_rules.fallbacks, with_fallback("command"), RISKY),
+    "unread local file": (site_rules.local_settings, site(ignores_local_settings=True), WRONG),
     "no web server": (site_rules.web_servers, site(web_servers=0), NOTE),
     "another site": (
         site_rules.other_sites,
@@ -543,6 +544,7 @@ ACCEPTED: dict[str, tuple[Rule, Site]] = {
         with_sessions_task(Garbage(ago_s={"redis:sessions": 3600})),
     ),
     "no sessions task without the extension": (site_rules.sessions_task, GOOD),
+    "local file read or missing": (site_rules.local_settings, site()),
     "fallback of last week": (site_rules.fallbacks, with_fallback("web", 7 * 86_400)),
     "a web server": (site_rules.web_servers, site(web_servers=1)),
     "no other site": (site_rules.other_sites, GOOD),
