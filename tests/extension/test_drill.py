@@ -28,6 +28,8 @@ BEFORE_S, FAULT_S, AFTER_S = 2.0, 12.0, 4.0
 PAGES_PER_S, EDITS_PER_S, VISITS_PER_S = 16, 1, 2
 MOST_OPEN = 12
 """A busy machine gets fewer requests of a kind, instead of an endless queue."""
+CHILDREN = 12
+"""Each pool has a process for every request that waits, and some for pages."""
 EDITED = range(1, 6)
 SPOILED = 19
 CURRENT_S = 1.1
@@ -57,19 +59,23 @@ def stopped(servers: list[Server]) -> Iterator[None]:
 
 
 @contextmanager
-def hung(servers: RedisSet) -> Iterator[None]:
-    servers.first.process.send_signal(signal.SIGSTOP)
+def hung(servers: list[Server]) -> Iterator[None]:
+    for server in servers:
+        server.process.send_signal(signal.SIGSTOP)
     yield
-    servers.first.process.send_signal(signal.SIGCONT)
+    for server in servers:
+        server.process.send_signal(signal.SIGCONT)
 
 
 FAULTS = {
     "kill": lambda servers: stopped([servers.first]),
-    "hang": hung,
+    "hang": lambda servers: hung([servers.first]),
     "replicas-stopped": lambda servers: stopped(servers.replicas),
     "all-stopped": lambda servers: stopped(servers.servers),
     "full": lambda servers: servers.first.configured(maxmemory="1"),
 }
+FAILOVERS = ("kill", "hang")
+"""These cause no error. The other faults last longer than requests wait."""
 
 
 class Load:
@@ -136,7 +142,10 @@ def test_pages_and_sessions_survive_a_fault(
     site: Path, redis_set: RedisSet, fault: str, time_limit: TimeLimit, show: Show
 ) -> None:
     defaults = {"servers": redis_set.settings}
-    with pool(site, defaults) as one, pool(site, defaults) as two:
+    with (
+        pool(site, defaults, children=CHILDREN) as one,
+        pool(site, defaults, children=CHILDREN, manager="dynamic") as two,
+    ):
         one.act("flush")
         load = Load([one, two])
         for number in range(2 * len(EDITED)):  # fills PHP's opcode cache
@@ -161,6 +170,8 @@ def test_pages_and_sessions_survive_a_fault(
         f"in {len(users)} requests with a session",
     )
     assert (errors, load.stale, users.count("")) == (0, [], 0)
+    assert fault not in FAILOVERS or None not in users
+    assert "exited on signal" not in (two.folder / "php.log").read_text()
     time_limit(slowest_s, 1.0)
 
 

@@ -78,6 +78,7 @@ def test_users_of_a_site_stay_logged_in_and_pages_are_current(
     assert [result.edits.lost for result in results] == [0] * rounds
     if asks_sentinels(site.topology):
         assert [result.errors_without_session for result in results] == [0] * rounds
+        assert fault == LOSSY_FAULT or not any(result.total("errors") for result in results)
     else:
         for result in results:
             assert result.total("errors") <= result.running_at_errors
@@ -149,7 +150,7 @@ def test_a_site_and_php_sessions_use_tls_and_acl_users(environment: Environment)
     assert failed_pages(with_tls, lambda: provision(with_tls)) == []
     assert with_tls.tls.phase is TlsPhase.TLS
     drill = site_drills.run_site_drill(with_tls, "kill")
-    assert (drill.verdict, SiteRound(drill.rounds[0]).errors_without_session) == ("valid", 0)
+    assert (drill.verdict, SiteRound(drill.rounds[0]).total("errors")) == ("valid", 0)
 
     direct, first = with_mode(with_tls, "direct"), environment.redis_nodes[0].name
     if wait.wait_settled(direct).master != first:

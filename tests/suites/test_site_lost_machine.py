@@ -215,8 +215,8 @@ def test_a_site_goes_on_without_the_first_machine(
         title = f"TYPO3, {access}, with a {role}: the set pauses for {own_s:.2f} s"
         request.config.stash.setdefault(SUMMARY, []).extend(table(title, costs[role]))
     for role in results:
-        for (way, path), cost in costs[role].items():
-            assert cost.errors == 0 or way == PROXY or path == SESSION, (role, way, cost)
+        for (way, _), cost in costs[role].items():
+            assert cost.errors == 0 or way == PROXY, (role, way, cost)
             time_limit(cost.beyond_s if role == "master" else cost.pause_s, 1.5)
             time_limit(cost.request_s, 0.05)
             time_limit(cost.start_s, 1)

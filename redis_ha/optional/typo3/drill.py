@@ -16,9 +16,9 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.pages import get_text, linked_pages
 from redis_ha.optional.typo3 import role as typo3_role
 from redis_ha.optional.typo3.project import users as project_users
-from redis_ha.optional.typo3.role import NAME, ROLE, Typo3, contradictions
+from redis_ha.optional.typo3.role import NAME, ROLE, Typo3, asks_sentinels, contradictions
 from redis_ha.optional.typo3.service import BACKEND
-from redis_ha.optional.typo3.settings import MODES
+from redis_ha.optional.typo3.settings import MODES, failover_wait_s
 from redis_ha.optional.web import role as web_role
 from redis_ha.optional.web import service as web_service
 from redis_ha.providers import Log
@@ -37,6 +37,13 @@ READ_S = 30
 def site_mode(topology: Inventory) -> str:
     """Return how the site connects to Redis."""
     return topology.table(Typo3).mode
+
+
+@hooks.DEADLINES.offer
+def deadlines(environment: Environment) -> dict[str, float]:
+    """Return how long pages wait for the set. TYPO3's own backends may fail in a failover."""
+    topology = environment.topology
+    return dict.fromkeys(OF_SITE, failover_wait_s(topology)) if asks_sentinels(topology) else {}
 
 
 def with_mode(environment: Environment, mode: str) -> Environment:

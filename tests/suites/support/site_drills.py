@@ -61,6 +61,10 @@ class SiteRound:
         return sum(pages.errors for kind in WITHOUT_SESSION if (pages := self.clients[kind].pages))
 
     @property
+    def slowest_page_s(self) -> float:
+        return max(figures.longest_wait_s or 0.0 for figures in self.clients.values())
+
+    @property
     def running_at_errors(self) -> int:
         """Return how many requests a closing of the proxy's connections can have hit."""
         history = History()
@@ -83,9 +87,11 @@ def most_running(requests: Sequence[Operation]) -> int:
     return max(running, default=0)
 
 
-def run_site_drill(environment: Environment, fault: str, rounds: int = 1) -> Drill:
+def run_site_drill(
+    environment: Environment, fault: str, rounds: int = 1, target: str = ""
+) -> Drill:
     """Run a drill with writers, visitors and editors."""
-    plan = DrillPlan(fault, report.HISTORIES, rounds=rounds, load=LOAD, clients=CLIENTS)
+    plan = DrillPlan(fault, report.HISTORIES, target, rounds, load=LOAD, clients=CLIENTS)
     return run.run_drill(environment, plan, print_round)
 
 

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
+from redis_ha.drill.web.web_clients import OF_SITE
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3 import drill as typo3_drill
@@ -15,6 +16,13 @@ from tests.unit import builders
 def environment(name: str, site: Typo3) -> Environment:
     topology = inventory.load(name).with_tables(site)
     return builders.environment(list(map(builders.ssh_host, topology.nodes)), topology, Path())
+
+
+def test_only_the_extension_has_to_wait_out_a_fault() -> None:
+    assert typo3_drill.deadlines(environment("site", Typo3(mode="proxy"))) == {}
+    deadlines = typo3_drill.deadlines(environment("site", Typo3(mode="sentinel")))
+    assert deadlines.keys() == {*OF_SITE}
+    assert min(deadlines.values()) > 5
 
 
 @pytest.mark.parametrize(("mode", "changes"), [("proxy", []), ("sentinel", ["sentinel", "proxy"])])
