@@ -9,7 +9,12 @@ namespace TYPO3\CMS\Core\Core {
     {
         public static function getVarPath(): string
         {
-            return (string) getcwd();
+            return SITE_FOLDER;
+        }
+
+        public static function getProjectPath(): string
+        {
+            return self::getVarPath();
         }
     }
 }
@@ -37,6 +42,7 @@ namespace TYPO3\CMS\Core\Cache\Backend {
     abstract class AbstractBackend
     {
         public string $cacheIdentifier;
+        protected ?object $logger = null;
         protected int $defaultLifetime = 3600;
 
         public function __construct(array $options)
@@ -118,6 +124,12 @@ namespace TYPO3\CMS\Core\Session\Backend {
     }
 }
 
+namespace TYPO3\CMS\Core\Session\Backend\Exception {
+    class SessionNotCreatedException extends \Exception
+    {
+    }
+}
+
 namespace TYPO3\CMS\Core\Error\Http {
     class ServiceUnavailableException extends \Exception
     {
@@ -164,7 +176,7 @@ namespace TYPO3\CMS\Core\Database {
 
         private function run(string $query, array $values): \PDOStatement
         {
-            $database = new \PDO('sqlite:site.sqlite');
+            $database = new \PDO('sqlite:' . SITE_FOLDER . '/site.sqlite');
             $database->exec('CREATE TABLE IF NOT EXISTS sys_registry (entry_namespace, entry_key, entry_value)');
             $statement = $database->prepare($query);
             $statement->execute($values);
@@ -194,6 +206,8 @@ namespace TYPO3\CMS\Core\Utility {
 
 namespace {
     require __DIR__ . '/bootstrap.php';
+
+    define('SITE_FOLDER', getcwd()); // php-fpm leaves it before the last destructors run.
 
     function pages(): object
     {

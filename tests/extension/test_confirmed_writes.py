@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from redis_ha.wait import wait_until
 from tests.php.servers import ADDRESS, PATIENT, TIMEOUT_S, Pair, redis_pair
 
 PROLOGUE = r"""
@@ -113,6 +114,41 @@ def test_a_write_succeeds_only_when_a_replica_has_it(tmp_path: Path) -> None:
         for name, errors in results.items()
     }
     assert outcomes == {name: ["unconfirmed", "unconfirmed", "saved"] for name in WRITES}
+
+
+@pytest.mark.parametrize(
+    ("write", "meanwhile", "expected"),
+    [
+        ("sessions()->set('new', ['ses_data' => 'first']);", None, []),
+        ("sessions()->set('new', ['ses_data' => 'first']);", "newer", ["newer"]),
+        ("sessions()->update('id', ['ses_data' => 'first']);", "newer", ["newer"]),
+        ("sessions()->update('id', ['ses_data' => 'first']);", "first", ["first"]),
+    ],
+    ids=["set, ended", "set, changed", "update, changed", "update, touched"],
+)
+def test_a_repeated_write_keeps_what_happened_since(
+    tmp_path: Path, write: str, meanwhile: str | None, expected: list[str]
+) -> None:
+    with (
+        logged_in(tmp_path) as site,
+        site.pair.master.client as client,
+        ThreadPoolExecutor() as pool,
+    ):
+
+        def written() -> dict[bytes, dict[str, object]]:
+            sessions = {key: json.loads(client.get(key)) for key in client.keys("typo3_ses_*")}
+            return {key: session for key, session in sessions.items() if "ses_data" in session}
+
+        with site.cut_off():
+            errors = pool.submit(site.run, write)
+            wait_until(written, what="the master has the write", timeout_s=TIMEOUT_S)
+            ((key, session),) = written().items()
+            changed = json.dumps(session | {"ses_data": meanwhile, "ses_tstamp": 1})
+            assert client.set(key, changed) if meanwhile else client.delete(key)
+            assert client.client_kill_filter(_type="normal", skipme=True)
+
+        assert errors.result() == ""
+        assert [session["ses_data"] for session in written().values()] == expected
 
 
 @pytest.mark.parametrize("name", ["remove", "removeAll", "sessions of a user"])

@@ -13,6 +13,7 @@ from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3.check import php
 from redis_ha.optional.typo3.check.site_rules import check_typo3
 from tests.extension.installation import HERE, Site, install
+from tests.extension.releases import printed_by
 from tests.php.servers import TIMEOUT_S, Server
 from tests.php.typo3 import printed_settings
 
@@ -38,8 +39,12 @@ def installed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
 
 
 @pytest.fixture
-def live(installed: Site, tmp_path: Path) -> Iterator[Site]:
-    server = Server(tmp_path / "redis", "a-password")
+def server(tmp_path: Path) -> Server:
+    return Server(tmp_path / "redis", "a-password")
+
+
+@pytest.fixture
+def live(installed: Site, server: Server, tmp_path: Path) -> Iterator[Site]:
     (tmp_path / "redis-password").write_text(server.password)
     site = copy(installed, tmp_path / "live")
     patient = f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S}, 'server' =>"
@@ -99,6 +104,37 @@ def test_a_staging_copy_is_reported_until_it_has_its_own_prefix(live: Site, tmp_
     assert "Published" in home_page(live)
     assert "Other sites none" in status(live, 0)
     assert "another site" not in findings(live) | findings(staging)
+
+
+@pytest.mark.parametrize(("release", "is_read"), [("15990acd", False), ("f478fc61", True)])
+def test_a_local_file_takes_effect_or_is_an_error(
+    live: Site, server: Server, tmp_path: Path, release: str, is_read: bool
+) -> None:
+    file(live, "redis.php").write_text(printed_by(release, server, tmp_path))
+    assert "Keys no prefix in databases: locks 3, sessions 2, " in status(live, 0)
+    staging = copy(live, tmp_path / "staging")
+    (shared := tmp_path / "shared.php").write_text("<?php return ['prefix' => 'staging_'];")
+    file(staging, "redis.local.php").symlink_to(shared)
+
+    shown = status(staging, 0 if is_read else 1)
+
+    assert ("Keys prefix staging_ in databases: locks 3, sessions 2, " in shown) == is_read
+    assert ("redis.local.php is not read" in shown) != is_read
+    assert ("redis.local.php" in findings(staging)) != is_read
+
+
+def test_the_advice_clears_a_former_release_after_an_import(live: Site, tmp_path: Path) -> None:
+    release = copy(live, tmp_path / "release")
+    dump = file(release, "site.sqlite").rename(tmp_path / "dump")
+    file(release, "site.sqlite").symlink_to(file(live, "site.sqlite"))
+    status(live, 0)
+    shutil.copyfile(dump, file(live, "site.sqlite"))
+
+    assert re.search("a former release .* run redis:status in that folder", status(release, 1))
+    assert "a former release" in findings(release)["another site"].why
+
+    status(live, 0)
+    assert "Other sites none" in status(release, 0)
 
 
 def test_the_next_release_in_another_folder_is_the_same_site(live: Site, tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from redis_ha.optional.typo3 import extension
 from redis_ha.templates import PROJECT
 from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
+from tests.extension.releases import printed_by
 from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
 
@@ -27,9 +28,12 @@ pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}
 SESSIONS = "*typo3_ses_*"
-RELEASES = {"558b76e": ("typo3", "sentinel/src"), "98fba64d": ("typo3",), "15990acd": ("typo3",)}
+RELEASES = {
+    "558b76e": ("typo3", "sentinel/src"),
+    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61"), ("typo3",)),
+}
 """Earlier releases, with the folders of their extension below `php`."""
-FIRST_RELEASE, SECOND_RELEASE, LAST_RELEASE = RELEASES
+FIRST_RELEASE, SECOND_RELEASE, *LATER_RELEASES = RELEASES
 FIRST_RIGHTS = "~* +@read +@write +@connection +eval +info +time +config|get"
 """The ACL rules in the manual of the first release."""
 Start = Callable[[], Server]
@@ -232,6 +236,30 @@ def test_a_command_ends_all_sessions_of_the_site_or_fails(site: Path, start: Sta
         assert "Sessions are not available" in web.typo3("redis:sessions", "--all", status=1)
 
 
+@pytest.mark.parametrize(
+    ("action", "users"),
+    [
+        ("logOut", {"old": 0, "new": 0, "backuserid": None}),
+        ("logIn", {"old": 7, "new": 7, "backuserid": None}),
+        ("switchUser", {"old": 0, "new": 8, "backuserid": 7}),
+    ],
+)
+def test_no_order_of_parallel_requests_undoes_a_change_of_user(
+    site: Path, start: Start, action: str, users: dict[str, Any]
+) -> None:
+    with pool(site, on(start())) as web:
+        assert web.act("inParallel", action, 200, timeout_s=300) == [{"seed": 0} | users]
+
+
+def test_a_site_works_without_commonly_disabled_functions(site: Path, start: Start) -> None:
+    functions = "getmypid,posix_getpid,posix_geteuid,gethostname,error_log,sys_get_temp_dir,tempnam"
+    with pool(site, on(start()), php=("-d", f"disable_functions={functions}")) as web:
+        assert web.member().session()[0] == "visitor"
+        assert web.edit(1) in web.story(1)
+        assert web.act("isLockFree")
+        wait_until(lambda: web.act("webServers") == 1, what="it is noted", timeout_s=60)
+
+
 def test_sessions_take_any_bytes(site: Path, start: Start) -> None:
     encoded = base64.b64encode(bytes(range(256))).decode()
     with pool(site, on(start())) as web:
@@ -355,23 +383,14 @@ def test_an_update_from_the_first_release_logs_no_user_out(
         assert "give the user +subscribe" in new.typo3("redis:status")
 
 
-def printed_by(commit: str, server: Server, folder: Path) -> str:
-    """Return the `redis.php` that a commit prints, for one server."""
-    golden = f"{commit}:tests/golden/typo3/13.4-sentinel.php"
-    text = subprocess.check_output(("git", "-C", PROJECT, "show", golden), text=True)
-    for name in ("redis-password", "sentinel-password"):
-        (folder / name).write_text(server.password)
-    address = f"'server' => '{ADDRESS}:{server.port}', 'readTimeoutS' => 10.0,"
-    return re.sub(r"'sentinels' => .*", address, text).replace("/etc/redis-ha/typo3", str(folder))
-
-
 @pytest.mark.parametrize("is_printed_anew", [False, True], ids=["its settings", "new settings"])
-def test_an_update_from_the_last_release_keeps_sessions_and_pages(
-    site: Path, start: Start, tmp_path: Path, is_printed_anew: bool
+@pytest.mark.parametrize("release", LATER_RELEASES)
+def test_an_update_keeps_sessions_and_pages(
+    site: Path, start: Start, tmp_path: Path, release: str, is_printed_anew: bool
 ) -> None:
     server = start()
-    settings = printed_by(LAST_RELEASE, server, tmp_path)
-    with pool(earlier_release(site, tmp_path, LAST_RELEASE), printed=settings) as old:
+    settings = printed_by(release, server, tmp_path)
+    with pool(earlier_release(site, tmp_path, release), printed=settings) as old:
         member = old.member()
         old.edit(1)
         page = made(old.story(1))
@@ -384,6 +403,14 @@ def test_an_update_from_the_last_release_keeps_sessions_and_pages(
         assert made(new.story(1)) == page
         assert new.edit(1) in new.story(1)
         new.typo3("redis:status")
+
+
+def test_new_settings_work_with_the_previous_extension(
+    site: Path, start: Start, tmp_path: Path
+) -> None:
+    settings = printed_by("HEAD", start(), tmp_path)
+    with pool(earlier_release(site, tmp_path, LATER_RELEASES[-1]), printed=settings) as web:
+        assert web.member().session()[0] == "visitor"
 
 
 def test_large_entries_are_read_back_and_the_master_stays(site: Path, redis_set: RedisSet) -> None:

@@ -157,12 +157,49 @@ def test_an_installation_can_have_keys_of_its_own(site: Site, mode: str, local: 
         assert site.command(READ).stdout == "old"
 
 
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_the_local_file_has_the_settings_that_must_survive_a_new_print(site: Site) -> None:
+    setup = r"RedisHa\Typo3Sentinel\Setup"
+    code = f"var_export({setup}::hasOneWebServer()); echo ' ', {setup}::places()['pages'];"
+    assert site.command(code).stdout == "true database 5, no prefix"
+    local = "<?php return ['oneWebServer' => false, 'cachePrefix' => 'r2_'];"
+    (site.folder / "redis.local.php").write_text(local)
+    assert site.command(code).stdout == "false database 5, prefix `r2_`"
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+@pytest.mark.parametrize(
+    ("before", "meanwhile", "after"),
+    [
+        (7, "$other->remove('id'); $other->set('id', ['ses_userid' => 0]);", 0),
+        (0, "$other->remove('id'); $other->set('id', ['ses_userid' => 7]);", 7),
+        (7, "$other->get('id'); $other->update('id', ['ses_userid' => 8]);", 8),
+        (0, "$other->remove('id'); sessions()->set('id', []); $other->set('id', $user);", 7),
+    ],
+    ids=["logout", "login", "switch", "interrupted login"],
+)
+def test_a_slow_request_keeps_a_change_of_user(
+    site: Site, before: int, meanwhile: str, after: int
+) -> None:
+    done = site.command(f"""
+        [$slow, $other, $user] = [sessions(), sessions(), ['ses_userid' => 7]];
+        sessions()->set('id', ['ses_userid' => {before}]);
+        $read = $slow->get('id');
+        {meanwhile}
+        $slow->get('id');
+        $slow->update('id', $read);
+        echo sessions()->get('id')['ses_userid'];
+    """)
+    assert done.stdout == str(after)
+
+
 @EACH_MODE
 @pytest.mark.parametrize(
     "code",
     [
         "$prefix = 'staging_';",
         "return ['prefx' => 'staging_'];",
+        "return ['oneWebServer' => 'false'];",
         "return ['databases' => ['page' => 9]];",
         "return ['databases' => ['pages' => '9']];",
     ],

@@ -35,8 +35,10 @@ error_log = {folder}/php.log
 [site]
 user = {user}
 listen = {folder}/php.sock
-pm = static
-pm.max_children = 5
+pm = {manager}
+pm.max_children = {children}
+pm.min_spare_servers = 1
+pm.max_spare_servers = 2
 env[POOL] = {folder.name}
 php_admin_value[error_log] = {folder}/php.log
 php_admin_value[memory_limit] = 128M
@@ -148,6 +150,15 @@ class Pool:
         return {"cwd": self.folder.parent, "env": os.environ | variables}
 
 
+def wait_for_fpm(log: Path) -> None:
+    """Wait until php-fpm listens. Its socket exists a moment earlier."""
+    wait_until(
+        lambda: log.exists() and "ready to handle connections" in log.read_text(),
+        what="php-fpm listens",
+        timeout_s=60,
+    )
+
+
 def made(page: str) -> str:
     """Return the sentence with the time at which TYPO3 rendered a page."""
     return MADE.findall(page)[0]
@@ -160,6 +171,8 @@ def pool(
     variables: Mapping[str, Any] | None = None,
     printed: str = "",
     php: Sequence[str] = (),
+    manager: str = "static",
+    children: int = 5,
 ) -> Iterator[Pool]:
     """Serve a site.
 
@@ -167,13 +180,16 @@ def pool(
         variables: changes to TYPO3_CONF_VARS after the calls.
         printed: the output of `typo3.settings`.
         php: options of php-fpm.
+        manager: its setting `pm`.
+        children: its most processes.
     """
     served = Pool(site / f"pool-{token_hex(2)}", f"{ADDRESS}:{free_port()}")
     folder = served.folder
     folder.mkdir()
     settings = {"calls": calls, "variables": variables or {}}
     (folder / "settings.json").write_text(json.dumps(settings))
-    (folder / "php-fpm.conf").write_text(POOL.format(folder=folder, user=getpass.getuser()))
+    text = POOL.format(folder=folder, user=getpass.getuser(), manager=manager, children=children)
+    (folder / "php-fpm.conf").write_text(text)
     (folder / "nginx.conf").write_text(NGINX.format(folder=folder, address=served.address))
     (folder / "redis.php").write_text(printed)
     options = ("--nodaemonize", "--allow-to-run-as-root", *php)
@@ -181,8 +197,8 @@ def pool(
         running(fpm(), *options, "-y", folder / "php-fpm.conf"),
         running(tool.locate("nginx"), "-p", folder, "-e", "nginx.log", "-c", "nginx.conf"),
     ):
-        files = (folder / "php.sock", folder / "nginx.pid")
-        wait_until(lambda: all(map(Path.exists, files)), what="the pool listens", timeout_s=60)
+        wait_for_fpm(folder / "php.log")
+        wait_until((folder / "nginx.pid").exists, what="nginx listens", timeout_s=60)
         yield served
 
 

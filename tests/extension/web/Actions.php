@@ -171,6 +171,15 @@ final class Actions
         return (new Comparison($server, $seed))->differences();
     }
 
+    /** @return list<array<string, mixed>> the different results of some orders, each with its first seed */
+    public static function inParallel(string $action, int $seeds): array
+    {
+        $results = array_map(static fn (int $seed): array => (new ParallelRequests())->run($action, $seed), range(0, $seeds - 1));
+        $results = array_unique($results, SORT_REGULAR);
+
+        return array_map(static fn (int $seed): array => ['seed' => $seed] + $results[$seed], array_keys($results));
+    }
+
     private static function pause(): void
     {
         fwrite(STDOUT, "paused\n");
