@@ -8,7 +8,7 @@ import re
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from textwrap import TextWrapper
@@ -49,9 +49,10 @@ def confirm(*, yes: bool) -> Callable[[str], bool]:
         if yes or not sys.stdin.isatty():
             return yes
         separator = "\n" if "\n" in consequence else ". "
-        sys.stderr.write(f"{consequence}{separator}Continue? [y/N] ")
-        sys.stderr.flush()
-        return sys.stdin.readline().strip().lower() in ("y", "yes")
+        with paused_progress():
+            sys.stderr.write(f"{consequence}{separator}Continue? [y/N] ")
+            sys.stderr.flush()
+            return sys.stdin.readline().strip().lower() in ("y", "yes")
 
     return ask
 
@@ -243,6 +244,30 @@ def write_json(path: str, data: Any) -> None:
     note(f"record: {path}")
 
 
+_displays: list[Live] = []
+"""The progress displays on the terminal, the outermost first."""
+
+
+@contextmanager
+def _showing(display: Live) -> Iterator[None]:
+    with display:
+        _displays.append(display)
+        try:
+            yield
+        finally:
+            _displays.remove(display)
+
+
+@contextmanager
+def paused_progress() -> Iterator[None]:
+    """Hide all progress displays, which would erase a question and its answer."""
+    with ExitStack() as stack:
+        for display in reversed(_displays):
+            display.stop()
+            stack.callback(display.start)
+        yield
+
+
 @contextmanager
 def spinner(text: str) -> Iterator[Log]:
     """Show that work is in progress; yield a function that prints progress lines."""
@@ -250,7 +275,14 @@ def spinner(text: str) -> Iterator[Log]:
         note(f"{text} …")
         yield progress
         return
-    with ERR.status(Text(f"{text} …")):
+    with _showing(
+        Live(
+            Spinner("dots", Text(f"{text} …"), style="status.spinner"),
+            console=ERR,
+            transient=True,
+            refresh_per_second=12.5,
+        )
+    ):
         yield progress
 
 
@@ -268,16 +300,19 @@ class Steps:
         self._listed, self._verbose = listed or verbose, verbose
         self._lock = threading.Lock()
         self._spinner = Spinner("dots", "reading the nodes …" if listed else "checking the nodes …")
-        self._live = Live(console=ERR, get_renderable=self._render, transient=True)
+        self._display = ExitStack()
 
     def __enter__(self) -> Self:
         if ERR.is_terminal:
-            self._live.start()
+            live = Live(console=ERR, get_renderable=self._render, transient=True)
+            self._display.enter_context(_showing(live))
+        else:
+            note(str(self._spinner.text))
         return self
 
     def __exit__(self, *error: object) -> None:
         if ERR.is_terminal:
-            self._live.stop()
+            self._display.close()
             if listed := self._listed_steps():
                 ERR.print(matrix(listed), soft_wrap=False)
 

@@ -1,8 +1,10 @@
 """Confirmation of changes: with an option, or on the terminal."""
 
 import io
+import time
 
 import pytest
+from rich.console import Console
 
 from redis_ha.cli import output
 
@@ -35,3 +37,22 @@ def test_answer_is_read_from_terminal(
     monkeypatch.setattr("sys.stdin", Terminal(f"{answer}\n"))
     assert output.confirm(yes=False)("all is lost") is confirmed
     assert capsys.readouterr().err == "all is lost. Continue? [y/N] "
+
+
+@pytest.mark.parametrize("display", [output.Steps, lambda: output.spinner("checking the nodes")])
+def test_progress_stops_while_a_question_is_open(display, monkeypatch: pytest.MonkeyPatch) -> None:
+    screen, screens = Terminal(), []
+
+    class SlowOperator(Terminal):
+        def readline(self, size: int = -1) -> str:
+            time.sleep(0.5)
+            screens.append(screen.getvalue())
+            return "y\n"
+
+    monkeypatch.setattr("sys.stdin", SlowOperator())
+    monkeypatch.setattr("sys.stderr", screen)
+    monkeypatch.setattr(output, "ERR", Console(file=screen, _environ={"TERM": "xterm"}))
+    with display():
+        assert output.confirm(yes=False)("all is lost")
+    assert screens[0].endswith("all is lost. Continue? [y/N] ")
+    assert "checking the nodes" in screen.getvalue().removeprefix(screens[0])

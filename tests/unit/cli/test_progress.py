@@ -37,6 +37,7 @@ def test_steps_are_lines_without_terminal(
         for step in STEPS[:2]:
             steps.add(step)
     assert capsys.readouterr().err.splitlines() == [
+        "reading the nodes …",
         *["  redis1: packages ok (0.1 s)"] * verbose,
         "  redis2: packages changed (2.0 s)",
     ]
@@ -49,7 +50,10 @@ def test_only_killed_processes_are_named_if_steps_are_not_listed(
     with output.Steps() as steps:
         for result in ("ok", "changed", "killed"):
             steps.add(StepResult("redis1", "redis", result, 0.1))
-    assert capsys.readouterr().err == "  redis1: redis did not stop within 30 s: killed\n"
+    assert capsys.readouterr().err.splitlines() == [
+        "checking the nodes …",
+        "  redis1: redis did not stop within 30 s: killed",
+    ]
     assert [step["result"] for step in steps.as_json()] == ["ok", "changed", "killed"]
 
 
