@@ -63,6 +63,12 @@ class Kind(StrEnum):
     LOADING = "loading", SERVICE, "a Redis loads its data"
     MEMORY = "memory", SERVICE, "the master is full, and can evict nothing"
     DISK = "disk", SERVICE, "a Redis cannot save, and refuses writes"
+    DISK_FULL = "disk_full", SERVICE, "a write or a full sync fails, and the data disk lacks space"
+    DAMAGED_FILES = (
+        "damaged_files",
+        SERVICE,
+        "the append-only files of a running Redis are missing or incomplete",
+    )
     FEW_REPLICAS = "few_replicas", SERVICE, "too few replicas are in sync for a write"
     WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for the full copy to a replica"
     MIN_REPLICAS = (
@@ -170,7 +176,12 @@ class Kind(StrEnum):
         WARNING,
         "a Redis reports a failed save or a failed replicated command",
     )
-    LOW_DISK = "low_disk", WARNING, "a data disk is 95 % full"
+    LOW_DISK = (
+        "low_disk",
+        WARNING,
+        "a data disk is 95 % full, or too full for a rewrite or a full sync",
+    )
+    MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
     UNDO_FILES = "undo_files", WARNING, "a node holds append-only files for an unfinished undo"
     CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate ends within 30 days"
     VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"

@@ -38,6 +38,15 @@ groups:
           summary: "{{ $labels.set }}: a copy has replaced data of {{ $labels.node }} that may have confirmed writes"
           description: "`redis-ha status` names the files that the guard has kept. Check them, then `redis-ha heal --acknowledge`."
 
+      - alert: RedisHaFilesDamaged
+        expr: redis_ha_problem{kind="damaged_files"}
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }}: a restart of Redis on {{ $labels.node }} would lose data"
+          description: Its append-only files are missing or incomplete. Do not stop it by hand. `redis-ha up` rewrites them from memory.
+
       - alert: RedisHaPreciousKeysLost
         # Redis counts flushes of all databases together. So the keys tell which one it was.
         expr: >-
@@ -103,7 +112,7 @@ groups:
 
       - alert: RedisHaProblem
         expr: >-
-          redis_ha_problem{kind!~"unguarded|replaced_data"}
+          redis_ha_problem{kind!~"unguarded|replaced_data|damaged_files"}
           unless on (instance, set) redis_ha:planned
         for: 30s
         labels:
@@ -150,8 +159,17 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is nearly full"
-          description: With a full disk Redis refuses writes. Free some space; `redis-ha events` names replaced data that the node keeps.
+          summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is running out of space"
+          description: Redis needs space for rewrites and full syncs, and rejects writes when the disk is full. `redis-ha status` has the figures, and `redis-ha events` names replaced data that the node keeps.
+
+      - alert: RedisHaManyClients
+        expr: redis_ha_warning{kind="many_clients"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: a server on {{ $labels.node }} has reached 80 % of maxclients"
+          description: At the limit it rejects new connections. `redis-ha status` names the server, and CLIENT LIST there shows who holds them.
 
       - alert: RedisHaUndoUnfinished
         expr: redis_ha_warning{kind="undo_files"}

@@ -121,6 +121,15 @@ class RedisState:
         return self.info.get("uptime_in_seconds")
 
     @property
+    def clients(self) -> int:
+        return int(self.info.get("connected_clients", 0))
+
+    @property
+    def max_clients(self) -> int:
+        """Return `maxclients`, 0 if unknown."""
+        return int(self.info.get("maxclients", 0))
+
+    @property
     def login(self) -> tuple[str, ...]:
         """Return the arguments of CONFIG SET that let a held server log in to a master."""
         user, password = (self.settings.get(name, "") for name in ("masteruser", "masterauth"))
@@ -202,6 +211,7 @@ class SentinelState:
         users: as in `RedisState`.
         uptime_s: the seconds since its start, None if unknown.
         is_locked: it refuses the password of the environment.
+        clients, max_clients: the number of its connections, and their limit; 0 if unknown.
     """
 
     node: str
@@ -226,6 +236,8 @@ class SentinelState:
     uptime_s: float | None = field(default=None, compare=False)
     is_locked: bool = False
     server_version: Version | None = field(default=None, compare=False)
+    clients: int = field(default=0, compare=False)
+    max_clients: int = field(default=0, compare=False)
 
     @property
     def name(self) -> str:

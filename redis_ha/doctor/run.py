@@ -14,7 +14,7 @@ from redis_ha.doctor import firewall, hooks, host, loading, rules, server_rules
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.finding import Finding, Requirement, Severity
-from redis_ha.kinds import DIFFERENCES
+from redis_ha.kinds import DIFFERENCES, Kind
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, IS_CHECKOUT
 from redis_ha.providers import ExistingMachines, docker_engine
@@ -89,7 +89,7 @@ def examine_environment(environment: Environment) -> Verdict | None:
 def verdict_checks(verdict: Verdict) -> list[Requirement]:
     """Return whether a failover would work, and a check for each finding, named by its kind.
 
-    Differences between nodes are among the settings, where they have a severity.
+    Differences between nodes and `maxclients` are among the settings, where they have a severity.
     """
     return [
         # It blocks nothing: an inventory may need every node for a write.
@@ -99,7 +99,7 @@ def verdict_checks(verdict: Verdict) -> list[Requirement]:
                 finding.kind, False, finding.statement, finding in verdict.problems, finding.fix
             )
             for finding in verdict.findings
-            if finding.kind not in DIFFERENCES
+            if finding.kind not in {*DIFFERENCES, Kind.MANY_CLIENTS}
         ),
     ]
 

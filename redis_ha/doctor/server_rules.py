@@ -7,8 +7,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import redis_replies
-from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.doctor.eviction import policy_findings
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.finding import Finding, Severity
@@ -186,18 +187,17 @@ MEMORY_SHARE = 0.9
 """Memory is checked when this share of `maxmemory` is in use."""
 EVICTABLE = 0.1
 """At least this share of `maxmemory` should then be evictable."""
-CLIENT_SHARE = 0.8
-"""A warning appears when this share of `maxclients` is in use."""
 
 
 def check_running(snapshot: Snapshot) -> list[Finding]:
     """Return the findings about the limits and buffers of the servers that answer."""
-    return [
+    findings = [
         replace(finding, node=node.name)
         for node in snapshot.nodes
-        for rule in (memory_use, client_connections, replication_buffers)
+        for rule in (memory_use, replication_buffers)
         for finding in rule(node)
     ]
+    return [*findings, *map(_many_clients, health.crowded_servers(snapshot))]
 
 
 SMALL_BACKLOG = MIB
@@ -253,14 +253,13 @@ def memory_use(node: RedisState) -> Iterator[Finding]:
         )
 
 
-def client_connections(node: RedisState) -> Iterator[Finding]:
-    """Check that the server still accepts more connections."""
-    limit, used = int(node.info.get("maxclients", 0)), int(node.info.get("connected_clients", 0))
-    if limit and used >= CLIENT_SHARE * limit:
-        yield Finding(
-            "maxclients",
-            Severity.RISKY,
-            f"{used} of {limit} in use on {node.name}",
-            "a higher limit, or fewer connections",
-            "at the limit Redis rejects applications, Sentinels and redis-ha",
-        )
+def _many_clients(server: RedisState | SentinelState) -> Finding:
+    if isinstance(server, SentinelState):
+        name, node = f"Sentinel {server.name}", server.node
+        why = "at the limit Sentinel rejects applications, guards and the other Sentinels"
+    else:
+        name = node = server.name
+        why = "at the limit Redis rejects applications, Sentinels and redis-ha"
+    now = f"{server.clients} of {server.max_clients} in use on {name}"
+    better = "a higher limit, or fewer connections"
+    return Finding("maxclients", Severity.RISKY, now, better, why, node=node)

@@ -74,4 +74,5 @@ class Check:
 def _is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
     """A maintenance without a node is that of the whole set."""
     may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
-    return problem.kind == Kind.REPLACED_DATA or (problem.kind == Kind.DOWN and not may_stop)
+    risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.DAMAGED_FILES)
+    return risks_data or (problem.kind == Kind.DOWN and not may_stop)

@@ -1,14 +1,16 @@
 """Change the data files of nodes: follow a new name, save them, load a backup."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
 
-from redis_ha.cluster.changing import gaps, handover
+from redis_ha.cluster.changing import data_files, gaps, handover
 from redis_ha.cluster.reading import config_file
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import scripts as provision_scripts
@@ -27,11 +29,14 @@ STOP_SCRIPT = "provision/redis/stop.sh"
 KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
+DAMAGE_STEP = "append-only files"
 GAP_STEP, NOTICE_STEP = "half a transaction", "notice for the repair"
 
 
 def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Deal with append-only files that have half a transaction, before any Redis starts.
+    """Deal with append-only files that are incomplete or have half a transaction.
+
+    This comes before any Redis stops or starts.
 
     Raises:
         CheckFailed: a running Redis cannot write its file.
@@ -41,11 +46,22 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
     def close(node: Node) -> None:
         if servers[node.name].is_down:
             _announce_gaps(run, node)
+        elif _repair_files(run, node):
+            return
         elif gaps.exist(node, servers[node.name].settings, run.log):
             run.step(node, GAP_STEP, partial(gaps.close, run.environment, node, run.log))
 
     if run.has_servers:
         for_each([node for node in run.nodes if node.name in servers], close)
+
+
+def _repair_files(run: ScriptRun, node: Node) -> bool:
+    """Have a running Redis rewrite its files if they are incomplete; return whether they were."""
+    with suppress(ServerRefused, Unreachable), redis_client(run.environment, node) as client:
+        if damage := data_files.find_damage(client, node):
+            run.step(node, DAMAGE_STEP, partial(data_files.repair, client, node, damage, run.log))
+            return True
+    return False
 
 
 def _announce_gaps(run: ScriptRun, node: Node) -> None:

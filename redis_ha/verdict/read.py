@@ -13,6 +13,7 @@ from redis_ha.cluster.judging import (
     old_votes,
     processes,
     rights,
+    storage,
     stray_files,
     witnesses,
 )
@@ -135,7 +136,8 @@ def judge_guarded(
     failover = Failover(snapshot, guarded.view.min_replicas, guarded.held)
 
     def diagnose(seen: Snapshot) -> list[Diagnosis]:
-        return [*health.diagnose(seen), *guards.diagnose(guarded), *layout]
+        disks = storage.diagnose(seen, guarded.reports)
+        return [*disks, *health.diagnose(seen), *guards.diagnose(guarded), *layout]
 
     return replace(_judge(environment, failover, diagnose, known), reports=guarded.reports)
 

@@ -40,6 +40,8 @@ CASES = {
     conditions.certificate_for_a_week: {"CertificateEnds"},
     conditions.data_replaced: {"DataReplaced"},
     conditions.disk_nearly_full: {"DiskLow"},
+    conditions.manifest_deleted: {"FilesDamaged"},
+    conditions.many_clients: {"ManyClients"},
     conditions.undo_unfinished: {"UndoUnfinished"},
     conditions.priorities_of_zero: {"NoFailover", "Problem"},
     conditions.sentinel_without_slaveof: {"NoFailover", "Problem"},
@@ -57,6 +59,8 @@ CASES = {
 }
 """The alerts of each condition, in the order of the tests."""
 AT_NIGHT = {
+    "manifest_deleted",
+    "many_clients",
     "undo_unfinished",
     "crashes",
     "user_only_on_the_master",

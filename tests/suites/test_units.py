@@ -1,16 +1,19 @@
 """What our units and drop-ins do under a real systemd."""
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
 
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import data_files, restart, wait
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.watchdog import HANG_S
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
+from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 
 pytestmark = pytest.mark.timeout(600)
@@ -91,4 +94,53 @@ def test_zeros_are_removed_from_a_file_with_another_name(environment: Environmen
     node.run("truncate", "--size=+100", last, sudo=True)
     systemctl(node, "start", "redis-server")
     assert "removed 100 zeros from the end of shop 100%" in log(node, "redis")
+    wait.wait_healthy(environment)
+
+
+def wait_for_finding(environment: Environment, kind: str, *nodes: Node) -> None:
+    wait_until(
+        lambda: {one.node for one in read_verdict(environment).findings if one.kind == kind},
+        accept=lambda names: names == {node.name for node in nodes},
+        what=f"the finding {kind}",
+        timeout_s=60,
+    )
+
+
+def test_deleted_files_are_rewritten_before_a_restart(environment: Environment) -> None:
+    """The guard has to see the files from within its sandbox."""
+    master = environment.node(str(wait.wait_settled(environment).master))
+    with redis_client(environment, master) as client:
+        client.set("kept", "1")
+        client.wait(2, 500)
+    for node in environment.redis_nodes:
+        with redis_client(environment, node) as client:
+            data_files.wait_complete(client, node, print)
+        node.run("rm", "-r", "/var/lib/redis/my files", sudo=True)
+    wait_for_finding(environment, "damaged_files", *environment.redis_nodes)
+    restart.restart_all(environment)
+    master = environment.node(str(wait.wait_healthy(environment).master))
+    with redis_client(environment, master) as client:
+        assert client.getdel("kept") == "1"
+    wait_for_finding(environment, "damaged_files")
+
+
+def test_guard_measures_a_disk_that_is_mounted_later(environment: Environment) -> None:
+    snapshot = wait.wait_settled(environment)
+    master, node = map(environment.node, (str(snapshot.master), snapshot.replicas[0].name))
+    keys = [f"large:{number}" for number in range(340)]
+    systemctl(node, "stop", "redis-server")
+    options = "size=60m,uid=redis,gid=redis"
+    node.run("mount", "-t", "tmpfs", "-o", options, "tmpfs", "/var/lib/redis", sudo=True)
+    try:
+        systemctl(node, "start", "redis-server")
+        wait.wait_healthy(environment)
+        with redis_client(environment, master) as client:
+            for key in keys:
+                client.set(key, os.urandom(100_000))
+            wait_for_finding(environment, "low_disk", node)
+            client.unlink(*keys)
+    finally:
+        systemctl(node, "stop", "redis-server")
+        node.run("umount", "--lazy", "/var/lib/redis", sudo=True)
+        systemctl(node, "start", "redis-server")
     wait.wait_healthy(environment)

@@ -1,12 +1,18 @@
 """Let a running Redis write the data files that it loads at its next start."""
 
 from contextlib import suppress
+from pathlib import PurePosixPath
 from typing import Any
 
 import redis
 
+from redis_ha.cluster.judging.storage import DAMAGE, FREE_SPACE, reported_damage, rewrite_shortage
 from redis_ha.cluster.reading.client import redis_client, send
-from redis_ha.errors import CheckFailed, ServerRefused, Unreachable
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, TimedOut, Unreachable
+from redis_ha.guard import disk, storage
+from redis_ha.guard.survey import REPORTS
+from redis_ha.guard.view import NO_REPORT, Report
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -17,6 +23,8 @@ APPEND_ONLY = "appendonly"
 SNAPSHOT, REWRITE = "BGSAVE", "BGREWRITEAOF"
 STATUS = {SNAPSHOT: "rdb_last_bgsave_status", REWRITE: "aof_last_bgrewrite_status"}
 """The field of INFO with the result of each command that writes a data file."""
+REWRITE_STATE = ("aof_enabled", "aof_rewrites", "aof_rewrite_in_progress")
+"""The fields of INFO of which one changes when Redis switches to other files."""
 WRITE_S = 3600
 """The longest wait for a snapshot, or for the first append-only file."""
 SAVE_POINT = "3600 1"
@@ -35,7 +43,7 @@ def begin_append_only(client: redis.Redis, node: Node) -> None:
         if _wait_written(client, node, REWRITE):
             return
         send(client, "CONFIG", "SET", APPEND_ONLY, "no")
-    raise _not_written(node)
+    raise _not_written(client, node, f", and `{APPEND_ONLY}` stays as it was")
 
 
 def write(client: redis.Redis, node: Node, command: str) -> None:
@@ -45,9 +53,103 @@ def write(client: redis.Redis, node: Node, command: str) -> None:
         CheckFailed: Redis cannot write it.
     """
     _wait_written(client, node, command)
-    send(client, command)
+    try:
+        send(client, command)
+    except redis.ResponseError as error:
+        if "already in progress" not in str(error):  # Redis may just have started one itself
+            raise _not_written(client, node, f" ({error})") from None
     if not _wait_written(client, node, command):
-        raise _not_written(node)
+        raise _not_written(client, node)
+
+
+def find_damage(client: redis.Redis, node: Node) -> str:
+    """Return why a restart could not load all data from the append-only files; "" if it could.
+
+    The result is a key of `DAMAGE`. A rewrite that is running may be about to fix it.
+    """
+    while storage.is_appending(info := _persistence(client)):
+        damage = _inspect_files(client, node, info) or reported_damage(info, _guard_report(client))
+        if not damage:
+            break
+        now = _persistence(client)
+        if all(now[field] == info[field] for field in REWRITE_STATE):
+            return damage  # otherwise a rewrite has replaced the files while they were read
+    return ""
+
+
+def repair(client: redis.Redis, node: Node, damage: str, log: Log) -> None:
+    """Have Redis rewrite damaged append-only files, unless a running rewrite replaces them.
+
+    Raises:
+        CheckFailed: they are still damaged, so Redis must keep running.
+    """
+    try:
+        _wait_written(client, node, REWRITE)
+        if not find_damage(client, node):
+            return
+        log(f"{node.name}: {DAMAGE[damage]}; Redis rewrites them from memory")
+        write(client, node, REWRITE)
+        if damage := find_damage(client, node):
+            raise _not_written(client, node, f" ({DAMAGE[damage]} even after a rewrite)")
+    except (redis.RedisError, TimedOut) as error:  # callers would stop a server that is silent
+        problem = f"{DAMAGE[damage]}, and their rewrite did not finish, so Redis keeps running"
+        raise CheckFailed(
+            f"{problem}: {error}", node=node.name, fix="run the command again"
+        ) from None
+
+
+def repair_if_damaged(client: redis.Redis, node: Node, log: Log) -> None:
+    """Check the append-only files, and `repair` them if necessary."""
+    if damage := find_damage(client, node):
+        repair(client, node, damage, log)
+
+
+def repair_all(environment: Environment, log: Log) -> None:
+    """Repair the files of every Redis that answers.
+
+    Raises:
+        CheckFailed: one cannot write them.
+    """
+
+    def repair_node(node: Node) -> None:
+        with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
+            repair_if_damaged(client, node, log)
+
+    for_each(environment.redis_nodes, repair_node)
+
+
+def wait_complete(client: redis.Redis, node: Node, log: Log) -> None:
+    """Wait until the append-only files have all data, as they do some time after a full sync.
+
+    Raises:
+        CheckFailed: Redis cannot write them.
+    """
+    _wait_written(client, node, REWRITE)
+    repair_if_damaged(client, node, log)
+
+
+def _inspect_files(client: redis.Redis, node: Node, info: storage.Info) -> str:
+    """Check the files on the node itself, because its guard may be stopped or too old."""
+    settings: Any = client.config_get(*disk.PLACES)
+    if not settings["dir"]:  # Redis's reply once its working directory has been deleted
+        return storage.MISSING
+    folder = PurePosixPath(settings["dir"], settings["appenddirname"])
+    path = str(folder / f"{settings['appendfilename']}.manifest")
+    with suppress(RedisHaError, OSError):  # the node takes no commands: only its guard can tell
+        manifest = node.read(path)[path] or ""
+        files = [str(folder / name) for name, _, _ in disk.parse_manifest(manifest)]
+        sizes = node.run("stat", "-Lc", "%s", *files, sudo=True, check=False).stdout.split()
+        return storage.find_damage(info, manifest, [*map(int, sizes)])
+    return ""
+
+
+def _guard_report(client: redis.Redis) -> Report:
+    names = REPORTS.findall(str(send(client, "CLIENT", "LIST")))
+    return next(filter(None, map(Report.parse, names)), NO_REPORT)
+
+
+def _persistence(client: redis.Redis) -> Any:
+    return client.info("persistence")
 
 
 def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
@@ -88,7 +190,7 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
         return not is_writing and (info[status] != "ok" or not info["aof_rewrite_scheduled"])
 
     info = wait_until(
-        lambda: client.info("persistence"),
+        lambda: _persistence(client),
         accept=has_ended,
         show=lambda _: "it still writes",
         what=f"{node.name} has written its data",
@@ -97,9 +199,11 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
     return bool(info[status] == "ok")
 
 
-def _not_written(node: Node) -> CheckFailed:
-    return CheckFailed(
-        f"cannot write its data, so it keeps running, and `{APPEND_ONLY}` stays as it was",
-        server=node.name,
-        fix=f"`{CMD} logs.redis` has the reason",
-    )
+def _not_written(client: redis.Redis, node: Node, detail: str = "") -> CheckFailed:
+    """Return the error for a failed write. It begins with the disk if that lacks space."""
+    problem = f"cannot write its data, so it keeps running{detail}"
+    with suppress(redis.RedisError):
+        if shortage := rewrite_shortage(client.info(), _guard_report(client)):
+            problem = f"the data disk is too full ({shortage}): Redis {problem}"
+            return CheckFailed(problem, node=node.name, fix=FREE_SPACE)
+    return CheckFailed(problem, server=node.name, fix=f"`{CMD} logs.redis` has the reason")

@@ -3,8 +3,8 @@
 ACL users and settings may exist only in memory. CONFIG REWRITE saves those of a Redis to its file,
 SENTINEL FLUSHCONFIG those of a Sentinel, and ACL SAVE the users to an ACL file. A rewrite drops
 lines that the server has not read yet, so these are restored. Data may exist only in memory too, if
-an operator has turned the append-only file off. The same holds if that file has half a transaction.
-Every planned restart calls `persist` first.
+an operator has turned the append-only file off. The same holds if that file is incomplete, or has
+half a transaction. Every planned restart calls `persist` first.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -264,6 +264,8 @@ def _persist(environment: Environment, node: Node, process: Process, log: Log) -
     server = None
     try:
         with _connected(environment, node, process) as client:
+            if process.role == REDIS:
+                data_files.repair_if_damaged(client, node, log)
             server = _read_server(node, process, client)
             save = _save_redis if server.settings else _save_sentinel
             if gaps.exist(node, server.settings, log):

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from redis_ha.cluster.judging import guards, health, processes
+from redis_ha.cluster.judging import guards, health, processes, storage
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import all_sentinels
 from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
@@ -75,6 +75,7 @@ LEARNS_S = 15.0
 FAILOVER_END_S = 15
 """The longest wait for a failover to end: a Sentinel demotes an old master within 10 s."""
 Accept = Callable[[Snapshot], bool]
+Progress = Counter[tuple[str, str, bool]]
 
 
 def wait_healthy(
@@ -130,7 +131,7 @@ def wait_while_syncing(
 
     Only a new maximum counts as progress, so a copy that fails again and again ends the wait.
     """
-    reached: Counter[tuple[str, str]] = Counter()
+    reached: Progress = Counter()
 
     def has_advanced(state: Snapshot) -> bool:
         return bool(_progress(state) - reached)
@@ -144,13 +145,16 @@ def wait_while_syncing(
         reached |= _progress(snapshot)
 
 
-def _progress(snapshot: Snapshot) -> Counter[tuple[str, str]]:
-    """Return the counters of `PROGRESS` by server and field; none without a sync or a load."""
+def _progress(snapshot: Snapshot) -> Progress:
+    """Return the counters of `PROGRESS` by server, field and phase; none without a sync or load.
+
+    A restarted server loads twice, each time from zero: its own files, then the master's snapshot.
+    """
     if not any(server.is_syncing or server.info.get("loading") for server in snapshot.nodes):
         return Counter()
     return Counter(
         {
-            (server.name, field): int(server.info.get(field, 0))
+            (server.name, field, server.is_syncing): int(server.info.get(field, 0))
             for server in snapshot.nodes
             for field in PROGRESS
         }
@@ -207,7 +211,8 @@ def _wait_for_goal(
 def explain(environment: Environment, snapshot: Snapshot) -> str:
     """Return in words why not all servers work, or why the Sentinels have not settled."""
     problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
-    waits = guards.wait_reasons(guards.read_guarded(environment, snapshot))
+    guarded = guards.read_guarded(environment, snapshot)
+    disks, waits = storage.full_disks(snapshot, guarded.reports), guards.wait_reasons(guarded)
     stops = processes.diagnose_stops(environment, snapshot)
     advice = [UNFINISHED_SYNC] if _progress(snapshot) else []
-    return "; ".join(map(str, [*problems, *stops, *waits, *advice]))
+    return "; ".join(map(str, [*disks, *problems, *stops, *waits, *advice]))

@@ -28,8 +28,6 @@ from redis_ha.text import printable
 from redis_ha.wait import poll
 
 ACKNOWLEDGE = f"check, then `{CMD} heal --acknowledge`"
-LOW_DISK = 5
-"""The percent of free disk space from which there is a warning."""
 HANG_S = 5
 """A guard that has sent no command for this long hangs. It sends several in a second."""
 CONNECTS_S, STARTS_S = 2.0, 15.0
@@ -222,10 +220,6 @@ def _diagnose_files(name: str, report: Report) -> Iterator[Diagnosis]:
     if report.alarms:
         problem = "a copy of the master has replaced data: confirmed writes may be among them"
         yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
-    if 0 <= report.free <= LOW_DISK:
-        problem = f"the disk with its data is {100 - report.free} % full"
-        fix = "make room, for Redis refuses writes on a full disk"
-        yield Diagnosis(problem, node=name, fix=fix, kind=Kind.LOW_DISK)
     if report.holds_undo_files:
         problem = "an unfinished undo holds append-only files, which take disk space"
         fix = f"`{CMD} status` says how to finish it, or to release them"

@@ -27,6 +27,8 @@ STALE_FACTOR = 10
 """Sentinel promotes no replica that lost its master this many down-after before Sentinel did."""
 TILT_S = 30
 """TILT covers a shorter step of a Sentinel's clock."""
+CLIENT_SHARE = 0.8
+"""A server gets a warning when this share of `maxclients` is in use."""
 SEE_LOG = "its log says why, most often it lacks disk space, or memory for a fork"
 INFO_FAILURES = {
     "rdb_last_bgsave_status": ("could not write its last snapshot", SEE_LOG),
@@ -93,7 +95,8 @@ def blindness(snapshot: Snapshot) -> Diagnosis | None:
 
 
 def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
-    """Yield failures in INFO, replicas of replicas, and the renamed commands of existing sets."""
+    """Yield failures in INFO, crowded servers, replicas of replicas, and renamed commands."""
+    yield from map(_many_clients, crowded_servers(snapshot))
     known = {f"{node.address}:{node.port}" for node in snapshot.nodes}
     for node in snapshot.nodes:
         for name, (problem, fix) in INFO_FAILURES.items():
@@ -111,6 +114,18 @@ def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
                 problem = f"replicates from the replica {node.name}, and confirms no writes"
                 fix = "let it replicate from the master, where Sentinel discovers it, or stop it"
                 yield Diagnosis(problem, f"replica {address}", node.name, fix, Kind.CHAINED_REPLICA)
+
+
+def crowded_servers(snapshot: Snapshot) -> list[ServerState]:
+    """Return the Redis servers and Sentinels that will soon reject new connections."""
+    servers: list[ServerState] = [*snapshot.nodes, *snapshot.sentinels]
+    return [one for one in servers if 0 < CLIENT_SHARE * one.max_clients <= one.clients]
+
+
+def _many_clients(server: ServerState) -> Diagnosis:
+    problem = f"has {server.clients} connections, and `maxclients` is {server.max_clients}"
+    fix = "`CLIENT LIST` there shows where they come from; close leaked ones, or raise the limit"
+    return _about(server, Kind.MANY_CLIENTS, problem, fix)
 
 
 def _wrong_sentinels(snapshot: Snapshot) -> Iterator[Diagnosis]:

@@ -47,7 +47,10 @@ def _repeated_copies(master: RedisState) -> str | None:
     causes = "a failing fork or `repl-timeout`"
     if closed is None:
         causes = f"`client-output-buffer-limit replica`, {causes}"
-    return _failed_snapshot(master) or f"{text}; if they break off, its log shows {causes}"
+    return (
+        _failed_snapshot(master)
+        or f"{text}; if they break off, the logs show a full disk, {causes}"
+    )
 
 
 def _failed_snapshot(master: RedisState) -> str | None:

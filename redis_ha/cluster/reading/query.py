@@ -234,4 +234,6 @@ def _sentinel_state(environment: Environment, node: Node, port: int) -> Sentinel
         users=info.users,
         uptime_s=info.uptime_s,
         server_version=info.server_version,
+        clients=info.clients,
+        max_clients=info.max_clients,
     )

@@ -36,6 +36,7 @@ class SentinelInfo:
         settings: SENTINEL CONFIG GET.
         users: ACL LIST; empty if it is not permitted.
         uptime_s: the seconds since its start.
+        clients, max_clients: `connected_clients` and `maxclients` of INFO.
     """
 
     master: dict[str, str]
@@ -49,6 +50,8 @@ class SentinelInfo:
     users: tuple[str, ...] = field(default=(), repr=False)
     uptime_s: float | None = None
     server_version: Version | None = None
+    clients: int = 0
+    max_clients: int = 0
 
 
 class SentinelClient:
@@ -103,6 +106,8 @@ class SentinelClient:
             users=tuple(users) if isinstance(users, list) else (),
             uptime_s=info.get("uptime_in_seconds"),
             server_version=of_info(info) if "redis_version" in info else None,
+            clients=info.get("connected_clients", 0),
+            max_clients=info.get("maxclients", 0),
         )
 
     def reset(self) -> None:

@@ -3,7 +3,7 @@
 import json
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from subprocess import Popen
@@ -11,7 +11,7 @@ from unittest.mock import patch
 
 from redis_ha import state
 from redis_ha.backup import result
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.guard.disk import ALARM
 from redis_ha.guard.history import UNDO_FOLDER
@@ -216,6 +216,27 @@ def disk_nearly_full(watched: Watched) -> Iterator[None]:
     with _stopped([node], "guard"), redis_client(watched.environment, node) as client:
         client.client_setname(str(report))
         yield
+
+
+@contextmanager
+def manifest_deleted(watched: Watched) -> Iterator[None]:
+    node = watched.replicas[0]
+    with redis_client(watched.environment, node) as client:
+        data_files.wait_complete(client, node, print)
+    Path(node.path(f"{DATA}/appendonlydir/appendonly.aof.manifest")).unlink()
+    yield
+    watched.send(node, "BGREWRITEAOF")
+
+
+@contextmanager
+def many_clients(watched: Watched) -> Iterator[None]:
+    node = watched.replicas[0]
+    with ExitStack() as stack:
+        for _ in range(100):
+            client = stack.enter_context(redis_client(watched.environment, node))
+            used = client.info("clients")["connected_clients"]
+        with _changed(watched, [node], "CONFIG SET maxclients", str(used + 15), "10000"):
+            yield
 
 
 @contextmanager

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from redis_ha.doctor import server_rules
-from tests.unit.builders import redis_view, snapshot
+from tests.unit.builders import redis_view, sentinel_view, snapshot
 
 MIB = 1 << 20
 HEALTHY: dict[str, Any] = {
@@ -60,6 +60,14 @@ def test_nearly_reached_limits_are_reported(changes: dict[str, Any], expected: l
     findings = server_rules.check_running(snapshot([redis_view("redis1", info=HEALTHY | changes)]))
     assert [f"{finding.setting}: {finding.now}" for finding in findings] == expected
     assert not any(finding.is_wrong for finding in findings)
+
+
+@pytest.mark.parametrize(("clients", "count"), [(79, 0), (92, 1)])
+def test_connections_of_a_sentinel_are_checked(clients: int, count: int) -> None:
+    sentinels = [sentinel_view("redis2", clients=clients, max_clients=100)]
+    findings = server_rules.check_running(snapshot(sentinels=sentinels))
+    expected = ("92 of 100 in use on Sentinel redis2:26379", "redis2")
+    assert [(finding.now, finding.node) for finding in findings] == [expected] * count
 
 
 def test_evictable_memory_is_estimated_from_the_keys() -> None:

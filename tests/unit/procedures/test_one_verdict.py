@@ -50,6 +50,12 @@ def report(name, **fields):
     return change
 
 
+def crowd_sentinel(fake):
+    sentinel = fake.machine("redis2").running["sentinel"]
+    info = sentinel.info
+    sentinel.info = lambda: info() | {"connected_clients": 92, "maxclients": 100}
+
+
 def inventory(min_replicas=1, priority=100):
     def change(fake):
         first, *others = fake.topology.nodes
@@ -143,6 +149,12 @@ STATES = {
         True,
     ),
     "the master is full": (report("redis1", maxmemory=1, used_memory=2), {"memory"}, True),
+    "a Sentinel has many clients": (crowd_sentinel, {"many_clients"}, True),
+    "a Redis has many clients": (
+        report("redis2", connected_clients=80, maxclients=100),
+        {"many_clients"},
+        True,
+    ),
     "a proxy is full": (full_proxy, {"proxy_full"}, True),
     "an alarm": (alarm, {"replaced_data"}, True),
     "a cut file": (cut_file, {"cut_files"}, True),
@@ -178,7 +190,8 @@ def test_four_commands_agree(fake, monkeypatch, cause, expected, is_ready):
         assert (samples["healthy"], samples["failover_ready"]) == (record["healthy"], is_ready)
 
     failover, *checks = doctor.verdict_checks(doctor.examine_environment(fake.environment))
-    assert ({check.name for check in checks}, failover.ok) == (expected - DIFFERENCES, is_ready)
+    in_settings = {*DIFFERENCES, Kind.MANY_CLIENTS}
+    assert ({check.name for check in checks}, failover.ok) == (expected - in_settings, is_ready)
     assert any(check.is_blocking for check in checks) is not record["healthy"]
 
     monkeypatch.setattr(recover, "repair", lambda *_: None)  # `heal` has to see the same state

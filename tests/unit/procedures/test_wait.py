@@ -150,6 +150,27 @@ def test_wait_lasts_while_a_full_sync_advances(fake, monkeypatch):
     assert duration_s(fake, lambda: wait.wait_healthy(fake.environment)) > wait.SETTLE_S
 
 
+def test_wait_lasts_while_a_restarted_server_loads_for_the_second_time(fake, monkeypatch):
+    """Its own files are larger than the master's snapshot, so the counter stays below its peak."""
+    replica, start_s = fake.redis("redis3"), fake.world.now_s
+    synced_info = replica.info
+
+    def info():
+        age_s = int(fake.world.now_s - start_s)
+        if age_s >= 2 * wait.SETTLE_S:
+            return synced_info()
+        is_syncing = age_s >= 10
+        return synced_info() | {
+            "master_link_status": "down",
+            "master_sync_in_progress": int(is_syncing),
+            "loading": 1,
+            "loading_loaded_bytes": age_s if is_syncing else age_s << 20,
+        }
+
+    monkeypatch.setattr(replica, "info", info)
+    assert duration_s(fake, lambda: wait.wait_healthy(fake.environment)) > wait.SETTLE_S
+
+
 @pytest.mark.parametrize(
     "received_bytes", [lambda _: 1000, lambda age_s: age_s % 5], ids=["hangs", "starts again"]
 )
