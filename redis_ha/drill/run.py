@@ -12,7 +12,7 @@ from typing import Any, cast
 import redis
 
 from redis_ha import archive, faults, ports, recover
-from redis_ha.cluster.changing import handover, periods, restart, switchover, wait
+from redis_ha.cluster.changing import data_files, handover, periods, restart, switchover, wait
 from redis_ha.cluster.changing.switchover import Switchover
 from redis_ha.cluster.judging import health, processes
 from redis_ha.cluster.reading import query
@@ -37,7 +37,7 @@ from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.faults.target import Target, make_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import Log
+from redis_ha.providers import Log, no_log
 from redis_ha.roles import TYPO3, WEB
 from redis_ha.wait import now_s, pause_until, wait_until
 
@@ -63,7 +63,7 @@ def defer_interrupt(
 TILT_S = 30.0
 """How long a Sentinel stays in TILT mode after it hung."""
 RECOVERY_LIMIT_S = wait.SETTLE_S + TILT_S
-"""Time limit for a healthy cluster after a fault."""
+"""Time limit for a healthy set after a fault. It starts again while a full sync advances."""
 AFTERMATH_S = 1.0
 """How long the fault continues after the recovery, so that all writers find the new master."""
 RECONNECT_S = 10.0
@@ -117,6 +117,7 @@ def run_drill(
                 environment, plan.spec, plan.kind.affects, str(before.master), number
             )
             faults.inject(plan.fault, target)  # raises NotApplicable before any load
+            data_files.repair_all(environment, no_log)  # the fault may stop any server
             master = environment.node(target.master)
             with nullcontext() if plan.handover else handover.turned_off(environment, master):
                 rounds.append(_run_round(plan, target, before, on_begin))
@@ -347,7 +348,7 @@ def _wait_recovered(
     environment: Environment, load: Workload, healed_s: float
 ) -> tuple[Snapshot, float | None]:
     """Wait for a healthy cluster and a write; return its state and when it was healthy."""
-    after = wait.wait_for(environment, health.all_servers_up, RECOVERY_LIMIT_S)
+    after = wait.wait_while_syncing(environment, health.all_servers_up, RECOVERY_LIMIT_S)
     converged_s = now_s() if health.all_servers_up(after) else None
     load.wait_for(
         lambda history: history.acknowledged_after(healed_s, {CONFIRMED}),
