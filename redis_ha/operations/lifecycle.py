@@ -9,7 +9,7 @@ from pathlib import Path
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
 from redis_ha.backup.source import Source
-from redis_ha.cluster.changing import handover, living, periods, persist, wait
+from redis_ha.cluster.changing import data_files, handover, living, periods, persist, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
@@ -247,6 +247,9 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     renamed = change_of(environment.provider).renamed
     if previous and previous.running and renamed:  # all servers stop for that
         persist.persist_all(previous.environment, log)
+    elif previous and previous.removed:
+        stopped = previous.environment.nodes.keys() - previous.running
+        data_files.repair_all(previous.environment.without(stopped), log)
     removal = replacement.begin(environment, previous, log) if previous else Removal()
     changes += removal.changes
     environment.provider.up(log)
@@ -344,6 +347,9 @@ def down(
         elif environment.is_up():
             persist.persist_all(environment, log)
             handover.keep_roles(environment, environment.redis_nodes)
+        else:
+            stopped = environment.nodes.keys() - environment.provider.running()
+            persist.persist_all(environment.without(stopped), log)
         if isinstance(environment.provider, ExistingMachines):
             machines.take_down(environment, how, log)
         environment.provider.down(purge=purge, log=log)
