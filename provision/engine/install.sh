@@ -223,6 +223,7 @@ ensure() {
 	fi
 	require_root
 	require_debian /etc/os-release
+	echo "setting up $step, which can take minutes"
 	for command in "$@"; do "$command"; done
 	report "$step" changed
 }
