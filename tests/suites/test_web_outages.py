@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -13,16 +14,21 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from redis_ha import faults
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
 from redis_ha.drill.analysis import Analysis
 from redis_ha.drill.web.web_clients import OF_PAGE
+from redis_ha.faults.target import make_target
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.web import service as web_service
 from redis_ha.optional.web.role import ROLE, SESSIONS, Web
 from redis_ha.provision import apply
 from redis_ha.templates import PROJECT
+from redis_ha.wait import wait_until
 from tests.php import servers
 from tests.php.visits import count, visitor
 from tests.suites.conftest import SaveRecord
-from tests.suites.support import visitor_drills
+from tests.suites.support import visitor_drills, visitors
 from tests.suites.support.outages import (
     CASES,
     CRASH,
@@ -36,6 +42,9 @@ from tests.suites.support.visitor_drills import VisitorRound
 
 pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 
+SESSION_PAGE = "ha/probe/session.php?drill=outage&key=visitor:1"
+QUICK_S = 0.5
+TIMEOUT_S = 30
 RELEASE = "f478fc61d6d9c3a7295dfa4b28466be58eb190af"
 REQUESTS = 3000
 SLOWDOWN = 1.05
@@ -90,6 +99,9 @@ def test_visitors_wait_out_a_fault(
         f"  slowest page, s more than the set's pause: {[round(s, 2) for s in excess_s]}",
         f"  crashed workers {len(crashes)}, late writes to the old master {late_writes}",
     )
+    outage_s = max(analysis.web_outage_s for analysis in analyses)
+    deadline_s = web_service.web_timeouts(environment.topology).read_s
+    assert outage_s < deadline_s, "the set, or healing it, took longer than pages wait"
     errors = [analysis.pages[kind].errors for analysis in analyses for kind in OF_PAGE]
     assert sum(errors) == 0, [line for line in log if "redis-ha: " in line]
     assert sum(result.pages.logged_out + result.pages.went_back for result in results) == 0
@@ -99,6 +111,28 @@ def test_visitors_wait_out_a_fault(
     assert all(result.page_after_s is not None for result in results)
     assert drill.verdict == "valid"
     time_limit(max(excess_s), PAGE_MARGIN_S)
+
+
+def test_a_long_outage_gives_503_quickly(
+    environment: Environment, save_record: SaveRecord, mode: str, time_limit
+) -> None:
+    (node,) = environment.nodes_with(ROLE.name)
+    timeouts = web_service.web_timeouts(environment.topology)
+    master = str(query.read_snapshot(environment).master)
+    everything = make_target(environment, "all", faults.named("kill").affects, master)
+    with web_service.tunnel(environment, node) as url:
+        load_page = partial(visitors.load, url, SESSION_PAGE)
+        with faults.inject("kill", everything):
+            first, *later = (load_page() for _ in range(10))
+        wait.wait_healthy(environment)
+        wait_until(lambda: load_page().status == 200, what="a page", timeout_s=TIMEOUT_S)
+    later_s = median(response.took_s for response in later)
+    summary = f"{mode}: the first 503 after {first.took_s:.2f} s, the others after {later_s:.3f} s"
+    save_record("web-outages", {"first_s": first.took_s, "later_s": later_s}, summary)
+    assert {response.status for response in (first, *later)} == {503}
+    assert later_s < timeouts.hold_s / 2 < first.took_s
+    time_limit(first.took_s, timeouts.read_s + PAGE_MARGIN_S)
+    time_limit(later_s, QUICK_S)
 
 
 @contextmanager
