@@ -11,7 +11,7 @@ READERS=(awk bash cat cmp cut date dirname env grep head ls paste readlink realp
 QUERIES=(
 	'systemctl (is-|show )' 'supervisorctl .* status ' 'apt-get (-s |.* update$)' 'dpkg-query '
 	'rpm (-q|--quiet -q|--eval) ' 'dnf -q (module list|--refresh check-update) ' 'restorecon -Rinv '
-	'mariadb .* --execute (SELECT|SHOW) ' 'haproxy -c ' 'node --version' '(runuser .*)?php .*typo3-state.php'
+	'mariadb .* --execute (SELECT|SHOW) ' 'haproxy (-c |-v)' 'node --version' '(runuser .*)?php .*typo3-state.php'
 	'(find|sed|getent|id|lslocks|matchpathcon|selinuxenabled|systemd-detect-virt) '
 )
 CHANGING_OPTIONS='^(find|sed) .*-(i|delete|exec) '
