@@ -9,7 +9,6 @@ from itertools import groupby
 
 import pytest
 
-from redis_ha.wait import wait_until
 from tests.soak.nodes import REDIS
 from tests.suites.conftest import SUMMARY
 from tests.suites.support import drawn_day
@@ -107,17 +106,14 @@ class TestOnOneSet:
         results.add("a live migration", shipped.live_through(MIGRATION))
         results.check()
 
-    def test_a_master_that_stops_is_noticed(
+    def test_closed_connections_are_noticed(
         self, shipped: DrawnSet, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        def stop_writes(_: Round) -> float:
-            setting = (shipped.master, "CONFIG", "SET", "min-replicas-to-write")
-            assert shipped.nodes.ask(*setting, "9")
-            wait_until(lambda: not shipped.proxy_master(), what="the proxy closes", timeout_s=30)
-            assert shipped.nodes.ask(*setting, "1")
-            return 0.1
+        def close_subscribers(_: Round) -> float:
+            assert shipped.nodes.ask(shipped.master, "CLIENT", "KILL", "TYPE", "pubsub")
+            return 0.0
 
-        monkeypatch.setattr(shipped, "disturb", stop_writes)
+        monkeypatch.setattr(shipped, "disturb", close_subscribers)
         outcome = shipped.live_through(Round((), is_busy=False))
         assert [problem.partition(":")[0] for problem in outcome.problems] == ["direct", "proxy"]
 

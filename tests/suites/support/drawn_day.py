@@ -125,7 +125,7 @@ class DrawnSet:
             pause_until(max(now_s() + AFTER_S, start_s + self.timing.stop_s(is_fenced=True)))
         return outcome
 
-    def proxy_master(self) -> str | None:
+    def _proxy_master(self) -> str | None:
         node = self._environment.node(PROXY_MACHINE)
         return proxy_service.read_status(self._environment, node).master
 
@@ -140,7 +140,7 @@ class DrawnSet:
         works = (
             nodes.info(master).get("min_slaves_good_slaves") == len(nodes.answering(REDIS)) - 1
             and all(view and _is_following(view, nodes.address(master)) for view in views)
-            and self.proxy_master() == master
+            and self._proxy_master() == master
         )
         return master if works else None
 
