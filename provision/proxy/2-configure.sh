@@ -7,6 +7,8 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
 CONFIG=/etc/redis-proxy/haproxy.cfg
+# The file of the running worker. The caller removes it once the new worker serves, or else puts it back.
+FORMER=$CONFIG.former
 STATUS=/usr/local/lib/redis-ha/proxy-status.sh
 # Debian does not have these folders in a user's PATH
 PATH=$PATH:/usr/local/sbin:/usr/sbin
@@ -25,13 +27,16 @@ host_of() { tr -d '[]' <<<"${1%:*}"; }
 # check_ports - refuse a new port of another program, such as the application's own Redis. The proxy
 # would keep restarting, and take that port as soon as the program restarts.
 check_ports() {
-	local place
-	while read -r place; do
-		! grep -qsxF "    bind $place" "$ROOT$CONFIG" || continue
-		if (: <>"/dev/tcp/$(host_of "$place")/${place##*:}") 2>/dev/null; then
+	local place option host
+	while read -r place option; do
+		! grep -qsxF "    bind $place${option:+ $option}" "$ROOT$CONFIG" || continue
+		host=$(host_of "$place")
+		# The extra address may still belong to another machine
+		[ "$option" != transparent ] || [[ $(ip route get "$host" 2>/dev/null) == local* ]] || continue
+		if (: <>"/dev/tcp/$host/${place##*:}") 2>/dev/null; then
 			die "another program listens on $place: stop it, or change \`proxy.port\` or \`proxy.status_port\`"
 		fi
-	done < <(sed -n 's/^ *bind \([^ ]*:[0-9]*\)$/\1/p' "$FILES/files$CONFIG")
+	done < <(sed -n 's/^ *bind \([^ ]*:[0-9]*\( transparent\)\?\)$/\1/p' "$FILES/files$CONFIG")
 }
 
 # runs_its_file - whether the worker that serves has read the installed configuration
@@ -42,7 +47,18 @@ runs_its_file() {
 	[[ $state == 'file current'* ]]
 }
 
-# reload_older_worker - after a reload that has failed, the file is in place and the old worker still serves
+# keep_former - link the running file, so that it keeps its time and owner. If the worker runs an
+# older file, the link of an interrupted run is still the right one.
+keep_former() {
+	if [ -n "$CHECK" ] || [ ! -e "$ROOT$CONFIG" ] || ! runs_its_file; then return; fi
+	rm -f "$ROOT$FORMER"
+	cmp -s "$FILES/files$CONFIG" "$ROOT$CONFIG" || writing "$ROOT$FORMER" ln "$ROOT$CONFIG" "$ROOT$FORMER"
+}
+
+# restore_former - after a failed start, the service manager retries with the former file
+restore_former() { [ -n "$CHECK" ] || [ ! -e "$ROOT$FORMER" ] || mv -f "$ROOT$FORMER" "$ROOT$CONFIG"; }
+
+# reload_older_worker - after an interrupted run, the file is in place and the old worker still serves
 reload_older_worker() {
 	if [ -n "$(pending proxy)" ] || ! service_active proxy || runs_its_file; then return; fi
 	mark_pending reload proxy
@@ -57,9 +73,12 @@ main() {
 	require_processes
 	check_config
 	check_ports
+	keep_former
+	trap restore_former EXIT
 	install_files
 	reload_older_worker
 	run_processes
+	trap - EXIT
 }
 
 main "$@"

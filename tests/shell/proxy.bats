@@ -8,7 +8,8 @@ load packages
 
 setup() {
 	create_node
-	stub haproxy 'grep -q "^global" "${*: -1}" || { echo "[ALERT] config : unknown keyword"; exit 1; }'
+	stub haproxy '[ "$1" != -v ] || exec echo "HAProxy version 2.6.12-1 2023/03/28"
+		grep -q "^global" "${*: -1}" || { echo "[ALERT] config : unknown keyword"; exit 1; }'
 }
 
 # proxy TEXT OPTION... - install a proxy with this configuration
@@ -24,7 +25,45 @@ proxy() {
 	run bash "$provision/proxy/1-provision.sh" --root "$root"
 	[ "$status" -eq 0 ]
 	[ "$output" = ':: packages ok' ]
-	[ ! -s "$calls" ]
+	[ "$(cat "$calls")" = 'haproxy -v' ]
+}
+
+@test "an installed HAProxy is refused if it is too old for the configuration" {
+	for version in 'HA-Proxy version 1.8.27-493ce0b 2020/11/06' 'HAProxy version 2.4.22-f8e3218 2023/02/14'; do
+		stub haproxy "echo $version"
+		run bash "$provision/proxy/1-provision.sh" --root "$root"
+		[ "$status" -eq 2 ]
+		[[ "$output" == *'this machine has HAProxy '[12].[84]', but the proxy needs 2.6 or later'* ]]
+	done
+	for version in 2.10.1 3.0.5; do
+		stub haproxy "echo HAProxy version $version"
+		run bash "$provision/proxy/1-provision.sh" --root "$root"
+		[ "$status" -eq 0 ]
+	done
+}
+
+# offering VERSION - run the script on Enterprise Linux without HAProxy
+offering() {
+	project
+	rm -f "$stubs/haproxy"
+	stub rpm 'exit 1'
+	stub dnf '[[ $* != *repoquery* ]] || echo '"$1"
+	limit_path dnf rpm id
+	for tool in find mv setsid sort; do ln -sf "$(command -v "$tool")" "$limited"; done
+	PATH=$limited run_on_machine proxy/1-provision.sh
+}
+
+@test "a package of HAProxy that is too old is refused before its installation" {
+	for version in 1.8.27 2.4.22; do
+		offering "$version"
+		[ "$status" -eq 2 ]
+		[[ "$output" == *"the repositories offer HAProxy ${version%.*}, but the proxy needs 2.6"* ]]
+		refute grep -q install "$calls"
+		[ ! -e "$machine/var/lib/redis-ha" ]
+	done
+	offering 2.8.14
+	[ "$status" -eq 0 ]
+	grep -q 'install haproxy' "$calls"
 }
 
 @test "the default service of HAProxy is disabled after its installation, also if the run was killed" {
@@ -87,6 +126,21 @@ proxy() {
 	[ -z "$(process_actions)" ]
 	worker=older proxy 'global'
 	[ "$(process_actions)" = 'signal HUP redis1:proxy' ]
+}
+
+@test "the running file is kept, also if an interrupted run has replaced it" {
+	proxy 'global # first'
+	proxy 'global # second'
+	worker=older proxy 'global # third'
+	[ "$(cat "$root/etc/redis-proxy/haproxy.cfg.former")" = 'global # first' ]
+}
+
+@test "the former file is back if the service manager fails" {
+	proxy 'global # first'
+	stub supervisorctl '[[ $* == *status* ]] && echo "redis1:proxy RUNNING pid 1"'
+	proxy 'global # second'
+	[ "$status" -eq 2 ]
+	[ "$(cat "$root/etc/redis-proxy/haproxy.cfg")" = 'global # first' ]
 }
 
 @test "a configuration that HAProxy refuses is not installed" {

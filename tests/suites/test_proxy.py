@@ -17,7 +17,7 @@ from redis_ha.faults import target as faults_target
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import CONFIG, Proxy
+from redis_ha.optional.proxy.role import CONFIG, FORMER_CONFIG, Proxy
 from redis_ha.provision import apply
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
@@ -324,31 +324,41 @@ occupies_port = pytest.mark.only_on("local", reason="the test occupies a port of
 
 
 @occupies_port
+@pytest.mark.parametrize("is_extra", [False, True], ids=["main address", "extra address"])
 def test_the_port_of_another_program_is_refused_before_any_change(
-    environment: Environment, proxy_node: Node
+    environment: Environment, proxy_node: Node, is_extra: bool
 ) -> None:
-    before = proxy_node.read(CONFIG)
-    with socket.create_server((proxy_service.address(proxy_node), 0)) as occupant:
+    before, address = proxy_node.read(CONFIG), proxy_service.address(proxy_node)
+    extra_address = f"{address.rpartition('.')[0]}.99"
+    with socket.create_server((extra_address if is_extra else address, 0)) as occupant:
         port = occupant.getsockname()[1]
         with pytest.raises(RedisHaError, match=rf"another program listens on \S+:{port}: stop it"):
-            provision_proxy(with_proxy(environment, port=port))
+            provision_proxy(with_proxy(environment, port=port, extra_address=extra_address))
     assert proxy_node.read(CONFIG) == before
 
 
 @occupies_port
-def test_a_refused_reload_fails_until_its_cause_is_gone(
+def test_a_failed_reload_leaves_the_proxy_as_it_was(
     environment: Environment, proxy_node: Node
 ) -> None:
-    address = proxy_service.address(proxy_node)
-    with socket.socket() as occupant:
+    before, address = proxy_node.read(CONFIG, FORMER_CONFIG), proxy_service.address(proxy_node)
+    place = address, environment.topology.table(Proxy).port
+    with socket.socket() as occupant, closing(Connection(place, environment.secrets.redis)) as kept:
         occupant.bind((address, 0))  # it does not listen, so only HAProxy notices it
         port = occupant.getsockname()[1]
         moved = with_proxy(environment, port=port)
-        with pytest.raises(RedisHaError, match=rf"HAProxy says: .*cannot bind.*{port}.*free that"):
+        with pytest.raises(
+            RedisHaError, match=rf"HAProxy says: .*cannot bind.*{port}.*is back; free that"
+        ):
             provision_proxy(moved)
-        (finding,) = proxy_findings(moved)
-        assert "the proxy runs an older file" in finding
-    provision_proxy(moved)  # the file is in place already
+        assert kept.send("PING") == "PONG"
+        assert proxy_node.read(CONFIG, FORMER_CONFIG) == before
+        assert proxy_findings(environment) == []
+        proxy_node.units.restart("proxy")
+        proxy_service.wait_ready(environment, proxy_node)
+        Connection(place, environment.secrets.redis).close()
+    provision_proxy(moved)
+    assert proxy_node.read(FORMER_CONFIG) == {FORMER_CONFIG: None}
     assert proxy_findings(moved) == []
     with closing(Connection((address, port), environment.secrets.redis)) as connection_:
         assert connection_.send("PING") == "PONG"

@@ -62,6 +62,15 @@ def test_late_checks_close_nothing(bare: BareProxy) -> None:
         assert bare.client().server == bare.address("redis1")
 
 
+def test_a_healthy_proxy_logs_no_alert(tmp_path: Path) -> None:
+    with BareProxy(tmp_path) as bare:
+        bare.start(redis2=f"replicaof {bare.address('redis1')} 6379\nmasterauth {bare.password}")
+        pause_until(now_s() + STALL_S)
+        log = bare.log.read_text()
+    assert "master_redis2/redis2 is DOWN" in log
+    assert "ALERT" not in log
+
+
 def test_a_new_connection_waits_for_a_late_master(bare: BareProxy) -> None:
     with ThreadPoolExecutor() as pool:
         with bare.frozen("redis1"):
@@ -113,23 +122,27 @@ def test_a_master_that_lacks_its_replica_loses_its_clients(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize(
-    "silent",
-    [("redis1",), pytest.param(SENTINELS[:2], marks=pytest.mark.night)],
-    ids=["master", "sentinels"],
+    ("silent", "quorum", "after_s"),
+    [
+        pytest.param(("redis1",), "1", 2, id="master that a quorum sees down"),
+        pytest.param(("redis1",), "9", 4.5, id="master", marks=pytest.mark.night),
+        pytest.param(SENTINELS[:2], "9", 2, id="sentinels", marks=pytest.mark.night),
+    ],
 )
-def test_connections_are_closed_after_a_silence_of_down_after(
-    tmp_path: Path, silent: tuple[str, ...], time_limit
+def test_connections_are_closed_after_a_silence(
+    tmp_path: Path, silent: tuple[str, ...], quorum: str, after_s: float, time_limit
 ) -> None:
     with BareProxy(tmp_path, down_after_ms=2000) as bare:
         bare.start()
+        bare.set_in_sentinels("quorum", quorum, "down-after-milliseconds", "1000")
         connection = bare.client()
         with bare.frozen(*silent):
             start_s = now_s()
             bare.wait_for(lambda status: status.master is None)
             took_s = now_s() - start_s
         assert_closed(connection)
-        assert took_s > 1
-        time_limit(took_s, 2.7)
+        assert took_s > after_s - 1
+        time_limit(took_s, after_s + 0.7)
         assert bare.client().server == bare.address("redis1")
 
 
@@ -145,12 +158,16 @@ def test_a_long_stall_of_the_proxy_itself_closes_nothing(tmp_path: Path) -> None
 
 @pytest.mark.night
 def test_a_series_of_slow_commands_closes_nothing(tmp_path: Path) -> None:
-    """Each check then takes more than a second: Redis accepts it in one turn, and replies later."""
-    with BareProxy(tmp_path, down_after_ms=2000) as bare:
+    """Redis accepts a check in one turn of its loop and replies in the next. Each turn is slow."""
+    with BareProxy(tmp_path, down_after_ms=2000) as bare, ThreadPoolExecutor() as pool:
         bare.start(redis1="enable-debug-command yes")
-        connection = bare.client()
-        for _ in range(8):
-            assert connection.send("DEBUG", "SLEEP", "0.6") == "OK"
+        kept, first, second = (bare.client() for _ in range(3))
+
+        def sleep(connection: Connection) -> list[str]:
+            return [connection.send("DEBUG", "SLEEP", "0.6") for _ in range(6)]
+
+        assert [*pool.map(sleep, (first, second))] == [["OK"] * 6] * 2
+        assert kept.send("PING") == "PONG"
 
 
 @pytest.mark.night

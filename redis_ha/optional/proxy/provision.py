@@ -1,14 +1,17 @@
 """Template variables of the proxy's configuration (HAProxy)."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from math import ceil
 
 from redis_ha.cluster.judging.guards import FULL_PROXY
+from redis_ha.errors import NotStarted
+from redis_ha.guard.timing import Timing, fenced_lag_s
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
-from redis_ha.optional.proxy.role import NAME, Proxy
+from redis_ha.optional.proxy.role import CONFIG, FORMER_CONFIG, NAME, Proxy
 from redis_ha.provision import hooks
 from redis_ha.tool import locate
 
@@ -18,6 +21,8 @@ MASTER_MS, TLS_MASTER_MS = 50, 1000
 """The same for the master. After a switchover, new connections get `READONLY` until its next check.
 HAProxy also uses this interval as the connect timeout of a check. With TLS it has to be long,
 because a busy master completes a handshake slowly."""
+SLOW_CHECK_MS, TLS_SLOW_CHECK_MS = 250, 1000
+"""The interval and the connect timeout of each server's second check."""
 TICK_MS = 100
 """The unit in which the proxy measures the age of replies."""
 CHOICE_MS = 50
@@ -28,8 +33,6 @@ RETRY_MS = 50
 LATE_MS = 200
 """New connections wait while the master's reply is overdue by more than this. If it hangs, they
 are then not closed with the others."""
-MIN_PATIENCE_MS = 1000
-"""The shortest silence that closes connections, also with a smaller `down_after_ms`."""
 CONNECT_MS, TLS_CONNECT_MS = 500, 15_000
 """The connect timeout. Without TLS, a connection to a lost machine soon gives up, and waits for the
 next master. With TLS it includes the handshake: if a busy proxy abandoned and repeated many
@@ -88,19 +91,31 @@ def variables(
 def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
     """Return the intervals and timeouts of checks and connections."""
     check_ms, master_ms = (TLS_CHECK_MS, TLS_MASTER_MS) if has_tls else (CHECK_MS, MASTER_MS)
-    patience_ms = max(topology.sentinel.down_after_ms, MIN_PATIENCE_MS)
+    # Not the set's own lag: a change of that setting would reload the proxy, and close connections.
+    timing = Timing(topology.sentinel.down_after_s, fenced_lag_s(topology.sentinel.down_after_s))
+    silence_ms, patience_ms = (
+        round(timing.proxy_silence_s * 1000),
+        round(timing.proxy_patience_s * 1000),
+    )
+    slow_check_ms = TLS_SLOW_CHECK_MS if has_tls else SLOW_CHECK_MS
+    # A TLS handshake waits for the command that the master is running.
+    slow_master_ms = silence_ms if has_tls else SLOW_CHECK_MS
     grace_s = proxy_service.grace_s(topology)
     return {
         "check_ms": check_ms,
         "master_ms": master_ms,
+        "slow_check_ms": slow_check_ms,
+        "slow_master_ms": slow_master_ms,
         "choice_ms": CHOICE_MS,
         "tick_ms": TICK_MS,
         # A reply is up to one interval old when the server falls silent.
         "late_ticks": ceil((master_ms + LATE_MS) / TICK_MS),
-        "master_ticks": ceil((master_ms + patience_ms) / TICK_MS),
-        "sentinel_ticks": ceil((check_ms + patience_ms) / TICK_MS),
-        # With less, no check would finish while the master runs a series of slow commands.
-        "reply_ms": patience_ms,
+        "master_ticks": ceil((master_ms + silence_ms) / TICK_MS),
+        "busy_ticks": ceil((slow_master_ms + patience_ms) / TICK_MS),
+        "sentinel_ticks": ceil((slow_check_ms + silence_ms) / TICK_MS),
+        # After an outage, a new check is answered sooner than one that TCP has to retransmit.
+        "reply_ms": round(timing.short_stall_s * 1000) or silence_ms,
+        "busy_reply_ms": patience_ms,
         "connect_ms": TLS_CONNECT_MS if has_tls else CONNECT_MS,
         "start_ms": 1000 if has_tls else 500,
         "retry_ms": RETRY_MS,
@@ -118,10 +133,18 @@ def settle(environment: Environment, node: Node) -> None:
     """Wait until the new worker has found the master, or that there is none.
 
     Raises:
-        NotStarted: HAProxy refuses its configuration.
+        NotStarted: HAProxy refuses its configuration; the former one is back in place.
         TimedOut: it runs, but has no result.
     """
-    proxy_service.wait_ready(environment, node)
+    former = node.path(FORMER_CONFIG)
+    try:
+        proxy_service.wait_ready(environment, node)
+    except NotStarted as error:
+        # A proxy that was not running has no former file.
+        if node.run("mv", "-f", former, node.path(CONFIG), sudo=True, check=False).ok:
+            error.revise(lambda it: replace(it, problem=f"{it.problem}; the former file is back"))
+        raise
+    node.run("rm", "-f", former, sudo=True)
 
 
 def takes_writes(replicas: int) -> str:

@@ -17,6 +17,8 @@ from redis_ha.values import PORTS, Contradiction, Port, table
 NAME = roles.PROXY
 ACCOUNT = "haproxy"
 CONFIG = "/etc/redis-proxy/haproxy.cfg"
+FORMER_CONFIG = f"{CONFIG}.former"
+"""provision/proxy/2-configure.sh keeps the running file here, until the new one has worked."""
 STATUS = "/usr/local/lib/redis-ha/proxy-status.sh"
 
 

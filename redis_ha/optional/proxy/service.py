@@ -44,7 +44,7 @@ TLS_SUFFIX = "_tls"
 """During a change to TLS or back the proxy has two entries for each server. The one with TLS has
 this suffix."""
 SLOW_SUFFIX = "_slow"
-"""With TLS each Sentinel has a second entry, whose check waits longer for the handshake."""
+"""Each Redis and Sentinel has a second entry, whose check waits longer for the handshake."""
 
 
 def kinds(tls: Tls) -> list[dict[str, Any]]:
@@ -251,14 +251,14 @@ def _status(rows: Rows, head: list[str]) -> ProxyStatus:
         writable=frozenset(_node_of(name) for name in names if _servers_up(rows, f"master_{name}")),
         is_ready=has_started or (bool(masters) and first_checks["status"] == "DOWN"),
         unreachable=_unreachable(rows, "master_"),
-        unreachable_sentinels=len({*map(_node_of, _unreachable(rows, "sentinel_", "named_"))}),
+        unreachable_sentinels=len(_unreachable(rows, "sentinel_", "named_")),
         is_late=bool(masters) and not {*masters} & {*_servers_up(rows, "redis")},
         is_outdated="file older" in head,
     )
 
 
 def _node_of(server: str) -> str:
-    return server.removesuffix(TLS_SUFFIX).removesuffix(SLOW_SUFFIX)
+    return server.removesuffix(SLOW_SUFFIX).removesuffix(TLS_SUFFIX)
 
 
 def _servers_up(rows: Rows, name: str) -> list[str]:
@@ -275,7 +275,7 @@ def _unreachable(rows: Rows, *prefixes: str) -> frozenset[str]:
     `* ` marks the result of a check that runs again.
     """
     return frozenset(
-        server
+        _node_of(server)
         for (backend, server), row in rows.items()
         if backend.startswith(prefixes)
         and row.get("check_status", "").lstrip("* ").startswith("L4")
@@ -299,7 +299,7 @@ def majority(topology: Inventory) -> int:
 
 
 def survives_host_loss(topology: Inventory) -> bool:
-    """Say whether a majority of Sentinels remains when any machine is lost."""
+    """Return True if a majority of Sentinels remains when any machine is lost."""
     return not critical_nodes(topology)
 
 

@@ -59,6 +59,7 @@ class BareProxy(ExitStack):
         self.environment = builders.environment(hosts, topology, folder).with_secrets(secrets)
         builders.make_folders(self.environment)
         self.password, self.node = password, self.environment.node("web1")
+        self.log = folder / "proxy.log"
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
 
     def start(self, **settings: str) -> None:
@@ -77,9 +78,9 @@ class BareProxy(ExitStack):
         role = roles.registry()["proxy"]
         for file in files.read_files(self.environment, self.node, "redis1", [role]):
             _write(self.node, file.path, file.text)
-        self._run(
-            "proxy", self.node, *launcher, str(locate("haproxy")), "-f", self.node.path(CONFIG)
-        )
+        command = (*launcher, str(locate("haproxy")), "-f", self.node.path(CONFIG))
+        with self.log.open("w") as log:
+            self._run("proxy", self.node, *command, stderr=log)
 
     def kill(self, name: str) -> None:
         self.processes[name].kill()
@@ -102,6 +103,12 @@ class BareProxy(ExitStack):
                     client.send("SENTINEL", "REMOVE", name)
                 # No failover reaches this quorum.
                 client.send("SENTINEL", "MONITOR", name, self.address(master), str(REDIS_PORT), "9")
+
+    def set_in_sentinels(self, *settings: str) -> None:
+        name = self.environment.topology.sentinel.master_name
+        for node in NODES:
+            with self._connect(node, SENTINEL_PORT, SENTINEL_PASSWORD) as client:
+                client.send("SENTINEL", "SET", name, *settings)
 
     def address(self, name: str) -> str:
         return self.environment.node(name).address
@@ -145,8 +152,8 @@ class BareProxy(ExitStack):
         mode = ("--sentinel",) if port == SENTINEL_PORT else ()
         self._run(process, node, str(local.locate_server()), _write(node, f"/{port}", text), *mode)
 
-    def _run(self, name: str, node: Node, *command: str) -> None:
-        process = self.enter_context(subprocess.Popen(command, cwd=node.path("")))
+    def _run(self, name: str, node: Node, *command: str, **options) -> None:
+        process = self.enter_context(subprocess.Popen(command, cwd=node.path(""), **options))
         self.callback(process.kill)
         self.processes[name] = process
 

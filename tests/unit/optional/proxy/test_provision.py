@@ -140,10 +140,10 @@ def test_replies_are_forgotten_about_down_after_their_next_check(
     default = inventory.load("default")
     topology = changed(default, sentinel=changed(default.sentinel, down_after_ms=down_after_ms))
     times: Any = proxy_provision.times(topology, has_tls=has_tls)
-    for limit, interval in (("master_ticks", "master_ms"), ("sentinel_ticks", "check_ms")):
+    for limit, interval in (("master_ticks", "master_ms"), ("sentinel_ticks", "slow_check_ms")):
         silence_ms = times[limit] * times["tick_ms"] - times[interval]
         assert 0 <= silence_ms - max(down_after_ms, 1000) < times["tick_ms"]
-    assert times["late_ticks"] < times["master_ticks"]
+    assert times["late_ticks"] < times["master_ticks"] <= times["busy_ticks"]
 
 
 def test_handshake_is_not_abandoned_while_its_connection_may_wait() -> None:
