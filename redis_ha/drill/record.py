@@ -90,7 +90,7 @@ class Round:
     healed_s: Seconds = None
     """When the fault was undone."""
     converged_s: Seconds = None
-    """When the set was healthy again; null: not within 90 s."""
+    """When the set was healthy again; null: not within 90 s after a sync last advanced."""
     problems: tuple[str, ...] = ()
     """Problems, in words."""
     events: tuple[Event, ...] = ()
