@@ -6,11 +6,12 @@ from contextlib import contextmanager
 
 import pytest
 
-from redis_ha.cluster.changing import data_files, restart, wait
+from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.watchdog import HANG_S
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.operations import lifecycle
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
 from redis_ha.verdict.read import read_verdict
@@ -106,8 +107,8 @@ def wait_for_finding(environment: Environment, kind: str, *nodes: Node) -> None:
     )
 
 
-def test_deleted_files_are_rewritten_before_a_restart(environment: Environment) -> None:
-    """The guard has to see the files from within its sandbox."""
+def test_deleted_files_are_rewritten_before_a_stop(environment: Environment) -> None:
+    """The guard sees the files from within its sandbox, and `down` finds one machine off."""
     master = environment.node(str(wait.wait_settled(environment).master))
     with redis_client(environment, master) as client:
         client.set("kept", "1")
@@ -117,7 +118,11 @@ def test_deleted_files_are_rewritten_before_a_restart(environment: Environment) 
             data_files.wait_complete(client, node, print)
         node.run("rm", "-r", "/var/lib/redis/my files", sudo=True)
     wait_for_finding(environment, "damaged_files", *environment.redis_nodes)
-    restart.restart_all(environment)
+    environment.provider.cut_power([wait.wait_healthy(environment).replicas[0].name])
+    lifecycle.down(environment)
+    for node in environment.nodes.values():
+        node.close()
+    lifecycle.up(environment, print, print, only_required=True)
     master = environment.node(str(wait.wait_healthy(environment).master))
     with redis_client(environment, master) as client:
         assert client.getdel("kept") == "1"
