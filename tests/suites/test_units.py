@@ -2,10 +2,11 @@
 
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 import pytest
 
+from redis_ha import state
 from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.watchdog import HANG_S
@@ -107,7 +108,7 @@ def wait_for_finding(environment: Environment, kind: str, *nodes: Node) -> None:
     )
 
 
-def test_deleted_files_are_rewritten_before_a_stop(environment: Environment) -> None:
+def test_deleted_files_are_rewritten_before_a_stop(environment: Environment, monkeypatch) -> None:
     """The guard sees the files from within its sandbox, and `down` finds one machine off."""
     master = environment.node(str(wait.wait_settled(environment).master))
     with redis_client(environment, master) as client:
@@ -119,6 +120,7 @@ def test_deleted_files_are_rewritten_before_a_stop(environment: Environment) -> 
         node.run("rm", "-r", "/var/lib/redis/my files", sudo=True)
     wait_for_finding(environment, "damaged_files", *environment.redis_nodes)
     environment.provider.cut_power([wait.wait_healthy(environment).replicas[0].name])
+    monkeypatch.setattr(state, "exclusive", nullcontext)  # the fixture has the lock already
     lifecycle.down(environment)
     for node in environment.nodes.values():
         node.close()
