@@ -116,7 +116,7 @@ def read_nodes(environment: Environment) -> dict[str, Info]:
 
     def read(node: Node) -> Info:
         with redis_client(patient(environment), node) as client:
-            return {**client.info(), "modules": client.info("modules").get("modules", ())}
+            return dict(client.info())
 
     return for_each(environment.redis_nodes, read)
 
@@ -191,8 +191,15 @@ class Replication:
 
     def wait_ready(self) -> CopyState:
         """Replicate until all nodes have caught up, and have the data on their disks."""
+
+        def check_files(node: Node) -> None:
+            with redis_client(patient(self._environment), node) as client:
+                data_files.wait_complete(client, node, self._log)
+
         states = (self.step() for _ in ticks(INTERVAL_S))
-        return next(state for state in states if state and state.is_ready)
+        ready = next(state for state in states if state and state.is_ready)
+        for_each(self._environment.redis_nodes, check_files)
+        return ready
 
     def step(self, *, is_quiet: bool = False) -> CopyState | None:
         """Resume broken links; return the state, or None while a server does not answer.

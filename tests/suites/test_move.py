@@ -192,6 +192,15 @@ def test_data_that_have_outgrown_the_memory_are_not_evicted(tmp_path, source):
 
 
 @pytest.mark.night
+def test_files_that_were_deleted_during_the_wait_are_written_again(source, nodes):
+    with nodes.asking(source.url) as question:
+        for path in nodes.inv.folder.glob("redis2/var/lib/redis/appendonlydir/*"):
+            path.unlink()
+        succeeded(question.answer("y"))
+    assert [*nodes.inv.folder.glob("redis2/var/lib/redis/appendonlydir/*.base.rdb")]
+
+
+@pytest.mark.night
 def test_write_that_a_node_cannot_apply_stops_the_switch(tmp_path, source):
     with move.new_set(tmp_path / "move.toml", NETWORK, "[redis]\ndatabases = 8\n") as nodes:
         with nodes.asking(source.url) as question:
