@@ -36,7 +36,7 @@ def test_sentinel_password_that_an_earlier_guard_lacks(empty, monkeypatch, line,
     assert (passwords.redis, passwords.sentinel) == (sets.PASSWORD, expected)
 
 
-@pytest.mark.parametrize("finish", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.parametrize("finish", [False, pytest.param(True, marks=pytest.mark.night)])
 def test_services_keep_their_lost_passwords(fake, finish):
     def rotate(**options):
         return rotation.rotate(fake.environment, "", fake.on_step, fake.log, **options)

@@ -25,7 +25,7 @@ def cases():
     for process, changes in (("redis", DAMAGE), ("sentinel", DAMAGE | OF_SENTINEL)):
         for name, change in changes.items():
             is_quick = (process, name) in (("sentinel", "deleted"), ("sentinel", "a replica twice"))
-            marks = () if is_quick else pytest.mark.long
+            marks = () if is_quick else pytest.mark.night
             yield pytest.param(process, change, id=f"{process}, {name}", marks=marks)
 
 
@@ -76,7 +76,7 @@ def interrupt():
     raise KeyboardInterrupt
 
 
-@pytest.mark.long
+@pytest.mark.night
 @pytest.mark.parametrize(
     ("name", "event"),
     [

@@ -41,7 +41,7 @@ def test_default_gets_all_rights_only_when_it_has_no_connections(fake):
     assert (True, True) not in states
 
 
-@pytest.mark.long
+@pytest.mark.night
 def test_real_server_loads_its_transactions(fake, tmp_path, monkeypatch):
     oldest = SERVERS[0]  # Redis 8.6 and the bundled Valkey load them with any rights
     oldest.provide()

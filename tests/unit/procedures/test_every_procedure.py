@@ -113,7 +113,7 @@ def moments():
     for name, procedure in PROCEDURES.items():
         if name in LONG:
             yield pytest.param(procedure, 13, id=f"{name}, every 13th event")
-        yield pytest.param(procedure, 1, id=name, marks=[pytest.mark.long] * (name in LONG))
+        yield pytest.param(procedure, 1, id=name, marks=[pytest.mark.night] * (name in LONG))
 
 
 @pytest.mark.parametrize(("procedure", "interval"), list(moments()))

@@ -120,7 +120,7 @@ def test_recovery_locks_out_no_client(empty):
     assert fake.events == []
 
 
-@pytest.mark.long
+@pytest.mark.night
 def test_rotation_removes_the_lost_passwords(fake):
     lost = fake.environment.secrets["user_app"]
     lose_folder(fake)
@@ -174,7 +174,7 @@ def test_recovery_of_stopped_servers(fake):
     assert (fake.keys(), fake.master.users["app"].accepts(lost)) == ([sets.KEYS] * 3, True)
 
 
-@pytest.mark.long
+@pytest.mark.night
 @pytest.mark.parametrize("event", [5, 14])
 def test_second_run_ends_an_interrupted_recovery(fake, event):
     client = fake.add_application("app", fake.environment.secrets["user_app"])

@@ -605,7 +605,7 @@ def random_turn(draw, operator, history):
     return is_confirmed
 
 
-@pytest.mark.long
+@pytest.mark.night
 @pytest.mark.parametrize("seed", range(2))
 def test_no_turn_removes_a_server_of_the_other_operator_without_a_confirmation(team, empty, seed):
     draw, history = random.Random(seed), [team[0].topology]
