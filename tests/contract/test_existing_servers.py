@@ -37,6 +37,8 @@ from tests.contract.existing_servers import (
 from tests.contract.inv import COMMAND, Result, environment, run
 from tests.unit import resp
 
+pytestmark = pytest.mark.night
+
 GONE = f"{NETWORK}.39"
 FORGOTTEN = f"""
 sentinel known-replica {{master}} {GONE} {PORT}
@@ -364,7 +366,6 @@ def test_options_that_need_own_nodes_are_refused(task: tuple[str, ...], servers:
     assert (result.status, f"{task[1]}: not for existing sets" in result.error) == (2, True)
 
 
-@pytest.mark.night
 def test_doctor_takes_less_than_two_seconds_of_processor_time(servers: Servers, time_limit) -> None:
     for existing, options in (
         (servers.plain, ()),

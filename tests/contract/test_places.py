@@ -10,6 +10,8 @@ from tests.contract import places
 from tests.contract.conftest import SUBNET, one_node, write_inventory
 from tests.contract.places import Checkout
 
+pytestmark = pytest.mark.night
+
 FOLDER_NAME = "a b%d'ä"
 WITHOUT_CAPABILITIES = ("setpriv", "--bounding-set=-dac_override,-dac_read_search")
 """Runs a command as root to which file modes apply."""

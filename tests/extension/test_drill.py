@@ -22,7 +22,7 @@ from tests.extension.web_site import STORIES, Pool, pool
 from tests.php.servers import ADDRESS, Server
 from tests.suites.support.typo3_user import visitor_of
 
-pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
+pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
 BEFORE_S, FAULT_S, AFTER_S = 2.0, 12.0, 4.0
 PAGES_PER_S, EDITS_PER_S, VISITS_PER_S = 16, 1, 2
@@ -201,7 +201,6 @@ def test_a_fatal_error_holds_up_no_other_page(
     time_limit(ours_s, 1.5 * files_s + 0.1)
 
 
-@pytest.mark.night
 def test_a_cached_page_is_as_fast_as_with_typo3s_backend(
     site: Path, redis_set: RedisSet, show: Show, time_limit
 ) -> None:

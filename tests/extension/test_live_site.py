@@ -17,7 +17,7 @@ from tests.extension.releases import printed_by
 from tests.php.servers import TIMEOUT_S, Server
 from tests.php.typo3 import printed_settings
 
-pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.timeout(600)]
 
 ADDITIONAL = """<?php
 $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';

@@ -23,7 +23,7 @@ from tests.extension.releases import printed_by
 from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
 
-pytestmark = [pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
+pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}

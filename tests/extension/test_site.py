@@ -33,7 +33,7 @@ def text_of(page: str) -> str:
 @pytest.mark.parametrize(
     ("version", "is_classic"),
     [
-        ("12.4", False),
+        pytest.param("12.4", False, marks=pytest.mark.night),
         ("13.4", True),
         ("14.3", False),
         pytest.param("14.3", True, marks=pytest.mark.night),

@@ -11,7 +11,7 @@ from tests.package.conftest import installed, wheel
 __all__ = ["installed", "wheel"]
 
 
-@pytest.fixture(params=["checkout", "installed"])
+@pytest.fixture(params=["checkout", pytest.param("installed", marks=pytest.mark.night)])
 def reader(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Reader]:
     """Return a reader who has just cloned or installed redis-ha."""
     folder, program, path = tmp_path / "work", INV, os.environ["PATH"]

@@ -57,6 +57,7 @@ def test_tutorial(prepared: Reader) -> None:
     assert not (prepared.folder / ".state/tutorial/local").exists()
 
 
+@pytest.mark.night
 def test_readme(prepared: Reader) -> None:
     """The tutorial's inventory takes the place of `default`, whose addresses may be in use."""
     clone, *rest = steps(page("README.md"))
