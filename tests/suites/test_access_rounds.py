@@ -30,7 +30,7 @@ from tests.suites.support.output import print_round
 from tests.suites.support.steps import acl_log, provision
 from tests.suites.support.writes_under_load import FULL_LOAD
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(3600)]
 
 FAULTS = ("kill", "hang", "partition", "switchover")
 SLOWER_S = 1.5

@@ -30,7 +30,7 @@ from redis_ha.templates import scripts
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv, Result, run
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
 INSTALL = "tests/suites/support/files/adopt/install.sh"
 NAME = "suite-of-adopt"
@@ -98,7 +98,12 @@ def containers(config: pytest.Config, inv: Inv, user: str) -> Iterator[Machines]
                     path.unlink()
 
 
-@pytest.fixture(scope="class", params=SETS)
+@pytest.fixture(
+    scope="class",
+    params=[
+        pytest.param(name, marks=() if name == "debian" else pytest.mark.week) for name in SETS
+    ],
+)
 def machines(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Machines]:
@@ -208,6 +213,7 @@ def assert_failover(servers: Environment) -> None:
 
 
 class TestSetOfAnotherTool:
+    @pytest.mark.week
     def test_daily_nodes_that_differ_are_refused(
         self, machines: Machines, servers: Environment
     ) -> None:
@@ -240,6 +246,7 @@ class TestSetOfAnotherTool:
                 node.read(f"{node.path(DATA)}/appendonlydir/appendonly.aof.manifest")
             )
 
+    @pytest.mark.week
     def test_daily_change_with_a_restart_keeps_the_data(
         self, machines: Machines, servers: Environment
     ) -> None:
@@ -253,6 +260,7 @@ class TestSetOfAnotherTool:
         assert "Ready to accept" in ok(machines.inv("logs.redis")).out
         assert_keys(servers)
 
+    @pytest.mark.week
     def test_daily_stopped_servers_keep_their_kind_of_files(
         self, machines: Machines, servers: Environment
     ) -> None:
@@ -264,12 +272,14 @@ class TestSetOfAnotherTool:
         ok(machines.inv("up"))
         assert_keys(servers)
 
+    @pytest.mark.week
     def test_daily_restore(self, machines: Machines, servers: Environment) -> None:
         with redis_client(servers, master_of(servers)) as client:
             client.delete(*KEYS)
         ok(machines.inv("restore", str(max(WORKSPACE.glob(f"backups/{NAME}-*"))), "--yes"))
         assert_keys(servers)
 
+    @pytest.mark.week
     def test_daily_append_only_stays_off_without_its_file(
         self, machines: Machines, servers: Environment
     ) -> None:
@@ -284,6 +294,7 @@ class TestSetOfAnotherTool:
             assert "\nappendonly no" in str(read_configs(node)["redis"])
         assert "cannot write its data, so it keeps running, and `appendonly` stays" in result.error
 
+    @pytest.mark.week
     def test_daily_append_only_file_is_complete_before_a_restart(
         self, machines: Machines, servers: Environment
     ) -> None:
@@ -315,6 +326,7 @@ class TestSetOfAnotherTool:
         assert_failover(servers)
 
 
+@pytest.mark.week
 def test_own_set_keeps_its_firewall_and_fails_over_after_leave(
     pytestconfig: pytest.Config, tmp_path: Path
 ) -> None:

@@ -19,7 +19,7 @@ from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import JUMP, Machines, machines
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
 EXAMPLE = PROJECT / "inventories/applications.example.toml"
 APPLICATION_SERVERS = ("application", JUMP)

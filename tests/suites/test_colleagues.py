@@ -20,7 +20,7 @@ from tests.suites.support.machines import machines
 from tests.suites.support.team import Inventory, Team, succeeded
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
 RELEASES = {"0.4.0": "07adac83", "0.5.0": "15990acd"}
 CODE = ("redis_ha", "files", "provision")

@@ -16,6 +16,8 @@ from redis_ha.nodes.environment import opened
 from redis_ha.templates import PROJECT
 from tests.contract.inv import Inv, Result, run
 
+pytestmark = pytest.mark.night
+
 ROLES = PROJECT / "tests/roles"
 INVENTORY = PROJECT / "tests/suites/inventories/made-up-role.toml"
 PAGE = "/srv/greeter/index.html"

@@ -19,7 +19,7 @@ from tests.comparison.verdict import NEVER, Result
 from tests.soak.nodes import MASTER_NAME, REDIS_PORT, SENTINEL_PORT
 from tests.suites.support.uncooperative_sentinels import latest_epoch
 
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
 STABLE_S = 5
 SETTLES_S = 2 * AGREEMENT_S

@@ -19,7 +19,11 @@ from tests.suites.conftest import SaveRecord
 from tests.suites.support import FILES
 from tests.suites.support.writes_under_load import FULL_LOAD, under_load
 
-pytestmark = [pytest.mark.timeout(5400), pytest.mark.usefixtures("quick_sentinels", "filled")]
+pytestmark = [
+    pytest.mark.week,
+    pytest.mark.timeout(5400),
+    pytest.mark.usefixtures("quick_sentinels", "filled"),
+]
 
 DATA = "/var/lib/redis"
 OLDER_REDIS = FILES / "older-redis.sh"

@@ -296,7 +296,7 @@ def disturb(nodes, stop):
                     send(client, "BGREWRITEAOF")
 
 
-@night
+@pytest.mark.week
 @pytest.mark.timeout(2 * 3600)
 @pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
 def test_rewrites_and_full_syncs_raise_no_false_warning(tmp_path, request, server):

@@ -18,6 +18,8 @@ from redis_ha.templates import PROJECT
 from tests.contract.inv import run
 from tests.web_server import serving
 
+pytestmark = pytest.mark.week
+
 HOST = "127.0.0.32"
 NAME = f"suite-{os.getpid()}"
 FILE = PROJECT / "files/typo3/ddev/docker-compose.redis-ha.yaml"

@@ -23,7 +23,7 @@ from tests.suites.support.typo3_user import Typo3User
 from tests.unit.docs.pages import page
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
 
 MANUAL = page("docs/installation.md")
 (RUN_LINE,) = (step.command for step in steps(MANUAL) if step.command.startswith("docker run"))

@@ -23,7 +23,7 @@ from tests.manual.reader import INV, Reader, Step, reading, steps
 from tests.suites.support.machines import JUMP, NAME, Machines, new_machines
 from tests.unit.docs.pages import page
 
-pytestmark = pytest.mark.timeout(2400)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(2400)]
 servers = contextmanager(new_machines)
 STATE = ".state/production/hosts"
 TABLES = '[access]\ntls = true\n[backup]\nhistory_hours = 1\nrecipient = "{recipient}"\n'

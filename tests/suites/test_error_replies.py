@@ -19,7 +19,7 @@ from tests.contract.inv import Inv
 from tests.suites.support import server_errors
 from tests.suites.support.server_errors import CauseError
 
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(400)]
 
 
 def is_reported_down(name: str, message: str) -> bool:

@@ -13,7 +13,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision.access import firewall
 from tests.suites.support.other_machine import CLIENT, OUTSIDER, REFUSED, Container
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(900)]
 INSTALL = "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy firewalld"
 
 

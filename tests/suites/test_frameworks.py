@@ -28,7 +28,7 @@ from tests.suites.support.local_set import LocalSet
 from tests.suites.support.server_settings import query_all
 
 __all__ = ["folder"]
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1200)]
 
 FIRST_NETWORK = 66
 AFTER_DETECTION_S = 5

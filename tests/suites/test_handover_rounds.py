@@ -18,7 +18,7 @@ from tests.suites.support.local_set import succeeded
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
 TIMEOUT_S = 1200
-pytestmark = pytest.mark.timeout(2 * TIMEOUT_S)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(2 * TIMEOUT_S)]
 
 NOT_BY_SENTINELS = (NAIVE, "role")
 """The kinds of clients that do not ask the Sentinels for the master."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
-from itertools import count
+from itertools import chain, count
 from pathlib import Path
 
 import pytest
@@ -21,7 +21,10 @@ from tests.suites.support.killed_command import (
 )
 
 LOSES_WRITES = "sentinel-failover"
-pytestmark = pytest.mark.timeout(7200)  # a change of access runs once for each of 60 entries
+pytestmark = [
+    pytest.mark.week,
+    pytest.mark.timeout(7200),
+]  # a change of access runs once for each of 60 entries
 
 NOT_APPLICABLE = 2
 COMMANDS = [
@@ -35,8 +38,15 @@ COMMANDS = [
 
 @pytest.fixture
 def numbers(pytestconfig: pytest.Config) -> Iterator[int]:
-    """Return the numbers of the journal entries at which a command is killed."""
-    return count(1, pytestconfig.getoption("--every"))
+    """Return the numbers of the journal entries at which a command is killed.
+
+    All entries take many hours, so `--week` takes a sample. `--seed` shifts it.
+    """
+    option = pytestconfig.getoption
+    every = option("--every")
+    if every == 1 and option("--week"):
+        every = 12 if option("--provider") == "local" else 25
+    return chain([1], count(2 + option("--seed") % every, every))
 
 
 def with_entries(environment: Environment, words: tuple[str, ...]) -> AbstractContextManager[None]:

@@ -20,7 +20,7 @@ from redis_ha.wait import now_s, poll, wait_until
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.undo import NETWORK, master, rewrite, wait_for_history
 
-pytestmark = pytest.mark.timeout(2400)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(2400)]
 LIMITS = '[redis]\nmaxmemory = "2gb"\nmin_replicas_max_lag = 30\n'
 """On a busy machine, replicas lag for seconds while the test fills the set."""
 TABLES = f"{LIMITS}[backup]\nhistory_hours = 1\n"

@@ -31,7 +31,7 @@ from tests.suites.support.lost_machine import lost
 from tests.suites.support.slow_network import delayed
 
 __all__ = ["folder"]
-pytestmark = [pytest.mark.timeout(3600), pytest.mark.needs("root")]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(3600), pytest.mark.needs("root")]
 
 FIRST_NETWORK = 68
 FIRST = "redis1"

@@ -17,7 +17,7 @@ from tests.suites.support import console_api
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.lost_machine import lost
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.needs("root")]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600), pytest.mark.needs("root")]
 
 NETWORK = 71
 TABLES = """
