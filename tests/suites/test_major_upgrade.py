@@ -14,7 +14,7 @@ from tests.suites.support.local_set import LocalSet
 from tests.suites.support.steps import restart_by_systemd
 from tests.suites.support.writes_under_load import under_load
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1800)]
 
 SCRIPT = FILES / "next-release.sh"
 

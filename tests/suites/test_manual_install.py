@@ -15,7 +15,7 @@ from tests.contract.inv import Inv, run
 from tests.suites.support.machines import JUMP, Machines, machines
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(900)]
 SERVER, PROXY = 'roles = ["redis"]\nsentinels = [26379]', 'roles = ["proxy"]'
 AS_OPERATOR = ("--user", "operator", "--sentinel-user", "operator")
 

@@ -10,7 +10,7 @@ from tests.suites.support.move import PASSWORD, NewSet, SourceServer, running, w
 
 __all__ = ["machines"]
 
-pytestmark = pytest.mark.timeout(1500)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1500)]
 
 
 def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):

@@ -16,6 +16,8 @@ from redis_ha.wait import wait_until
 from tests.suites.support.server_settings import file_differences
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
+pytestmark = pytest.mark.night
+
 SCRIPT = """#!/bin/sh
 printf '%s\\n' "$*" >>{file}
 """

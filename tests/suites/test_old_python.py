@@ -17,7 +17,7 @@ from tests.suites.support.local_set import LocalSet
 from tests.suites.support.machines import container
 from tests.suites.support.undo import undo_a_flush
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
 VERSION = "3.9"
 FOLDER, LINKS = "/opt/python", "/usr/local/lib/redis-ha/bin"

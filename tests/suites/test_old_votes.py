@@ -19,7 +19,7 @@ from tests.soak.writer import Writer
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import succeeded
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
 
 *_, VALKEY = SERVERS
 FORGETS_S = 6

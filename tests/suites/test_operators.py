@@ -22,7 +22,7 @@ from tests.suites.support.machines import JUMP, NAME, container, machines
 from tests.suites.support.team import Application
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 SECOND = f"{NAME}-second"
 DELAY_S = 0.3
 UNITS = ("redis-server", "redis-sentinel", "redis-guard")

@@ -15,7 +15,7 @@ from tests.contract.inv import Inv, Result
 from tests.suites.support.machines import NAME, Machines, machines
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 SCRIPT = PROJECT / "tests/suites/support/files/hosts/other-instance.sh"
 FOLDERS = {"server1": "/var/lib/redis", "server2": "/var/lib/redis/shop"}
 """The `dir` of redis-server@shop, by machine. The third machine has no such instance."""

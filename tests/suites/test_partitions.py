@@ -24,7 +24,7 @@ from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, SENTINEL, Nodes
 from tests.suites.support import lost_machine, partitions
 from tests.suites.support.disturbances import ALLOW_DEBUG
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
 
 class WithDebug(LowQuorum):

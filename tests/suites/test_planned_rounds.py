@@ -22,7 +22,7 @@ from tests.suites.support.output import print_round
 from tests.suites.support.server_settings import file_differences
 from tests.suites.support.writes_under_load import FULL_LOAD
 
-pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.week, pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 
 COMPARED_ROUNDS = 3
 """The number of rounds without waiting for the right moment."""

@@ -16,7 +16,7 @@ from tests.skips import NEEDS
 from tests.suites.support.machines import JUMP, NAME, PASSWORD, Machines, machines
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1800)]
 TABLES = """
 [access]
 tls = true

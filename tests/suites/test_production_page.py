@@ -8,7 +8,7 @@ from tests.suites.support.machines import Machines, enter_servers, new_machines
 from tests.unit.docs.pages import page
 
 __all__ = ["installed", "reader", "wheel"]
-pytestmark = pytest.mark.timeout(1200)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1200)]
 machines = pytest.fixture(name="machines")(new_machines)
 """Each reader begins with servers that have no Redis."""
 

@@ -28,7 +28,10 @@ after_import = "anonymous.sql"
 """
 ANONYMOUS = "UPDATE pages SET title = 'anonymous' WHERE title = 'secret';\n"
 
-pytestmark = pytest.mark.only_on("docker", reason="local nodes have no MariaDB")
+pytestmark = [
+    pytest.mark.night,
+    pytest.mark.only_on("docker", reason="local nodes have no MariaDB"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -23,7 +23,7 @@ MARGIN_S = 1.0
 MIN_THROUGHPUT, MAX_CONNECT_RATIO = 0.5, 3.0
 """The smallest share of the direct throughput, and how much longer a connection may take."""
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -17,6 +17,8 @@ from redis_ha.optional.proxy.doctor import sentinel_majority
 from redis_ha.provision import apply, files
 from redis_ha.wait import wait_until
 
+pytestmark = pytest.mark.week
+
 PROBLEM = (
     "web1: the proxy has no master: 2 of 4 Sentinels name {}, and 3 are needed; add a third "
     "machine with a Sentinel"

@@ -13,7 +13,7 @@ from tests.suites.support.machines import JUMP, container, docker, machines
 from tests.suites.support.steps import on_master
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1800)]
 RETURNS_S = 10
 """A Sentinel and a guard that can join do so within this time."""
 

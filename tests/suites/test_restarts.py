@@ -20,7 +20,7 @@ from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import NODES, LocalSet, succeeded
 from tests.unit.backup.half_transactions import FILLER, commands, replace_filler
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 NETWORK = 204
 SWAP = [("MULTI",), ("SWAPDB", 0, 1), ("FLUSHDB",), ("EXEC",)]
 """It makes the data of database 1 those of 0. Applications may not run SWAPDB."""

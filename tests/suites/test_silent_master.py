@@ -18,7 +18,7 @@ from tests.suites.support import interrupted_handover
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import succeeded
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module", params=SERVERS, ids=lambda server: server.name)

@@ -29,6 +29,7 @@ from tests.suites.support.site_drills import SiteRound
 from tests.suites.support.steps import provision
 
 pytestmark = [
+    pytest.mark.week,
     pytest.mark.usefixtures("settled"),
     pytest.mark.timeout(3600),
     pytest.mark.needs("TYPO3"),

@@ -30,7 +30,11 @@ from tests.suites.support.local_set import LocalSet
 from tests.suites.support.lost_machine import lost
 from tests.suites.support.typo3_user import Typo3User, visitor_of
 
-pytestmark = [pytest.mark.timeout(3600), *map(pytest.mark.needs, ("root", "TYPO3", "MariaDB"))]
+pytestmark = [
+    pytest.mark.night,
+    pytest.mark.timeout(3600),
+    *map(pytest.mark.needs, ("root", "TYPO3", "MariaDB")),
+]
 
 FIRST_NETWORK, FIRST = 77, "redis1"
 AWAY_S, WATCH_S, THINK_S = 30, 6, 0.2

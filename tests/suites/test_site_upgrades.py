@@ -21,7 +21,7 @@ from redis_ha.provision.request import ProvisionRequest
 from redis_ha.wait import ticks
 from tests.suites.support.typo3_user import Typo3User
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.needs("TYPO3")]
+pytestmark = [pytest.mark.week, pytest.mark.timeout(900), pytest.mark.needs("TYPO3")]
 VERSIONS = ("12.4", "13.4", "14.3")
 ENDS = "every session ends"
 INTERVAL_S = 0.2

@@ -23,7 +23,7 @@ from tests.suites.support.team import NAME, Ledger, Operator, Team, succeeded
 from tests.unit.docs.pages import page
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(5400)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(5400)]
 TURNS = 33
 PULLS = 0.5
 """The share of turns that begin with the latest inventory."""

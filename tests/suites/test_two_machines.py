@@ -9,7 +9,7 @@ import pytest
 from tests.contract.inv import Inv
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(900)]
 INVENTORY = """
 extends = "two-nodes"
 without = ["web1"]

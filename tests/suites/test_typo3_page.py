@@ -26,7 +26,7 @@ from tests.suites.support.machines import JUMP, Machines, enter_servers, machine
 from tests.unit.docs.pages import Page, page
 
 __all__ = ["machines"]
-pytestmark = [pytest.mark.timeout(1800), pytest.mark.needs("TYPO3")]
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1800), pytest.mark.needs("TYPO3")]
 
 SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
 KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"

@@ -55,6 +55,7 @@ def test_without_brings_back_the_keys_from_before_and_after_a_flush(tmp_path: Pa
         assert "the history reaches from" in early.err
 
 
+@pytest.mark.week
 @pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
 def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server) -> None:
     with with_history(tmp_path, server) as nodes:
@@ -109,6 +110,7 @@ def test_new_set_starts_with_a_backup_and_undoes_a_flush_without_a_history(tmp_p
         inv("down", "--purge")
 
 
+@pytest.mark.week
 @pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
 def test_every_server_refuses_a_time_after_a_step_of_the_clock(
     tmp_path: Path, server: Server

@@ -9,6 +9,8 @@ from tests.suites.support.bare_sets import provided
 from tests.unit.backup.merge.bench import running
 from tests.unit.backup.merge.sequences import differences
 
+pytestmark = pytest.mark.night
+
 SEQUENCES, PER_DELETION = 2000, 25
 
 

@@ -16,7 +16,7 @@ from redis_ha.wait import wait_until
 from tests.suites.support import FILES
 from tests.suites.support.local_set import LocalSet, started
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(1800)]
 NETWORK, JOBS, ROUNDS = 203, 8000, 3
 PROGRAMS = {
     "Dramatiq": (sys.executable, "../jobs.py", "Dramatiq"),

@@ -13,7 +13,7 @@ from tests.contract.inv import Inv
 from tests.suites.support.machines import USER, Machines, machines
 
 __all__ = ["machines"]
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(900)]
 FOLDER = "/srv/my packages"
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends"
 KEYS = f"/home/{USER}/.ssh/authorized_keys"

@@ -18,7 +18,7 @@ from redis_ha.provision.plan import required_roles
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.week, pytest.mark.timeout(600)]
 
 GUARD = "redis-guard.service"
 

@@ -17,7 +17,7 @@ import pytest
 from tests.soak.nodes import MACHINE, Nodes, Setup, started
 from tests.soak.writer import Writer, in_memory, numbers_in
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.needs("root")]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600), pytest.mark.needs("root")]
 
 CUTS = 5
 AS_ROOT = () if os.geteuid() == 0 else ("sudo", "-n")

@@ -21,7 +21,7 @@ from tests.suites.support import FILES
 from tests.suites.support.server_settings import file_differences, query_all
 from tests.suites.support.writes_under_load import under_load
 
-pytestmark = pytest.mark.usefixtures("quick_sentinels")
+pytestmark = [pytest.mark.night, pytest.mark.usefixtures("quick_sentinels")]
 USER = "application"
 REPACK = FILES / "repack.sh"
 TIMEOUT_S = 300

@@ -32,7 +32,7 @@ from tests.suites.support import undo
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
-pytestmark = pytest.mark.timeout(3000)
+pytestmark = [pytest.mark.night, pytest.mark.timeout(3000)]
 
 RELEASES = (
     "b455d34a6106d288a28c8dfa9a09f70109435f62",

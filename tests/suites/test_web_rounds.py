@@ -32,7 +32,11 @@ from tests.suites.support import visitor_drills
 from tests.suites.support.visitor_drills import VisitorRound
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
-pytestmark = [pytest.mark.usefixtures("web_node", "settled"), pytest.mark.timeout(3600)]
+pytestmark = [
+    pytest.mark.week,
+    pytest.mark.usefixtures("web_node", "settled"),
+    pytest.mark.timeout(3600),
+]
 
 FAULTS = ("kill", "switchover", "hang", "power")
 OUTAGE_S = 40.0
