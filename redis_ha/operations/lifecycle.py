@@ -245,7 +245,7 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     """Stop the nodes that have left the inventory, rename and start the others."""
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
-    if previous and previous.running and renamed:  # all servers stop for that
+    if previous and environment.provider.pending_restarts().all_at_once:
         persist.persist_all(previous.environment, log)
     elif previous and previous.removed:
         stopped = previous.environment.nodes.keys() - previous.running

@@ -116,15 +116,17 @@ class ExistingNode:
 
 @dataclass(frozen=True)
 class Restarts:
-    """The nodes that `up` restarts, one at a time, because their processes have changed.
+    """The nodes that `up` restarts because their processes have changed.
 
     Args:
         before: those that gain or lose a process. They restart before they are provisioned.
         after: those with only a new command line, which may need the new files.
+        all_at_once: they cannot restart one at a time, so `Provider.up` stops all processes.
     """
 
     before: tuple[str, ...] = ()
     after: tuple[str, ...] = ()
+    all_at_once: bool = False
 
 
 class Provider(Protocol):

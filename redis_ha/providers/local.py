@@ -179,6 +179,15 @@ class NodeProcesses:
         """Return the names of its processes in supervisord."""
         return {f"{self.name}:{program.process.name}" for program in self.processes}
 
+    def lacks_files(self, states: Mapping[str, str]) -> bool:
+        """Return True if the new command of a running process names a missing file of the node."""
+        return any(
+            Path(word).is_relative_to(self.root) and not Path(word).exists()
+            for program in self.processes
+            if states.get(f"{self.name}:{program.process.name}") in ALIVE_STATES
+            for word in shlex.split(program.command)
+        )
+
 
 class LocalProvider(Provider):
     """Runs the nodes of an inventory as processes on this machine."""
@@ -227,8 +236,8 @@ class LocalProvider(Provider):
         self.check()
         server, version = find_server()
         nodes, renamed = self._nodes(server), change_of(self).renamed
-        if renamed and self.is_up():
-            log("stopping all nodes for the rename")
+        if self.pending_restarts().all_at_once:
+            log("stopping all nodes, because they cannot change one at a time")
             self._shutdown(log)
         self._rename(renamed, log)
         for node in nodes:
@@ -273,7 +282,13 @@ class LocalProvider(Provider):
             for node in nodes
             if node.name in changed or _commands(self._render([node])) - commands
         )
-        return Restarts(tuple(before), tuple(name for name in after if name not in before))
+        # The node of an earlier release may be unable to start until it has the new files.
+        lacks_files = any(node.name in before and node.lacks_files(known) for node in nodes)
+        return Restarts(
+            tuple(before),
+            tuple(name for name in after if name not in before),
+            all_at_once=lacks_files or bool(change_of(self).renamed),
+        )
 
     def restart_node(self, name: str, log: Log) -> None:
         states = self._supervisor.processes()

@@ -109,10 +109,9 @@ def announce_restarts(run: ScriptRun) -> None:
     restarts = run.environment.provider.pending_restarts()
     if not (run.has_servers and (names := (*restarts.before, *restarts.after))):
         return
-    run.log(
-        f"the processes of {', '.join(names)} have changed, which only `{CMD} up` applies: it "
-        "restarts one node at a time"
-    )
+    how = "all servers at once" if restarts.all_at_once else "one node at a time"
+    changed = f"the processes of {', '.join(names)} have changed"
+    run.log(f"{changed}, which only `{CMD} up` applies: it restarts {how}")
     if run.is_check:
         for name in names:
             run.on_step(StepResult(name, PROCESSES_STEP, "due", 0.0))

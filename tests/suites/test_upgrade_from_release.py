@@ -133,10 +133,11 @@ def test_up_upgrades_an_environment_of_a_release(
     before = checkout("status", "--json", *options).record
     assert (before["problems"], before["changed"], before["failover_ready"]) == ([], [], True)
     assert [line.rpartition("; ")[2] for line in before["warnings"]] == ["`./inv up` is due"]
-    restarts = environment.provider.pending_restarts() != Restarts()
+    restarts = environment.provider.pending_restarts()
     for words in (("provision", "--check"), ("diff",)):
         text = " ".join(checkout(*words, *options).out.split())
-        assert ("restarts one node at a time" in text) is restarts, text
+        assert ("have changed, which only" in text) is (restarts != Restarts()), text
+        assert ("restarts all servers at once" in text) is restarts.all_at_once, text
     writes = under_load(
         environment, lambda: succeed(checkout, "up", *options), "release", share=FULL_LOAD
     )

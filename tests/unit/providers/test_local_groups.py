@@ -41,6 +41,7 @@ def pids(own_state, tmp_path, monkeypatch):
     provider.up(no_log)
     try:
         for name in ("redis1", "redis2"):
+            (provider._folder / name / "etc/redis/sentinel.conf").touch()
             provider._supervisor._call("startProcess", f"{name}:sentinel")
         yield provider._supervisor._pids
     finally:
@@ -71,6 +72,14 @@ def test_node_with_a_new_process_restarts_alone(pids):
         "redis2:sentinel": False,
     }
     assert provider.pending_restarts() == Restarts()
+
+
+def test_all_nodes_stop_if_one_cannot_restart_without_new_files(pids):
+    provider = provider_with(redis1=(26379,), redis2=(26379, 26380))
+    (provider._folder / "redis2/etc/redis/sentinel.conf").unlink()
+    assert provider.pending_restarts().all_at_once
+    provider.up(no_log)
+    assert (pids(), provider.pending_restarts()) == ({}, Restarts())
 
 
 def test_new_command_stays_pending_until_the_node_restarts(pids, tmp_path, monkeypatch):
