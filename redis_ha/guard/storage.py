@@ -33,6 +33,7 @@ class StorageReport(NamedTuple):
     rewrites: int = -1
     free_mib: int = -1
     dump_mib: int = -1
+    trimmed: int = 0
 
 
 def is_appending(info: Info) -> bool:
@@ -47,13 +48,14 @@ def is_stale(info: Info) -> bool:
     return bool(int(info["aof_rewrite_scheduled"])) and has_failed and not is_writing
 
 
-def find_damage(info: Info, manifest: str, sizes: list[int]) -> str:
+def find_damage(info: Info, manifest: str, sizes: list[int], trimmed: int = 0) -> str:
     """Compare the files with what Redis has written; return "" if they are complete.
 
     Args:
         info: INFO from before the files were read, because they grow.
         manifest: the text of the manifest; empty if it is missing.
         sizes: the sizes of the listed files that exist.
+        trimmed: as in `view.Report`.
     """
     entries = disk.parse_manifest(manifest)
     if is_stale(info):
@@ -61,7 +63,7 @@ def find_damage(info: Info, manifest: str, sizes: list[int]) -> str:
     if not entries or len(sizes) < len(entries):
         return MISSING
     is_whole = manifest.endswith("\n") and entries[-1][2] == "i"
-    return "" if is_whole and sum(sizes) >= int(info["aof_current_size"]) else SHORT
+    return "" if is_whole and sum(sizes) + trimmed >= int(info["aof_current_size"]) else SHORT
 
 
 class Storage:
@@ -71,16 +73,18 @@ class Storage:
         self._run_id = ""
         self._ends: dict[Path, tuple[int, bytes]] = {}
         """For each file, the offset and value of its last byte at the previous check."""
+        self._trimmed: int | None = None
         self._suspicion = "", -1
         self._free_mib: deque[int] = deque(maxlen=SAMPLES)
 
     def check(self, info: Info, settings: disk.Settings) -> StorageReport:
         """Check the files and the free space. What cannot be read is reported as unknown."""
         if info["run_id"] != self._run_id:
-            self._run_id, self._ends = info["run_id"], {}
-        report, damage, rewrites = StorageReport(), "", int(info["aof_rewrites"])
+            self._run_id, self._ends, self._trimmed = info["run_id"], {}, None
+        damage, rewrites = "", int(info["aof_rewrites"])
         with suppress(OSError):
             damage = self._damage(info, settings)
+        report = StorageReport(trimmed=self._trimmed or 0)
         # A rewrite may have replaced the files after INFO was read. The next INFO would show that.
         if damage and (damage, rewrites) == self._suspicion:
             report = report._replace(damage=damage, rewrites=rewrites)
@@ -103,7 +107,18 @@ class Storage:
             )
         paths = [folder / name for name, _, _ in disk.parse_manifest(manifest)]
         sizes = {path: path.stat().st_size for path in paths if path.exists()}
-        return find_damage(info, manifest, [*sizes.values()]) or self._find_holes(sizes)
+        self._trimmed = self._measure_trimmed(info, sum(sizes.values()))
+        damage = find_damage(info, manifest, [*sizes.values()], self._trimmed)
+        return damage or self._find_holes(sizes)
+
+    def _measure_trimmed(self, info: Info, size: int) -> int:
+        """Attribute a shortfall to Redis only at the first check, before it has joined the set."""
+        if int(info["aof_rewrites"]) and info["aof_last_bgrewrite_status"] == "ok":
+            return 0
+        if self._trimmed is not None:
+            return self._trimmed
+        has_joined = int(info["repl_backlog_active"])
+        return 0 if has_joined else max(0, int(info["aof_current_size"]) - size)
 
     def _find_holes(self, sizes: Mapping[Path, int]) -> str:
         """Find a truncated file that has regained its size: Redis continues at its old offset."""

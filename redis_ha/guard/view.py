@@ -57,6 +57,7 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
     "rewrites": int,
     "free_mib": int,
     "dump_mib": int,
+    "trimmed": int,
 }
 """The word and the parser for each field of `Report`. Guards of all releases read these words."""
 REQUIRED_WORDS = 11
@@ -86,6 +87,7 @@ class Report(NamedTuple):
         rewrites: `aof_rewrites` when the damage was found. A later rewrite outdates that finding.
         free_mib: the space for the next rewrite or full sync, -1 if unknown.
         dump_mib: the size of the RDB file that a full sync replaces, -1 if it writes none.
+        trimmed: the bytes of a torn command that Redis removed at its start. INFO counts them.
     """
 
     state: str = "waiting"
@@ -107,6 +109,7 @@ class Report(NamedTuple):
     rewrites: int = -1
     free_mib: int = -1
     dump_mib: int = -1
+    trimmed: int = 0
 
     @property
     def in_maintenance(self) -> set[str]:
