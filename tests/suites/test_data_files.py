@@ -191,6 +191,21 @@ def test_restart_rewrites_the_files_first(nodes, command):
 
 
 @night
+def test_torn_command_after_a_power_cut_is_no_damage(nodes):
+    """Redis removes it when it loads the file, but INFO still counts its bytes."""
+    folders = [folder_of(nodes, node) for node in nodes.environment.redis_nodes]
+    nodes.run("down")
+    for folder in folders:
+        with listed(folder, "i").open("ab") as file:
+            file.write(b"*3\r\n$3\r\nSET\r\n$4\r\nto")
+    nodes.run("up")
+    pause_until(now_s() + 3)
+    assert findings(nodes) == []
+    with client_of(nodes, node := master(nodes)) as client:
+        assert (client.info()["aof_rewrites"], data_files.find_damage(client, node)) == (0, "")
+
+
+@night
 def test_down_needs_no_guard(nodes):
     for node in nodes.environment.redis_nodes:
         node.units.hold("guard")
@@ -204,7 +219,9 @@ def test_down_needs_no_guard(nodes):
 @night
 def test_silent_server_does_not_hold_up_a_stop(nodes):
     node = replica(nodes)
-    shutil.rmtree(folder_of(nodes, node))
+    shutil.rmtree(folder := folder_of(nodes, node))
+    # If only the snapshot of a full sync were left, `up` would ask which data to keep.
+    folder.with_name("dump.rdb").unlink(missing_ok=True)
     node.units.pause("redis")
     nodes.run("down")
     nodes.run("up")

@@ -68,7 +68,8 @@ def find_damage(client: redis.Redis, node: Node) -> str:
     The result is a key of `DAMAGE`. A rewrite that is running may be about to fix it.
     """
     while storage.is_appending(info := _persistence(client)):
-        damage = _inspect_files(client, node, info) or reported_damage(info, _guard_report(client))
+        report = _guard_report(client)
+        damage = _inspect_files(client, node, info, report) or reported_damage(info, report)
         if not damage:
             break
         now = _persistence(client)
@@ -128,7 +129,7 @@ def wait_complete(client: redis.Redis, node: Node, log: Log) -> None:
     repair_if_damaged(client, node, log)
 
 
-def _inspect_files(client: redis.Redis, node: Node, info: storage.Info) -> str:
+def _inspect_files(client: redis.Redis, node: Node, info: storage.Info, report: Report) -> str:
     """Check the files on the node itself, because its guard may be stopped or too old."""
     settings: Any = client.config_get(*disk.PLACES)
     if not settings["dir"]:  # Redis's reply once its working directory has been deleted
@@ -139,7 +140,7 @@ def _inspect_files(client: redis.Redis, node: Node, info: storage.Info) -> str:
         manifest = node.read(path)[path] or ""
         files = [str(folder / name) for name, _, _ in disk.parse_manifest(manifest)]
         sizes = node.run("stat", "-Lc", "%s", *files, sudo=True, check=False).stdout.split()
-        return storage.find_damage(info, manifest, [*map(int, sizes)])
+        return storage.find_damage(info, manifest, [*map(int, sizes)], report.trimmed)
     return ""
 
 

@@ -16,6 +16,7 @@ MANIFEST = "file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n"
 INFO = {
     "run_id": "one",
     "loading": 0,
+    "repl_backlog_active": 1,
     "aof_current_size": 200,
     "aof_rewrites": 3,
     "aof_rewrite_in_progress": 0,
@@ -90,6 +91,18 @@ def test_rewrite_between_info_and_the_check_is_no_damage(directory):
 def test_files_of_a_new_process_are_not_compared_with_the_old_ones(directory):
     directory.incr.write_bytes(b"*" + b"x" * 99)
     assert directory.damage(run_id="two") == ""
+
+
+def test_torn_command_that_redis_removed_at_its_start_is_no_damage(directory):
+    started = {"run_id": "two", "aof_rewrites": 0, "aof_current_size": 230}
+    assert directory.check(**started, repl_backlog_active=0).trimmed == 30
+    assert directory.damage(**started) == ""
+    os.truncate(directory.incr, 99)
+    assert directory.damage(**started) == "short"
+
+
+def test_guard_that_starts_late_excuses_no_shortfall(directory):
+    assert directory.damage(run_id="two", aof_rewrites=0, aof_current_size=230) == "short"
 
 
 def test_failed_rewrite_after_a_full_sync_leaves_stale_files(directory):
