@@ -33,7 +33,7 @@ FIXED_SEEDS = range(30, 33)
 COVERED_SHARE, ENOUGH_ROUNDS = 0.6, 50
 """A search of this many rounds proves too little if the rule covers a smaller share of them."""
 MIGRATION = Round((Step(OUTAGE, MASTER, drawn_day.MIGRATION_S, "both"),))
-SLOW_SERIES = Round((Step(COMMANDS, MASTER, 1.2, count=4),), round_trip_s=0.02)
+SLOW_SERIES = Round((Step(COMMANDS, MASTER, 1.2, count=4, gap_s=0.02),), round_trip_s=0.02)
 KNOWN_CASES = {
     Layout(): (
         MIGRATION,
@@ -43,9 +43,13 @@ KNOWN_CASES = {
         Round((Step(COMMANDS, MASTER, 1.4, count=4, gap_s=0.05),), round_trip_s=0.02),
         Round((Step(STALL, MASTER, 1.25, REDIS),), round_trip_s=0.15),
     ),
-    Layout(tls=True): (MIGRATION, SLOW_SERIES),
+    Layout(tls=True): (
+        MIGRATION,
+        SLOW_SERIES,
+        Round((Step(COMMANDS, MASTER, 1.3, count=7, gap_s=0.02),), round_trip_s=0.05),
+    ),
     Layout(down_after_s=5): (
-        Round((Step(OUTAGE, MASTER, 2.4, "both"),)),
+        Round((Step(OUTAGE, MASTER, 2.5, "both"),)),
         Round((Step(COMMANDS, MASTER, 2, count=3, gap_s=0.05),), round_trip_s=0.02),
         Round((Step(PAUSE, MASTER, 2.7), Step(PAUSE, REPLICAS, 3), Step(PAUSE, PROXY, 3))),
         Round((Step(PAUSE, ALL, 4.3),)),

@@ -68,17 +68,22 @@ class Outcome:
     def excuse(self) -> str:
         """Return why the rule does not cover this round, or an empty string if it does."""
         seen, limit_s, outages_s = self.observed, self.timing.short_stall_s, self.round.outages_s
-        is_migration = 0 < max(outages_s, default=0) <= MIGRATION_S and self.is_calm
-        is_migration &= seen.length_s <= MIGRATION_S + CALM_S
         excuses = {
             "a quorum saw the master down": seen.was_down,
             "it lasted too long": seen.length_s + seen.lag_s > limit_s,
-            "a ping stayed unanswered for too long": seen.ping_s > limit_s and not is_migration,
+            "a ping stayed unanswered for too long": seen.ping_s > limit_s
+            and not self._is_migration,
             "the outage was too long": any(one >= self.timing.max_lag_s / 2 for one in outages_s),
             "the round trip was too long": bool(outages_s)
             and self.round.round_trip_s > disturbances.LONGEST_ROUND_TRIP_S,
         }
         return next((text for text, applies in excuses.items() if applies), "")
+
+    @property
+    def _is_migration(self) -> bool:
+        steps = self.round.steps
+        is_short = all(step.kind != STALL and step.seconds <= MIGRATION_S for step in steps)
+        return bool(self.round.outages_s) and is_short and self.is_calm
 
     @property
     def is_calm(self) -> bool:
