@@ -149,7 +149,8 @@ class Reader:
         times_s = {} if at_s else {name: self._files[name].stat().st_mtime for name in self._gaps}
         for _ in range(sum(kinds.values())):
             command, sample = backlog.take()
-            kinds[kind := self._kind(command)] -= 1
+            kind = self._kind(command)
+            kinds[kind] -= 1
             if not command.is_hidden:
                 name = digest(f"{mark} {kind}{kinds[kind]}")
                 yield Part(name, command, is_marked, at_s or times_s[command.file], earlier), sample

@@ -47,7 +47,8 @@ def portions(content: Content) -> list[Portion]:
     new, runs = {}, {}
     for rules, run in _without_overlaps(content):
         for parts in _without_repeats(files, run):
-            new[name := _name(rules, parts)], runs[name] = parts, run[0].command
+            name = _name(rules, parts)
+            new[name], runs[name] = parts, run[0].command
     named = {**dict(_begun(content, {*content.records} - {*new})), **new}
     names: dict[Command, set[str]] = {}
     for name, parts in named.items():
