@@ -148,6 +148,43 @@ def test_redis_starts_with_a_file_that_a_power_cut_has_torn(environment: Environ
     assert str(len(torn)) in sizes.split()
 
 
+@pytest.mark.only_on("docker", reason="`cut_files` covers local nodes")
+def test_unit_sets_aside_the_writes_after_a_torn_file(environment: Environment) -> None:
+    node = environment.node(query.read_snapshot(environment).replicas[0].name)
+    folder = node.path("/var/lib/redis/appendonlydir")
+    node.units.hold("redis")
+    node.units.kill("redis")
+    files = node.run("find", folder, "-name", "*.incr.aof", sudo=True).stdout.split()
+    older = max(files, key=lambda file: int(file.split(".")[-3]))
+    number = int(older.split(".")[-3]) + 1
+    later = f"appendonly.aof.{number}.incr.aof"
+    additions = {
+        older: "*2\r\n$3\r\nDE",
+        f"{folder}/{later}": "*3\r\n$3\r\nSET\r\n$5\r\nlater\r\n$1\r\n1\r\n",
+        f"{folder}/appendonly.aof.manifest": f"file {later} seq {number} type i\n",
+    }
+    for path, text in additions.items():
+        node.run("sh", "-c", 'printf %s "$1" >>"$2"', "sh", text, path, sudo=True)
+        node.run("chown", "redis:redis", path, sudo=True)
+    node.units.start("redis")
+    assert wait.wait_healthy(environment).master
+    cut = node.run(
+        "find", folder, "-name", "*.cut", "-user", "redis", "-print", "-delete", sudo=True
+    )
+    assert f"{folder}/{later}." in cut.stdout
+
+
+@pytest.mark.only_on("docker", reason="only units call setpriv")
+def test_redis_starts_although_setpriv_fails(environment: Environment) -> None:
+    node = environment.node(query.read_snapshot(environment).replicas[0].name)
+    node.run("chmod", "a-x", "/usr/bin/setpriv", sudo=True)
+    try:
+        node.units.restart("redis")
+    finally:
+        node.run("chmod", "a+x", "/usr/bin/setpriv", sudo=True)
+    assert wait.wait_healthy(environment).master
+
+
 def damage_replica(environment: Environment, command: str) -> Node:
     """Stop Redis on a replica, and run a command that damages its newest data file, `FILE`."""
     node = environment.node(wait.wait_healthy(environment).replicas[0].name)
