@@ -5,7 +5,7 @@ import shutil
 import tarfile
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -33,8 +33,21 @@ UNSAVED = (
 )
 NEXT_SNAPSHOT = re.compile(rb"\xff(?:.{8})?(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
 """The end of a snapshot, since RDB version 5 with a checksum, and the start of another."""
-ZIP = b"PK\x03\x04"
-"""The first bytes of a zip archive."""
+TAR = "a tar archive", "tar -xf"
+PACKED = {
+    b"PK\x03\x04": ("a zip archive", "unzip"),
+    b"7z\xbc\xaf\x27\x1c": ("a 7z archive", "7z x"),
+    b"Rar!\x1a\x07": ("a RAR archive", "unrar x"),
+    b"\x28\xb5\x2f\xfd": ("compressed with zstd", "zstd -d"),
+    b"\x50\x2a\x4d\x18": ("compressed with zstd", "zstd -d"),  # pzstd
+    b"\x04\x22\x4d\x18": ("compressed with lz4", "lz4 -d"),
+    b"\x02\x21\x4c\x18": ("compressed with lz4", "lz4 -d"),  # its legacy format
+    b"\x89LZO\x00": ("compressed with lzop", "lzop -d"),
+    b"LZIP": ("compressed with lzip", "lzip -d"),
+    b"\x5d\x00\x00": ("compressed with lzma", "unlzma"),
+    b"\x1f\x9d": ("compressed with compress", "gzip -d"),
+}
+"""By their first bytes, the formats that the operator has to unpack, and the command for that."""
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
@@ -91,19 +104,19 @@ def _unpacked(path: Path, target: Path, given: Path) -> Path:
 
 
 def _refuse_archive(path: Path, given: Path) -> None:
-    """Refuse an archive of several files, with the command that unpacks it."""
+    """Refuse an archive or an unsupported compression, with the command that unpacks it."""
     with path.open("rb") as file:
         header = file.read(tarfile.BLOCKSIZE)
-    try:
+    found = next((found for start, found in PACKED.items() if header.startswith(start)), None)
+    with suppress(tarfile.HeaderError):
         tarfile.TarInfo.frombuf(header, "utf-8", "replace")
-    except tarfile.HeaderError:
-        if not header.startswith(ZIP):
-            return
-    kind, program = ("zip", "unzip") if header.startswith(ZIP) else ("tar", "tar -xf")
-    raise RedisHaError(
-        f"{given} is a {kind} archive",
-        fix=f"unpack it with `{program}`, then name its {append_only.FOLDER} or its snapshot",
-    )
+        found = TAR
+    if found:
+        kind, program = found
+        raise RedisHaError(
+            f"{given} is {kind}",
+            fix=f"unpack it with `{program}`, then name its {append_only.FOLDER} or its snapshot",
+        )
 
 
 def _snapshot(path: Path, given: Path) -> BackupFile:

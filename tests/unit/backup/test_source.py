@@ -194,3 +194,14 @@ def test_archive_is_refused_with_the_command_that_unpacks_it(tmp_path, name, kin
     path = Path(shutil.make_archive(str(tmp_path / name), kind, tmp_path / "data"))
     with pytest.raises(RedisHaError, match=f"archive; unpack it with `{program}`, then name"):
         source.opened(path, Key()).__enter__()
+
+
+@pytest.mark.parametrize("name", ["dump.rdb.zst", "appendonly.aof"])
+@pytest.mark.parametrize(
+    ("start", "program"),
+    [("28b52ffd0458", "zstd"), ("502a4d180400", "zstd"), ("04224d186440", "lz4")],
+)
+def test_other_compression_is_named_with_its_command(tmp_path, name, start, program):
+    (path := tmp_path / name).write_bytes(bytes.fromhex(start) + EMPTY)
+    with pytest.raises(RedisHaError, match=f"with {program}; unpack it with `{program} -d`"):
+        source.opened(path, Key()).__enter__()
