@@ -1,4 +1,9 @@
-"""The sessions of all checks and suites. Their table is `tests/sessions.toml`."""
+"""These sessions test a pull request. tests/sessions.toml also has the longer ones.
+
+nox -s failover           one session, on every provider that this machine has
+nox -s 'failover(local)'  on one provider; options after `--` go to pytest
+nox -t nightly            a whole tier; also `weekly`. Add -l to list every name
+"""
 
 import os
 import subprocess
@@ -26,7 +31,7 @@ if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exist
 import logging
 import re
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -37,7 +42,17 @@ import nox
 from filelock import FileLock
 
 from tests.runner import workflows
-from tests.runner.sessions import PULL_REQUEST, QUICK, Run, Session, runs_of, table
+from tests.runner.sessions import (
+    NIGHTLY,
+    PULL_REQUEST,
+    QUICK,
+    WEEKLY,
+    Run,
+    Session,
+    aliases,
+    runs_of,
+    table,
+)
 
 nox.options.default_venv_backend = "none"  # suites run in the locked .venv that nox runs in
 nox.options.error_on_external_run = True
@@ -52,6 +67,7 @@ SCRIPT_PATTERNS = ("*.sh", "*.bash", "*.bats")
 CI_SCRIPTS = (".ci/install", ".ci/job", ".ci/job-inside", ".ci/run")
 SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
 """One sequence with three nodes."""
+TIER_OPTIONS = {NIGHTLY: "--night", WEEKLY: "--night --week"}
 
 
 def lint(session: nox.Session, _: Run) -> None:
@@ -116,9 +132,8 @@ FUNCTIONS = {function.__name__: function for function in (lint, shell, soak, typ
 
 def _run_commands(session: nox.Session, run: Run) -> None:
     """Run the commands of a row. The words after `--` go to pytest, or else to Python."""
-    commands = run.session.commands or [f"pytest tests/suites/test_{run.session.name}.py"]
-    has_pytest = any(command.startswith("pytest ") for command in commands)
-    for command in commands:
+    has_pytest = any(command.startswith("pytest ") for command in run.commands)
+    for command in run.commands:
         program, *words = shlex.split(_filled(command, run))
         if program == "pytest":
             _pytest(session, run, *words)
@@ -129,9 +144,9 @@ def _run_commands(session: nox.Session, run: Run) -> None:
 
 
 def _filled(text: str, run: Run) -> str:
-    """Fill in the placeholders of a row. A case may be the former name of a suite."""
-    names = {row.formerly: row.name for row in table().values() if row.formerly}
-    return text.format(case=names.get(run.case, run.case), day=datetime.now(UTC).toordinal())
+    """Fill in the placeholders of a row."""
+    day = datetime.now(UTC).toordinal()
+    return text.format(case=run.case, day=day, week=day // 7)
 
 
 def _pytest(session: nox.Session, run: Run, *words: str) -> None:
@@ -175,12 +190,13 @@ def _tags(run: Run) -> list[str]:
     return [*tiers, *filter(None, (run.provider, run.session.shares))]
 
 
-def _register(row: Session, name: str, about: str) -> None:
+def _register(row: Session, name: str, about: str, options: Sequence[str] = ()) -> None:
     """Add a row to Nox under a name. A former name has no tags, so no session runs twice."""
     runs = {run.case: run for run in row.runs()}
     tags = {case: _tags(run) if name == row.name else [] for case, run in runs.items()}
 
     def start(session: nox.Session, case: str = "") -> None:
+        session.posargs[:0] = options
         _start(session, runs[case])
 
     start.__doc__ = about
@@ -192,16 +208,49 @@ def _register(row: Session, name: str, about: str) -> None:
     nox.session(name=name, tags=tags.get(""), venv_backend=backend, reuse_venv=True)(function)
 
 
-for _row in table().values():
-    _register(_row, _row.name, _row.about)
-for _row in table().values():
-    if _row.formerly:
-        _register(_row, _row.formerly, f"The former name of `{_row.name}`.")
+def _register_all() -> None:
+    for row in table().values():
+        _register(row, row.name, row.about)
+    for alias, command in aliases().items():
+        name, *options = command.split()
+        _register(table()[name], alias, f"A former name for `{command}`.", options)
+
+
+def _register_overview() -> None:
+    """Give each session of a pull request one line. Nox cannot hide a session from its list."""
+    for row in {run.session.name: run.session for run in runs_of(QUICK, PULL_REQUEST)}.values():
+
+        def line(_: nox.Session) -> None: ...
+
+        line.__doc__ = row.about
+        nox.session(name=row.name)(line)
+
+
+def _select_tests_of(tiers: Sequence[str]) -> None:
+    """Let every run of pytest include the tests that are marked for these tiers."""
+    if options := [TIER_OPTIONS[tier] for tier in tiers if tier in TIER_OPTIONS]:
+        others = os.environ.get("PYTEST_ADDOPTS", "")
+        os.environ["PYTEST_ADDOPTS"] = " ".join((others, *options))
+
+
+def _configure() -> None:
+    """Register the sessions that suit the command line: a plain `nox -l` gets the overview."""
+    options = " ".join(sys.argv[1:]).partition(" -- ")[0]
+    words = re.sub(r"(^| )(-f|--noxfile)[ =].*?noxfile\.py", "", options).replace("=", " ").split()
+    if {"-t", "--tags"} & {*words}:
+        _select_tests_of(words)
+    if words in (["-l"], ["--list"], ["--list-sessions"]):
+        _register_overview()
+    else:
+        _register_all()
+
+
+_configure()
 
 
 @nox.session
 def speed(session: nox.Session) -> None:
-    """Measure the duration of frequent commands; `-- --provider docker --rounds 5`."""
+    """Time the frequent commands; `-- --provider docker --rounds 5`."""
     session.run(PYTHON, "benchmarks/speed.py", *session.posargs)
 
 
@@ -226,8 +275,7 @@ def job(session: nox.Session) -> None:
     for library in ("docker", "urllib3"):  # Nox would print their debug messages
         logging.getLogger(library).setLevel(logging.WARNING)
     measures_time = workflow != "checks"
-    if measures_time:
-        os.environ["PYTEST_ADDOPTS"] = "--night"
+    _select_tests_of([workflow])
     try:
         build_images(runs)
         run_all(runs, parallel=1 if measures_time else PARALLEL_JOBS)

@@ -1,3 +1,4 @@
+# Python is missing on purpose: only requirements/lock.sh can write its locks.
 version: 2
 updates:
   - package-ecosystem: github-actions
@@ -6,8 +7,13 @@ updates:
       interval: weekly
     cooldown:
       default-days: 7
-  - package-ecosystem: pip
-    directory: /requirements
+  - package-ecosystem: npm
+    directories:
+      - /clients/ioredis
+      - /files/redis-commander/package
+      - /tests/pages/axe
+      - /tests/suites/support/files/frameworks
+      - /tests/suites/support/files/rights
     schedule:
       interval: weekly
     cooldown:

@@ -18,4 +18,16 @@ jobs:
       contents: read
     with:
       workflow: checks
-      minutes: 45
+      minutes: 55
+
+  # Branch protection can require this job: the names of the others come from a matrix.
+  done:
+    name: all checks passed
+    if: always()
+    needs: checks
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.checks.result }}

@@ -18,7 +18,7 @@ jobs:
       contents: read
     with:
       workflow: nightly
-      minutes: 120
+      minutes: 360
 
   # The other jobs run in a container with an engine of their own. This one uses the runner's
   # kernel settings, Docker and Python, without root, as a reader of the README would.

@@ -53,9 +53,15 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # some tests need the commits of earlier releases
-      - run: .ci/job "$WORKFLOW" "$JOB"
+      - name: free disk space, as a runner promises only 14 GB
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
+      - name: run the job, and stop it in time to keep its reports
+        run: timeout "$((MINUTES - 10))m" .ci/job "$WORKFLOW" "$JOB"
         env:
           JOB: ${{ matrix.job }}
+          MINUTES: ${{ inputs.minutes }}
+      - if: always()
+        run: df -h /
       - if: always()
         uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:

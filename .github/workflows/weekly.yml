@@ -18,7 +18,7 @@ jobs:
       contents: read
     with:
       workflow: weekly
-      minutes: 350
+      minutes: 360
 
   # These machines have no Redis on the PATH, so the tests use the packaged one
   pythons:

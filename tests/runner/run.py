@@ -1,6 +1,7 @@
 """Run Nox sessions, several at a time. No session runs twice."""
 
 import os
+import shlex
 import subprocess
 import sys
 import time
@@ -10,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import chain, takewhile
+from tempfile import NamedTemporaryFile
 from threading import Event
 
 from redis_ha import inventory
@@ -109,7 +111,7 @@ def _run_job(job: Job, stopped: Event) -> list[str]:
 
 
 def run_session(name: str, *flags: str) -> bool:
-    """Run a session with flags for pytest; say whether it passed."""
+    """Run a session with flags for pytest; return whether it passed."""
     note(f"{name} …")
     return call(*NOX, "-s", name, "--", *flags) == 0
 
@@ -137,15 +139,17 @@ def _nodes_up(job: Job) -> Iterator[tuple[str, ...]]:
 
 
 def call(*command: str) -> int:
-    """Run a command beside others, print its output as one block, and return its exit status."""
-    process = subprocess.run(
-        command,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        errors="replace",
-        check=False,
-    )
-    sys.stdout.write(process.stdout)
+    """Run a command beside others, print its output as one block, and return its exit status.
+
+    Until then the output is in `reports/running`, where it stays if this process is killed.
+    """
+    folder = REPORTS / "running"
+    folder.mkdir(parents=True, exist_ok=True)
+    with NamedTemporaryFile("a+", errors="replace", dir=folder, suffix=".log") as log:
+        print(shlex.join(command), file=log, flush=True)
+        status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        log.seek(0)
+        log.readline()
+        sys.stdout.write(log.read())
     sys.stdout.flush()
-    return process.returncode
+    return status

@@ -1,9 +1,12 @@
 """The table of Nox sessions in `tests/sessions.toml`, and the programs that each of them needs."""
 
+import re
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, cached_property
+from pathlib import Path
+from typing import Any
 
 from redis_ha import tool
 from redis_ha.errors import ProviderError
@@ -13,7 +16,8 @@ TIERS = QUICK, PULL_REQUEST, NIGHTLY, WEEKLY = ("quick", "pull_request", "nightl
 PROVIDERS = ("local", "docker", "vagrant")
 SHARED_NODES = {"with-web": "default", "without-web": "tests/suites/inventories/without-web.toml"}
 """The inventories of nodes that several suites can share."""
-Cases = bool | Sequence[str]
+MARKERS = {NIGHTLY: "mark.night", WEEKLY: "mark.week"}
+MODULE_MARKERS = re.compile(r"^pytestmark = .*(?:\n[ \]].*)*", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -21,32 +25,30 @@ class Session:
     """A row of the table.
 
     Args:
+        subject: the job of GitHub Actions that runs it.
         about: its description in `nox --list`.
-        group: the job of GitHub Actions that runs it for a pull request, and each week.
-        night_job: the job that it shares at night; by default it has its own.
-        quick, pull_request, nightly, weekly: the tiers in which it runs. Each is true, or the
-            list of its cases: most are providers, as in `failover(docker)`.
+        cases: its variants, as in `failover(docker)`. Most are providers: the first one runs in
+            the tiers of the tests, and the others run weekly.
+        unscheduled: cases that run only by name, because they are not known to pass.
+        tiers: only where markers cannot decide: for the quick tier, for a program other than
+            pytest, and for a session that repeats a suite with other options.
         commands: what it runs; by default pytest with `tests/suites/test_NAME.py`, or the function
-            of its name in `noxfile.py`. `{case}` is the case, and `{day}` a number for each day.
-        provider: that of its nodes, if the case is no provider.
+            of its name in `noxfile.py`. `{case}` is the case; `{day}` and `{week}` are counters.
+        provider: the provider of its nodes, unless the case names it.
         inventory: the name of its inventory in `tests/suites/inventories`; by default `default`.
         variables: more environment variables.
         shares: a key of `SHARED_NODES`, if it can use the nodes of other sessions.
         needs, needs_locally: names in `.ci/packages`; the second only for local nodes.
-        minutes: its duration, if it is long. Long ones start first, so that none ends alone.
-        has_nodes: false if it can fill the waits of other sessions.
-        is_excerpt: its tests are a part of a scheduled session, so the week does not repeat it.
-        formerly: a released name, which keeps working.
+        minutes: its duration in a pull request, if it is long. Long sessions start first.
+        has_nodes: false if it can run while other sessions wait for their nodes.
     """
 
     name: str
+    subject: str
     about: str
-    group: str
-    night_job: str = ""
-    quick: Cases = False
-    pull_request: Cases = False
-    nightly: Cases = False
-    weekly: Cases = False
+    cases: Sequence[str] = ()
+    unscheduled: Sequence[str] = ()
+    tiers: Sequence[str] = ()
     commands: Sequence[str] = ()
     provider: str = ""
     inventory: str = ""
@@ -56,18 +58,10 @@ class Session:
     needs_locally: Sequence[str] = ()
     minutes: int = 0
     has_nodes: bool = True
-    is_excerpt: bool = False
-    formerly: str = ""
 
     def runs(self) -> list["Run"]:
-        """Return its cases, each with its tiers."""
-        tiers: dict[str, tuple[str, ...]] = {}
-        for tier in TIERS:
-            cases = getattr(self, tier)
-            for case in [""] if cases is True else cases or ():
-                tiers[case] = (*tiers.get(case, ()), tier)
-        in_order = dict.fromkeys([*(name for name in PROVIDERS if name in tiers), *tiers])
-        return [Run(self, case, tiers[case]) for case in in_order]
+        """Return a run for each case."""
+        return [Run(self, case) for case in (*self.cases, *self.unscheduled) or [""]]
 
 
 @dataclass(frozen=True)
@@ -76,7 +70,6 @@ class Run:
 
     session: Session
     case: str
-    tiers: tuple[str, ...]
 
     @property
     def name(self) -> str:
@@ -94,17 +87,69 @@ class Run:
         local = self.session.needs_locally if self.provider == "local" else ()
         return (*self.session.needs, *local)
 
+    @property
+    def commands(self) -> list[str]:
+        """Return its commands, with the case filled in. A case may be a suite's former name."""
+        commands = self.session.commands or [f"pytest tests/suites/test_{self.session.name}.py"]
+        case = aliases().get(self.case, self.case)
+        return [command.replace("{case}", case) for command in commands]
+
+    @property
+    def files(self) -> list[Path]:
+        """Return the test files that its commands name."""
+        words = " ".join(self.commands).split()
+        paths = [PROJECT / word for word in words if word.startswith("tests/")]
+        return [file for path in paths for file in [*path.rglob("test_*.py")] or [path]]
+
+    @cached_property
+    def tiers(self) -> Sequence[str]:
+        """Return the tiers in which it runs."""
+        if self.case in self.session.unscheduled:
+            return ()
+        if self.case in PROVIDERS and self.case != self.session.cases[0]:
+            return (WEEKLY,)
+        return self.session.tiers or marked_tiers(self.files)
+
     def obstacle(self) -> str | None:
         """Return why it cannot run on this machine, None if it can."""
         find = PROVIDER_OBSTACLES.get(self.provider)
         return (find and find()) or next(missing(self.needs), None)
 
 
+def marked_tiers(files: Sequence[Path]) -> list[str]:
+    """Return the tiers that have tests in these files.
+
+    This reads their text, because the jobs are listed before pytest is installed.
+    """
+    tiers = set()
+    for file in files:
+        text = file.read_text(encoding="utf-8")
+        of_module = "".join(MODULE_MARKERS.findall(text))
+        tiers |= {tier for tier, marker in MARKERS.items() if marker in text}
+        if not any(marker in of_module for marker in MARKERS.values()):
+            tiers.add(PULL_REQUEST)
+    return [tier for tier in TIERS if tier in tiers]
+
+
+@cache
+def _document() -> dict[str, Any]:
+    return tomllib.loads((PROJECT / "tests/sessions.toml").read_text(encoding="utf-8"))
+
+
 @cache
 def table() -> dict[str, Session]:
     """Return the sessions by name."""
-    rows = tomllib.loads((PROJECT / "tests/sessions.toml").read_text(encoding="utf-8"))
-    return {name: Session(name, **row) for name, row in rows.items()}
+    return {
+        name: Session(name, subject, **row)
+        for subject, rows in _document().items()
+        if subject != "aliases"
+        for name, row in rows.items()
+    }
+
+
+def aliases() -> dict[str, str]:
+    """Return what each former name runs: a session, followed by options for pytest."""
+    return dict(_document()["aliases"])
 
 
 def runs_of(*tiers: str) -> list[Run]:

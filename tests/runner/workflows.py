@@ -10,7 +10,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 
-from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, Run, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Run, runs_of
 
 WORKFLOWS = ("checks", "nightly", "weekly")
 SHARED_RUNNER_SLACK = 5
@@ -19,20 +19,20 @@ SHARED_RUNNER_SLACK = 5
 def jobs(workflow: str) -> dict[str, list[Run]]:
     """Return the runs of each job of a workflow: `checks`, `nightly` or `weekly`.
 
-    The week has all that the night has not. It repeats the sessions of a pull request, because
-    only `--night` enforces their limits on times.
+    The week also repeats the sessions that only a pull request has, because only `--night`
+    enforces their time limits.
     """
     if workflow == "checks":
-        return _grouped(runs_of(QUICK, PULL_REQUEST), lambda run: run.session.group)
-    if workflow == "nightly":
-        return _grouped(runs_of(NIGHTLY), lambda run: run.session.night_job or run.name)
-    others = (run for run in runs_of(*TIERS) if NIGHTLY not in run.tiers)
-    return _grouped((run for run in others if not run.session.is_excerpt), _weekly_job)
+        return _grouped(runs_of(QUICK, PULL_REQUEST), lambda run: run.session.subject)
+    if workflow == NIGHTLY:
+        return _grouped(runs_of(NIGHTLY), _scheduled_job)
+    runs = (run for run in runs_of(*TIERS) if WEEKLY in run.tiers or NIGHTLY not in run.tiers)
+    return _grouped(runs, _scheduled_job)
 
 
-def _weekly_job(run: Run) -> str:
-    group = run.session.group
-    return group if run.provider in ("", "local") else f"{group} on {run.provider}"
+def _scheduled_job(run: Run) -> str:
+    subject = run.session.subject
+    return subject if run.provider in ("", "local") else f"{subject} on {run.provider}"
 
 
 def _grouped(runs: Iterable[Run], job_of: Callable[[Run], str]) -> dict[str, list[Run]]:
@@ -61,7 +61,7 @@ def unknown_name(workflow: str, name: str | None = None) -> str | None:
 
 
 def is_shared_runner() -> bool:
-    """Say whether this is a machine of GitHub, whose speed depends on other users."""
+    """Return whether this is a GitHub-hosted runner, whose speed depends on other users."""
     return os.environ.get("RUNNER_ENVIRONMENT") == "github-hosted"
 
 

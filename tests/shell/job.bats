@@ -19,7 +19,26 @@ engine() {
 	engine '*job-inside*' 7
 	run "$job" weekly 'failover on docker'
 	[ "$status" -eq 7 ]
-	[ "$(grep '^docker' "$calls" | cut -d ' ' -f 2 | tail -n 3 | xargs)" = 'run cp rm' ]
+	[ "$(grep '^docker' "$calls" | cut -d ' ' -f 2 | tail -n 4 | xargs)" = 'run stop cp rm' ]
+}
+
+@test "a job that times out keeps its reports, and shows the running session" {
+	mkdir -p "$BATS_TEST_TMPDIR/checkout/reports/running"
+	cd "$BATS_TEST_DIRNAME/../.."
+	cp -r --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
+	stub docker 'case "$*" in
+		*job-inside*) kill -TERM $PPID ;;
+		cp*) printf "nox -s guard\ntest_guard.py ..\n" >reports/running/a.log ;;
+	esac'
+	run "$BATS_TEST_TMPDIR/checkout/.ci/job" nightly guard
+	[ "$status" -eq 130 ]
+	[[ $output == *$'unfinished: nox -s guard\ntest_guard.py ..' ]]
+}
+
+@test "the summary of a step reaches the container" {
+	engine none 0
+	GITHUB_STEP_SUMMARY=/steps/summary run "$job" weekly failover
+	grep -e '--env GITHUB_STEP_SUMMARY --volume /steps/summary:/steps/summary' "$calls"
 }
 
 @test "an unknown job is refused before the large image is built" {

@@ -15,18 +15,16 @@ from redis_ha.providers.docker_engine import Engine
 from tests.runner import run, sessions
 from tests.runner.sessions import PULL_REQUEST, QUICK, Run, Session
 
+LATER = {"tiers": [PULL_REQUEST]}
 ROWS = {
-    "lint": {"quick": True},
-    "shell": {"quick": True, "needs": ["bats"]},
-    "long_unit": {"pull_request": True, "has_nodes": False},
-    "benchmark": {
-        "pull_request": ["local"],
-        "shares": "without-web",
-        "needs_locally": ["redis-benchmark"],
-    },
-    "sentinel": {"pull_request": ["local"], "weekly": ["docker"], "shares": "without-web"},
-    "faults": {"pull_request": ["docker"], "shares": "with-web"},
-    "tls": {"pull_request": ["docker"], "minutes": 5},
+    "lint": {"tiers": [QUICK]},
+    "shell": {"tiers": [QUICK], "needs": ["bats"]},
+    "long_unit": LATER | {"has_nodes": False},
+    "benchmark": LATER
+    | {"cases": ["local"], "shares": "without-web", "needs_locally": ["redis-benchmark"]},
+    "sentinel": LATER | {"cases": ["local", "docker"], "shares": "without-web"},
+    "faults": LATER | {"cases": ["docker"], "shares": "with-web"},
+    "tls": LATER | {"cases": ["docker"], "minutes": 5},
 }
 TABLE = {name: Session(name, "", "", **row) for name, row in ROWS.items()}
 NAMES = {
@@ -143,14 +141,21 @@ def test_nothing_is_skipped_in_ci(calls, machine, monkeypatch):
 def test_vagrant_without_a_hypervisor_is_no_provider(machine, monkeypatch):
     monkeypatch.delenv("VAGRANT_DEFAULT_PROVIDER", raising=False)
     machine.add("vagrant")
-    on_vagrant = Run(TABLE["faults"], "vagrant", ())
+    on_vagrant = Run(TABLE["faults"], "vagrant")
     assert "is not installed" in on_vagrant.obstacle()
     machine.add("virsh")
     assert on_vagrant.obstacle() is None
 
 
 @pytest.mark.parametrize("status", [0, 3])
-def test_a_command_prints_its_output_and_returns_its_status(status, capfd):
+def test_a_command_prints_its_output_and_returns_its_status(status, capfd, tmp_path, monkeypatch):
+    monkeypatch.setattr(run, "REPORTS", tmp_path)
     program = f"import sys; print('out'); print('err', file=sys.stderr); sys.exit({status})"
     assert run.call(sys.executable, "-u", "-c", program) == status
     assert capfd.readouterr().out == "out\nerr\n"
+    assert list(tmp_path.glob("running/*")) == []
+
+
+def test_the_output_of_a_running_command_is_among_the_reports(tmp_path, monkeypatch):
+    monkeypatch.setattr(run, "REPORTS", tmp_path)
+    assert run.call("sh", "-c", f"echo so far; grep -qx 'so far' {tmp_path}/running/*.log") == 0

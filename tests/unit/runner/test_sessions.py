@@ -1,11 +1,11 @@
 """The table of sessions, and the programs that they need."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
 from collections import Counter
-from pathlib import Path
 
 import pytest
 
@@ -14,7 +14,7 @@ from redis_ha.inventory.networks import Docker
 from redis_ha.templates import PROJECT
 from tests.runner import sessions
 from tests.runner.run import NOX
-from tests.runner.sessions import NIGHTLY, QUICK, TIERS, Run, Session, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Session, runs_of
 
 
 def listed(*words: str) -> set[str]:
@@ -25,6 +25,34 @@ def listed(*words: str) -> set[str]:
 
 def test_plain_nox_runs_the_quick_tier() -> None:
     assert listed() == {run.name for run in runs_of(QUICK)}
+
+
+def test_the_list_is_short_and_begins_with_the_main_suites() -> None:
+    output = subprocess.run((*NOX, "-l"), capture_output=True, text=True, check=True).stdout
+    names = re.findall(r"^[*-] (\S+)", output, re.MULTILINE)
+    assert len(output.splitlines()) <= 90
+    assert {"benchmark", "sentinel", "failover"} <= {*names[:15]}
+
+
+@pytest.mark.parametrize(
+    ("words", "option"),
+    [
+        (["-t", "nightly", "-k", "notification"], "--night"),
+        (["--tags=weekly", "-k", "large_undo"], "--week"),
+        (["-s", "undo_servers"], "--week"),
+    ],
+)
+@pytest.mark.slow
+def test_a_tier_or_a_former_name_selects_the_marked_tests(words, option, tmp_path) -> None:
+    """A plugin ends pytest as soon as it has its options."""
+    (tmp_path / "show.py").write_text(
+        f"def pytest_cmdline_main(config): print('given:', config.getoption('{option}')); return 0"
+    )
+    variables = os.environ | {"PYTEST_ADDOPTS": "-p show", "PYTHONPATH": str(tmp_path)}
+    result = subprocess.run(
+        (*NOX, *words), env=variables, capture_output=True, text=True, check=True
+    )
+    assert result.stdout == "given: True\n"
 
 
 def test_released_names_stay() -> None:
@@ -45,29 +73,31 @@ def test_a_row_names_what_exists(row: Session) -> None:
     assert [path for path in paths if not (PROJECT / path).exists()] == []
 
 
-def test_each_suite_has_a_session() -> None:
-    commands = " ".join(
-        " ".join(run.session.commands or [f"test_{run.session.name}.py"]) for run in runs_of(*TIERS)
-    )
-    suites = [path.name for path in (PROJECT / "tests/suites").glob("test_*.py")]
-    assert suites
-    assert [name for name in suites if name not in commands] == []
+def test_each_test_file_has_a_scheduled_session() -> None:
+    files = {*(PROJECT / "tests").rglob("test_*.py")}
+    of_functions = {*PROJECT.glob("tests/lint/*.py"), *PROJECT.glob("tests/soak/*.py")}
+    assert files
+    assert files - of_functions - {file for run in runs_of(*TIERS) for file in run.files} == set()
 
 
-def files_of(run: Run) -> set[Path]:
-    """Return the test files that a run collects."""
-    commands = run.session.commands or [f"pytest tests/suites/test_{run.session.name}.py"]
-    words = " ".join(commands).replace("{case}", run.case).split()
-    ignored = {PROJECT / word.removeprefix("--ignore=") for word in words if "--ignore=" in word}
-    paths = [PROJECT / word for word in words if word.startswith("tests/")]
-    return {file for path in paths for file in (path, *path.rglob("test_*.py"))} - ignored
+@pytest.mark.parametrize(
+    ("text", "tiers"),
+    [
+        ("def test(): ...", [PULL_REQUEST]),
+        ("@pytest.mark.night\ndef test(): ...", [PULL_REQUEST, NIGHTLY]),
+        ("pytestmark = slow\n\n@pytest.mark.week\ndef test(): ...", [PULL_REQUEST, WEEKLY]),
+        ("pytestmark = pytest.mark.night\n@pytest.mark.week\ndef test(): ...", [NIGHTLY, WEEKLY]),
+        ("pytestmark = [\n    slow,\n    pytest.mark.week,\n]\n", [WEEKLY]),
+    ],
+)
+def test_markers_decide_the_tiers_of_a_file(text, tiers, tmp_path) -> None:
+    (tmp_path / "test_it.py").write_text(text)
+    assert sessions.marked_tiers([tmp_path / "test_it.py"]) == tiers
 
 
-def test_each_test_with_the_marker_night_has_a_nightly_session() -> None:
-    files = (PROJECT / "tests").rglob("test_*.py")
-    marked = {file for file in files if re.search(r"mark\.night\b", file.read_text())}
-    assert marked
-    assert marked - {file for run in runs_of(NIGHTLY) for file in files_of(run)} == set()
+def test_further_providers_run_weekly_and_unscheduled_ones_never() -> None:
+    row = Session("sentinel", "", "", cases=["local", "docker"], unscheduled=["vagrant"])
+    assert [[*run.tiers] for run in row.runs()] == [[PULL_REQUEST], [WEEKLY], []]
 
 
 def test_one_name_of_a_program_is_enough(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ import yaml
 
 from redis_ha.templates import PROJECT
 from tests.runner import workflows
-from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, runs_of
+from tests.runner.sessions import PULL_REQUEST, QUICK, TIERS, runs_of
 
 
 def jobs_in(workflow: str) -> dict[str, Any]:
@@ -26,33 +26,37 @@ def names_in(workflow: str) -> list[str]:
     return [run.name for runs in workflows.jobs(workflow).values() for run in runs]
 
 
-def test_a_pull_request_runs_what_ci_runs_in_at_most_15_jobs() -> None:
+def test_a_pull_request_runs_what_ci_runs_in_at_most_14_jobs() -> None:
     assert sorted(names_in("checks")) == sorted(run.name for run in runs_of(QUICK, PULL_REQUEST))
     jobs = workflows.jobs("checks")
-    assert len(jobs) + 1 <= 15  # one more lists them
+    assert len(jobs) <= 14
     assert {"benchmark", "sentinel", "failover"} <= jobs.keys()
 
 
-def test_each_session_runs_either_at_night_or_in_the_week() -> None:
-    scheduled = [*names_in("nightly"), *names_in("weekly")]
-    runs = [run for run in runs_of(*TIERS) if NIGHTLY in run.tiers or not run.session.is_excerpt]
-    assert sorted(scheduled) == sorted(run.name for run in runs)
-    assert ("proxy(docker)" in scheduled, "machines(proxy)" in scheduled) == (True, False)
+def test_each_session_of_a_tier_is_scheduled() -> None:
+    scheduled = {*names_in("nightly"), *names_in("weekly")}
+    assert scheduled == {run.name for run in runs_of(*TIERS)}
+    assert [name for name in scheduled if "(vagrant)" in name] == ["failover(vagrant)"]
     assert len(workflows.jobs("nightly")) <= 22
 
 
-def test_a_job_uses_no_program_of_the_runner() -> None:
+def test_one_job_sums_up_the_checks() -> None:
+    done = jobs_in("checks")["done"]
+    assert (done["needs"], done["if"]) == ("checks", "always()")  # a skipped job counts as passed
+
+
+def test_only_the_container_runs_code_of_the_project() -> None:
     steps = (step for job in jobs_in("sessions").values() for step in job["steps"])
-    assert [line for step in steps for line in step.get("run", "").splitlines()] == [
+    lines = [line for step in steps for line in step.get("run", "").splitlines()]
+    assert [line for line in lines if not line.startswith(("echo ", "sudo rm ", "df "))] == [
         'jobs=$(.ci/job "$WORKFLOW")',
-        'echo "jobs=$jobs" >>"$GITHUB_OUTPUT"',
-        '.ci/job "$WORKFLOW" "$JOB"',
+        'timeout "$((MINUTES - 10))m" .ci/job "$WORKFLOW" "$JOB"',
     ]
 
 
 def test_only_jobs_with_vagrant_install_it() -> None:
     tasks = {name: workflows.installers(runs) for name, runs in workflows.jobs("weekly").items()}
-    tasks["boxes"] = workflows.installers(workflows.jobs("nightly")["boxes"])
+    tasks["boxes"] = workflows.installers(workflows.jobs("nightly")["machines"])
     assert tasks["failover on vagrant"] == tasks["boxes"] == ["engine.install", "vagrant.install"]
     assert tasks["failover"] == tasks["failover on docker"] == ["engine.install"]
 
