@@ -21,10 +21,8 @@ from tests.suites.support.killed_command import (
 )
 
 LOSES_WRITES = "sentinel-failover"
-pytestmark = [
-    pytest.mark.week,
-    pytest.mark.timeout(7200),
-]  # a change of access runs once for each of 60 entries
+# A change of access runs once for each of 60 entries
+pytestmark = [pytest.mark.week, pytest.mark.timeout(7200)]
 
 NOT_APPLICABLE = 2
 COMMANDS = [

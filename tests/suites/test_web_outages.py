@@ -40,7 +40,7 @@ from tests.suites.support.outages import (
 )
 from tests.suites.support.visitor_drills import VisitorRound
 
-pytestmark = [pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.week, pytest.mark.usefixtures("settled"), pytest.mark.timeout(3600)]
 
 SESSION_PAGE = "ha/probe/session.php?drill=outage&key=visitor:1"
 QUICK_S = 0.5
