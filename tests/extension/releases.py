@@ -1,11 +1,31 @@
-"""The settings that earlier releases have printed."""
+"""Earlier releases of the extension, and the settings that they have printed."""
 
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
+from redis_ha.optional.typo3 import extension
 from redis_ha.templates import PROJECT
 from tests.php.servers import ADDRESS, Server
+
+RELEASES = {
+    "558b76e": ("typo3", "sentinel/src"),
+    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61"), ("typo3",)),
+}
+"""Earlier releases, with the folders of their extension below `php`."""
+
+
+def earlier_release(site: Path, folder: Path, commit: str) -> Path:
+    """Return a copy of the site with an earlier extension. Both have the same database."""
+    command = ("git", "-C", PROJECT, "archive", f"{commit}:php", *RELEASES[commit])
+    subprocess.run(("tar", "-x", "-C", folder), input=subprocess.check_output(command), check=True)
+    ignored = shutil.ignore_patterns("pool-*", "var", extension.PACKAGE.partition("/")[2])
+    copy = shutil.copytree(site, folder / "site", symlinks=True, ignore=ignored)
+    installed = shutil.copytree(folder / "typo3", copy / "vendor" / extension.PACKAGE)
+    if (library := installed / "Sentinel/src").is_dir():  # as in the package
+        shutil.copytree(library, library.parent, dirs_exist_ok=True)
+    return copy
 
 
 def printed_by(commit: str, server: Server, folder: Path) -> str:

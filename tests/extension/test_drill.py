@@ -18,6 +18,7 @@ import pytest
 
 from redis_ha.wait import wait_until
 from tests.extension.redis_set import RedisSet
+from tests.extension.releases import earlier_release
 from tests.extension.web_site import STORIES, Pool, pool
 from tests.php.servers import ADDRESS, Server
 from tests.suites.support.typo3_user import visitor_of
@@ -226,3 +227,45 @@ def test_a_cached_page_is_as_fast_as_with_typo3s_backend(
     ours_ms, core_ms = (1000 * statistics.median(seconds) for seconds in times.values())
     show(f"a cached page: {ours_ms:.2f} ms, with TYPO3's backend {core_ms:.2f} ms")
     time_limit(ours_ms, 1.05 * core_ms)
+
+
+@pytest.fixture
+def releases(site: Path, redis_set: RedisSet, tmp_path: Path) -> Iterator[list[Pool]]:
+    """Serve the site with the extension of 0.6.0, and with the present one."""
+    settings = {"servers": redis_set.settings}
+    with (
+        pool(earlier_release(site, tmp_path, "f478fc61"), settings) as old,
+        pool(site, settings) as new,
+    ):
+        for web in (old, new):
+            wait_until(lambda web=web: web.is_cached(1), what="a cached page", timeout_s=60)
+        yield [old, new]
+
+
+@pytest.mark.night
+@pytest.mark.parametrize("path", ["story-1", "members"])
+def test_a_page_is_as_fast_as_with_the_released_extension(
+    releases: list[Pool], path: str, show: Show, time_limit: TimeLimit
+) -> None:
+    users = [web.member() if path == "members" else web.user() for web in releases]
+    times: list[list[float]] = [[], []]
+    for number in [0, 1, 1, 0] * 150:
+        start = time.monotonic()
+        users[number].load(path)
+        times[number].append(time.monotonic() - start)
+
+    old_ms, new_ms = (1000 * statistics.median(seconds) for seconds in times)
+    show(f"{path}: {new_ms:.2f} ms, with 0.6.0 {old_ms:.2f} ms")
+    time_limit(new_ms, 1.05 * old_ms)
+
+
+@pytest.mark.night
+def test_the_probe_of_a_hung_master_costs_a_page_little(
+    releases: list[Pool], redis_set: RedisSet, show: Show, time_limit: TimeLimit
+) -> None:
+    with hung([redis_set.first]), ThreadPoolExecutor() as threads:
+        (_, old_s), (status, new_s) = threads.map(lambda web: web.timed("story-1"), releases)
+
+    show(f"the first page with a hung master: {new_s:.2f} s, with 0.6.0 {old_s:.2f} s")
+    assert status == 200
+    time_limit(new_s, old_s + 0.5)

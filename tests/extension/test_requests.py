@@ -4,9 +4,7 @@ import base64
 import json
 import os
 import re
-import shutil
 import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,11 +13,9 @@ from typing import Any
 import pytest
 import redis
 
-from redis_ha.optional.typo3 import extension
-from redis_ha.templates import PROJECT
 from redis_ha.wait import DAY_S, wait_until
 from tests.extension.redis_set import RedisSet
-from tests.extension.releases import printed_by
+from tests.extension.releases import RELEASES, earlier_release, printed_by
 from tests.extension.web_site import Pool, made, pool
 from tests.php.servers import ADDRESS, Server
 
@@ -28,11 +24,6 @@ pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.needs("
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}
 SESSIONS = "*typo3_ses_*"
-RELEASES = {
-    "558b76e": ("typo3", "sentinel/src"),
-    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61"), ("typo3",)),
-}
-"""Earlier releases, with the folders of their extension below `php`."""
 FIRST_RELEASE, SECOND_RELEASE, *LATER_RELEASES = RELEASES
 FIRST_RIGHTS = "~* +@read +@write +@connection +eval +info +time +config|get"
 """The ACL rules in the manual of the first release."""
@@ -351,18 +342,6 @@ def test_a_low_priority_leaves_locks_to_files(site: Path, start: Start) -> None:
     with pool(site, on(server, lockPriority=10)) as web, web.job("holdLock"):
         assert not web.act("isLockFree")
         assert keys(server, 3) == []
-
-
-def earlier_release(site: Path, folder: Path, commit: str) -> Path:
-    """Return a copy of the site with an earlier extension. Both have the same database."""
-    command = ("git", "-C", PROJECT, "archive", f"{commit}:php", *RELEASES[commit])
-    subprocess.run(("tar", "-x", "-C", folder), input=subprocess.check_output(command), check=True)
-    ignored = shutil.ignore_patterns("pool-*", "var", extension.PACKAGE.partition("/")[2])
-    copy = shutil.copytree(site, folder / "site", symlinks=True, ignore=ignored)
-    installed = shutil.copytree(folder / "typo3", copy / "vendor" / extension.PACKAGE)
-    if (library := installed / "Sentinel/src").is_dir():  # as in the package
-        shutil.copytree(library, library.parent, dirs_exist_ok=True)
-    return copy
 
 
 def test_an_update_from_the_first_release_logs_no_user_out(
