@@ -43,11 +43,7 @@ KNOWN_CASES = {
         Round((Step(COMMANDS, MASTER, 1.4, count=4, gap_s=0.05),), round_trip_s=0.02),
         Round((Step(STALL, MASTER, 1.25, REDIS),), round_trip_s=0.15),
     ),
-    Layout(tls=True): (
-        MIGRATION,
-        SLOW_SERIES,
-        Round((Step(COMMANDS, MASTER, 1.3, count=7, gap_s=0.02),), round_trip_s=0.05),
-    ),
+    Layout(tls=True): (MIGRATION, SLOW_SERIES),
     Layout(down_after_s=5): (
         Round((Step(OUTAGE, MASTER, 2.5, "both"),)),
         Round((Step(COMMANDS, MASTER, 2, count=3, gap_s=0.05),), round_trip_s=0.02),

@@ -163,10 +163,12 @@ def test_a_series_of_slow_commands_closes_nothing(tmp_path: Path) -> None:
         bare.start(redis1="enable-debug-command yes")
         kept, first, second = (bare.client() for _ in range(3))
 
-        def sleep(connection: Connection) -> list[str]:
-            return [connection.send("DEBUG", "SLEEP", "0.6") for _ in range(6)]
+        def sleep(connection: Connection, gap_s: float) -> None:
+            for _ in range(3):
+                pause_until(now_s() + gap_s)  # it arrives while the other's command is running
+                assert connection.send("DEBUG", "SLEEP", "1.2") == "OK"
 
-        assert [*pool.map(sleep, (first, second))] == [["OK"] * 6] * 2
+        list(pool.map(sleep, (first, second), (0.2, 0.5)))
         assert kept.send("PING") == "PONG"
 
 
