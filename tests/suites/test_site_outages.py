@@ -12,6 +12,7 @@ from tests.suites.support import outages, site_drills, visitor_drills
 from tests.suites.support.site_drills import SiteRound
 
 pytestmark = [
+    pytest.mark.week,
     pytest.mark.usefixtures("settled"),
     pytest.mark.timeout(3600),
     pytest.mark.needs("TYPO3"),
