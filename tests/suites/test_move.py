@@ -371,6 +371,8 @@ def test_source_with_tls_and_a_user_who_may_only_replicate(tmp_path):
 REDIS_6 = servers.Server(
     servers.Version("Redis", "6.2"), servers.from_conda_forge, servers.WITH_CONDA
 )
+ANY_6_2 = "from redis_ha.move import checks; checks.OLDEST = (6, 2)"
+"""conda-forge has only 6.2.6. It is refused because of scripts, and these tests run none."""
 LIBRARY = "#!lua name=shop\nredis.register_function('price', function() return 7 end)"
 
 
@@ -413,7 +415,7 @@ def test_all_kinds_of_data_arrive(tmp_path, old, new):
         fill(source)
         if old is REDIS_7:
             source("FUNCTION", "LOAD", LIBRARY)
-        succeeded(nodes.inv("up", "--from", source.url, "--yes"))
+        succeeded(nodes.patched(ANY_6_2, "up", "--from", source.url, "--yes"))
         for name, database in zip(NODES, (0, 5, 0), strict=True):
             with source.client(database) as expected, nodes.client(name, database) as client:
                 assert content(client) == content(expected)

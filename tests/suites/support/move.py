@@ -3,6 +3,7 @@
 import itertools
 import os
 import pty
+import signal
 import subprocess
 import sys
 import threading
@@ -29,13 +30,12 @@ PASSWORD = "source-password-0123456789"
 PORT = 6399
 REDIS_7, REDIS_8, VALKEY_9 = servers.SERVERS
 KILLER = """
-import os, signal, sys
+import os, signal
 from importlib import import_module
-from runpy import run_module
 
-module, path, moment = sys.argv.pop(1).split(":")
+module, path, moment = "{point}".split(":")
 *owners, name = path.split(".")
-owner = import_module(f"redis_ha.{module}")
+owner = import_module("redis_ha." + module)
 for part in owners:
     owner = getattr(owner, part)
 function = getattr(owner, name)
@@ -46,9 +46,12 @@ def die(*arguments, **options):
     os.kill(os.getpid(), signal.SIGKILL)
 
 setattr(owner, name, die)
-run_module("redis_ha.cli.program", run_name="__main__", alter_sys=True)
 """
-"""Runs a command, and kills it before or after one function."""
+"""Kills a command before or after one function."""
+PROGRAM = """
+import runpy
+runpy.run_module("redis_ha.cli.program", run_name="__main__", alter_sys=True)
+"""
 
 
 @dataclass
@@ -197,24 +200,23 @@ class NewSet:
         files = (path for path in self.inv.folder.rglob("*") if path.is_file())
         return [path for path in files if text.encode() in path.read_bytes()]
 
-    def killed(self, point: str, *words: str, **variables: str) -> None:
-        """Run a command that is killed at `MODULE:FUNCTION:before` or `:after`."""
+    def patched(self, code: str, *words: str, **variables: str) -> inv_module.Result:
+        """Run a command after some lines of Python."""
+        options = (*inv_module.COMMAND[3:], *words, *self.inv.options)
         result = subprocess.run(
-            [
-                sys.executable,
-                "-c",
-                KILLER,
-                point,
-                *inv_module.COMMAND[3:],
-                *words,
-                *self.inv.options,
-            ],
+            [sys.executable, "-c", code + PROGRAM, *options],
             env=inv_module.environment(**self.inv.variables, **variables),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             check=False,
+            text=True,
         )
-        assert result.returncode == -9, result.stderr.decode()
+        return inv_module.Result(result.returncode, result.stdout, result.stderr)
+
+    def killed(self, point: str, *words: str, **variables: str) -> None:
+        """Run a command that is killed at `MODULE:FUNCTION:before` or `:after`."""
+        result = self.patched(KILLER.format(point=point), *words, **variables)
+        assert result.status == -signal.SIGKILL, result.err
 
     @contextmanager
     def asking(self, *words: str) -> Iterator["Question"]:

@@ -49,6 +49,12 @@ def test_node_needs_the_modules_of_the_source():
         checks.require_compatible(with_module, {"redis1": plain})
 
 
+@pytest.mark.parametrize(("number", "is_refused"), [("6.2.6", True), ("6.2.7", False)])
+def test_oldest_source(number, is_refused):
+    info = {"redis_version": number, "redis_mode": "standalone", "role": "master"}
+    assert bool([*checks._kind_problems(info)]) is is_refused
+
+
 def test_damaged_record_is_not_taken_for_a_finished_move(tmp_path):
     (tmp_path / unfinished_move.FILE).write_text('{"url": "redis://192.0.2.5:6379", "phase": "?"}')
     with pytest.raises(RedisHaError, match="is damaged"):
