@@ -30,7 +30,10 @@ engine() {
 		*job-inside*) kill -TERM $PPID ;;
 		cp*) printf "nox -s guard\ntest_guard.py ..\n" >reports/running/a.log ;;
 	esac'
+	earlier=$BATS_TEST_TMPDIR/checkout/reports/running/z.log
+	touch -d '1 hour ago' "$earlier"
 	run "$BATS_TEST_TMPDIR/checkout/.ci/job" nightly guard
+	[ -e "$earlier" ]
 	[ "$status" -eq 130 ]
 	[[ $output == *$'unfinished: nox -s guard\ntest_guard.py ..' ]]
 }
