@@ -36,7 +36,7 @@ def test_files_of_another_instance_are_no_data_of_the_node(empty, name):
     node.machine.files[f"{DATA}/{name}"] = b"REDIS"
     assert not first_master.read_stored(environment, node).exists
     node.machine.files[f"{DATA}/backup.rdb"] = b"REDIS"
-    assert first_master.read_stored(environment, node).snapshot == "backup.rdb"
+    assert first_master.read_stored(environment, node).snapshot.name == "backup.rdb"
 
 
 @pytest.mark.parametrize("how", ["stop", "purge", "purge-data"])
