@@ -1,0 +1,62 @@
+"""The part of an environment that answers, for commands that do not need every node."""
+
+from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.reading import query
+from redis_ha.errors import CheckFailed
+from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
+from redis_ha.providers import ExistingMachines, Log
+
+
+def without_dead_nodes(environment: Environment, log: Log) -> Environment:
+    """Return the environment without the nodes that do not run, and log their names.
+
+    Raises:
+        RedisHaError: no node with a Redis runs, or the servers belong to another state folder.
+    """
+    dead = environment.nodes.keys() - environment.provider.running()
+    if dead >= {node.name for node in environment.redis_nodes}:
+        environment.require_up()
+    reachable = _without(environment, dead, log)
+    reachable.require_own()
+    return reachable
+
+
+def without_application_servers(environment: Environment, log: Log) -> Environment:
+    """Return the environment without the existing machines that do not answer, and log their names.
+
+    If one of them has a Redis or a Sentinel, none is left out.
+    """
+    if not isinstance(environment.provider, ExistingMachines):
+        return environment
+    dead = environment.nodes.keys() - environment.provider.running()
+    has_servers = any(environment.nodes[name].servers for name in dead)
+    return environment if has_servers else _without(environment, dead, log)
+
+
+def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.Switchover:
+    """Make another node master, also without the nodes that have a silent server.
+
+    Raises:
+        CheckFailed: the master or the node `to` does not answer.
+    """
+    snapshot = query.read_snapshot(reachable)
+    master = snapshot.named_master()
+    dead = {*reachable.dead, *(server.name for server in snapshot.nodes if server.is_down)}
+    if master and master in dead:
+        fix = f"the Sentinels replace a master that is down; `{CMD} status` shows how far they are"
+        raise CheckFailed("is master and does not answer", server=master, fix=fix)
+    if to and to in dead:
+        raise CheckFailed("does not answer, and cannot be made master", server=to)
+    silent = {
+        sentinel.node for sentinel in snapshot.sentinels if sentinel.error and not sentinel.refusal
+    }
+    if others := (dead | silent) - {*reachable.dead, master, to}:
+        return switchover.switch_over(_without(reachable, others, log), to)
+    return switchover.switch_over(reachable, to, snapshot=snapshot)
+
+
+def _without(environment: Environment, names: set[str], log: Log) -> Environment:
+    for name in sorted(names):
+        log(f"{name} does not answer: this command goes on without it")
+    return environment.without(names)
