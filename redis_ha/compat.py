@@ -19,7 +19,7 @@ CLUSTER = {
     "query redis_replies sentinel sentinel_events slow_commands",
     "judging": "existing failover failover_time guards handover_obstacles health processes "
     "replication rights",
-    "changing": "data_files handover living persist restart switchover wait",
+    "changing": "data_files handover persist restart switchover wait",
 }
 SERVICES = ("commander", "proxy", "typo3", "web")
 MOVED = {
@@ -40,6 +40,8 @@ MOVED = {
     "cli.opening": "cli.pages",
     "cli.option": "cli.options",
     "cli.web": "cli.pages optional.web.cli",
+    "cluster.changing.living": "cluster.changing.reachable",
+    "cluster.living": "cluster.changing.reachable",
     "doctor.finding": "finding",
     "endpoint": "text",
     "nodes.group": "concurrency",
@@ -79,6 +81,7 @@ RENAMED: dict[str, dict[str, str | Callable[..., Any]]] = {
         "WantedEnvironment": "EnvironmentOptions",
         "wanting_task": "lazy_environment_task",
     },
+    "cluster.judging.health": {"blindness": "connectivity_problem"},
     "cluster.judging.processes": {"TELL": "HEALTH"},
     "cluster.state": {
         "RedisState.ails": "has_error",

@@ -212,8 +212,8 @@ def _reads_here(source: RedisState, error: str) -> bool:
 def _source(environment: Environment) -> RedisState:
     """Return the replica that lacks the least of its master's data."""
     snapshot = query.read_snapshot(environment)
-    if blindness := health.blindness(snapshot):
-        raise CheckFailed(blindness)
+    if problem := health.connectivity_problem(snapshot):
+        raise CheckFailed(problem)
     replicas = [server for server in snapshot.replicas if server.is_in_sync]
     if not replicas:
         raise CheckFailed(

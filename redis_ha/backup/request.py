@@ -8,7 +8,7 @@ from pathlib import Path
 
 from redis_ha.backup import history, hold, restore, rewind, source, undo
 from redis_ha.backup.plan import Plan
-from redis_ha.cluster.changing import living
+from redis_ha.cluster.changing import reachable
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.nodes.environment import Environment
@@ -54,9 +54,9 @@ class RestoreRequest:
     def planned(self, environment: Environment, log: Log, *, is_check: bool) -> Iterator[Plan]:
         """Lock the environment, and yield the plan. Only the check of a file needs no lock."""
         if self.without:
-            environment = living.without_dead_nodes(environment, log)
+            environment = reachable.without_dead_nodes(environment, log)
         else:
-            environment = living.without_application_servers(environment, log)
+            environment = reachable.without_application_servers(environment, log)
             self._require_up(environment)
         with ExitStack() as stack:
             if not (self.file and is_check):

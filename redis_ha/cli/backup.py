@@ -50,9 +50,9 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     before a sudden loss of keys. Exit status 1 if `backup.after` fails.
     """
     from redis_ha.backup import rdb
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
 
-    environment = living.without_dead_nodes(environment, note)
+    environment = reachable.without_dead_nodes(environment, note)
     with output.spinner("saving the data of a replica"):
         file = rdb.take(environment, Path(to).expanduser() if to else None, note)
     if json:
@@ -161,9 +161,9 @@ def history(environment: Environment, json: bool = False) -> None:
     command, one transaction, or a run of commands with the same key prefix.
     """
     from redis_ha.backup import history as kept
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
 
-    environment = living.without_dead_nodes(environment, note)
+    environment = reachable.without_dead_nodes(environment, note)
     with output.spinner("reading the history"):
         chains = kept.read(environment)
     if not kept.is_kept(environment):

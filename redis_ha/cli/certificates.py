@@ -25,10 +25,10 @@ def certificates(environment: Environment, json: bool = False) -> None:
     Each is read from a new connection, which verifies it.
     Exit status 1 if a server has none that clients accept.
     """
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
     from redis_ha.cluster.reading.certificates import served_certificates
 
-    environment = living.without_dead_nodes(environment, note)
+    environment = reachable.without_dead_nodes(environment, note)
     if not environment.tls.is_used:
         raise NotApplicable(NO_TLS)
     served = served_certificates(environment)

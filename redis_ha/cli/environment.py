@@ -269,10 +269,10 @@ def heal(environment: Environment, json: bool = False, acknowledge: bool = False
     Restores power, network, disks and services until the set is healthy.
     Sentinels forget servers that neither run nor are in the inventory.
     """
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
     from redis_ha.operations.status import heal
 
-    environment = living.without_application_servers(environment, note)
+    environment = reachable.without_application_servers(environment, note)
     with environment.changing(), output.spinner("healing") as log:
         current = heal(environment, log, acknowledge=acknowledge)
     if json:
@@ -307,12 +307,12 @@ def reset_master(environment: Environment) -> None:
 )
 def switchover(environment: Environment, to: str = "") -> None:
     """Make another node master without losing a write."""
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
 
     node = environment.node(to).name if to else None
-    environment = living.without_dead_nodes(environment, note)
+    environment = reachable.without_dead_nodes(environment, note)
     with environment.changing(), output.spinner("switchover"):
-        result = living.switch_over(environment, node, note)
+        result = reachable.switch_over(environment, node, note)
     say(str(result))
 
 

@@ -32,7 +32,7 @@ def maintenance(environment: Environment, node: str = "", state: str = "") -> No
     It moves the master away, and no failover promotes the node, also
     after a reboot. `off` waits until the node is in sync.
     """
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
     from redis_ha.operations.maintenance import begin, end
 
     if not node or state not in STATES:
@@ -42,7 +42,7 @@ def maintenance(environment: Environment, node: str = "", state: str = "") -> No
         raise RedisHaError(
             f"name a node or `all`, then `on` or `off`: `{CMD} maintenance {node} {state}`"
         )
-    environment = living.without_dead_nodes(environment, output.note)
+    environment = reachable.without_dead_nodes(environment, output.note)
     with environment.changing(), output.spinner(f"maintenance {state}"):
         result = begin(environment, node, output.say) if state == "on" else end(environment, node)
     output.say(result)

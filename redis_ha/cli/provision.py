@@ -138,12 +138,14 @@ def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> Save
 
 def _reachable(environment: Environment, *, check: bool, is_planned: bool) -> Environment:
     """Return the environment without the nodes that do not answer, if this run can skip them."""
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
 
     if is_planned:
         environment.require_up()
         return environment
-    return living.without_dead_nodes(environment, note) if check else require_servers(environment)
+    return (
+        reachable.without_dead_nodes(environment, note) if check else require_servers(environment)
+    )
 
 
 def _selected_roles(environment: Environment, role: str) -> list[Role]:

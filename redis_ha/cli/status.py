@@ -68,7 +68,9 @@ def require_healthy(environment: Environment, current: EnvironmentStatus) -> Non
         unreachable = {
             problem.node for problem in current.found.problems if problem.kind == Kind.UNREACHABLE
         }
-        is_stopped = current.snapshot.stopped - unreachable and not current.found.blindness
+        is_stopped = (
+            current.snapshot.stopped - unreachable and not current.found.connectivity_problem
+        )
         advice = LOST_MACHINE if isinstance(environment.provider, ExistingMachines) else STOPPED
         hint = f"; {advice}" if is_stopped else ""
         raise CheckFailed(f"{current.verdict}{hint}")

@@ -217,9 +217,9 @@ def require_servers(environment: Environment) -> Environment:
     Raises:
         RedisHaError: as for `Environment.require_up`.
     """
-    from redis_ha.cluster.changing import living
+    from redis_ha.cluster.changing import reachable
 
-    environment = living.without_application_servers(environment, note)
+    environment = reachable.without_application_servers(environment, note)
     environment.require_up()
     return environment
 

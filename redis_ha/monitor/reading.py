@@ -79,7 +79,7 @@ def read(environment: Environment) -> Reading:
     except RedisHaError as error:
         error.revise(partial(by_hand, fixes={"password": NEW_LOGIN}))
         raise
-    if verdict.blindness:
+    if verdict.connectivity_problem:
         raise Unreachable(*verdict.findings)
     topology = environment.topology
     backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))

@@ -9,7 +9,7 @@ from pathlib import Path
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
 from redis_ha.backup.source import Source
-from redis_ha.cluster.changing import data_files, handover, living, periods, persist, wait
+from redis_ha.cluster.changing import data_files, handover, periods, persist, reachable, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
@@ -339,7 +339,7 @@ def down(
     """
     purge = how != "stop"
     if not purge:  # a purge forgets the machines, so it must not skip one
-        environment = living.without_application_servers(environment, log)
+        environment = reachable.without_application_servers(environment, log)
     with environment.changing(during_move=True), display:
         other_instances.require_separate(environment, touches_data=purge)
         if purge:

@@ -7,7 +7,7 @@ survives a reboot, and the other guards report a node while it is down.
 
 from collections.abc import Sequence
 
-from redis_ha.cluster.changing import living, wait
+from redis_ha.cluster.changing import reachable, wait
 from redis_ha.cluster.judging import guards, health
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.maintenance import PAUSED, is_paused
@@ -116,7 +116,7 @@ def _move_master(environment: Environment, name: str, log: Log) -> None:
             fix="bring the others back first, or lower `redis.min_replicas_to_write`",
         )
     if master == name:
-        log(str(living.switch_over(environment, None, log)))
+        log(str(reachable.switch_over(environment, None, log)))
 
 
 def _path(node: Node, entry: str) -> str:

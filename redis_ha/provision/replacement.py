@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, ip_address
 
 from redis_ha import state
-from redis_ha.cluster.changing import living, restart, wait
+from redis_ha.cluster.changing import reachable, restart, wait
 from redis_ha.cluster.reading import peers, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
@@ -259,7 +259,7 @@ def _move_master(
     """
     log(f"{snapshot.master} is master and will be removed: another node takes over")
     try:
-        log(str(living.switch_over(previous, _choose_successor(snapshot, removed), log)))
+        log(str(reachable.switch_over(previous, _choose_successor(snapshot, removed), log)))
     except RedisHaError as error:
         raise NotApplicable(
             f"{', '.join(sorted(removed))} cannot be removed: {error}; put it back into the "

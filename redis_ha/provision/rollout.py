@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import groupby
 
-from redis_ha.cluster.changing import living, persist, restart, wait
+from redis_ha.cluster.changing import persist, reachable, restart, wait
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -158,7 +158,7 @@ def _switch_over(run: ScriptRun, master: str) -> bool:
     if run.request.in_place or not _has_successor(run.environment, master):
         return False
     try:
-        run.log(str(living.switch_over(run.environment, None, run.log)))
+        run.log(str(reachable.switch_over(run.environment, None, run.log)))
     except RedisHaError as error:
         run.log(f"{master} restarts without a switchover: {error.diagnosis.statement}")
         return False

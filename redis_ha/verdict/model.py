@@ -19,7 +19,7 @@ class Verdict:
         findings: all problems and warnings.
         obstacles: why a failover would not work now.
         successors: the replicas of which one would become master.
-        blindness: the finding that says why this machine cannot see the set, or its master.
+        connectivity_problem: why this machine cannot reach the set or its master.
         reports: those of the guards, by node.
         states: the processes besides Redis and Sentinel.
     """
@@ -28,7 +28,7 @@ class Verdict:
     findings: Sequence[Diagnosis]
     obstacles: Sequence[Diagnosis] = ()
     successors: Sequence[str] = ()
-    blindness: Diagnosis | None = None
+    connectivity_problem: Diagnosis | None = None
     served: Sequence[certificates.ServedCertificate] = ()
     reports: Mapping[str, Report] = field(default_factory=dict)
     states: Sequence[processes.ProcessState] = ()
@@ -64,7 +64,9 @@ class Verdict:
 
     @property
     def failover_line(self) -> str:
-        if self.blindness or any(obstacle.kind == Kind.UNREACHABLE for obstacle in self.obstacles):
+        if self.connectivity_problem or any(
+            obstacle.kind == Kind.UNREACHABLE for obstacle in self.obstacles
+        ):
             return "this machine cannot tell whether a failover would work"
         verb = "would work" if self.is_ready else "would not work"
         return f"a failover {verb} now: {self.failover_text}"

@@ -101,8 +101,8 @@ def _judge(
     # A provider knows which nodes it has stopped. A failed login to a machine proves nothing.
     is_existing = isinstance(environment.provider, ExistingMachines)
     stopped = frozenset() if is_existing else snapshot.stopped
-    if blindness := health.blindness(replace(snapshot, stopped=stopped)):
-        return Verdict(snapshot, [blindness], failover.obstacles(), blindness=blindness)
+    if problem := health.connectivity_problem(replace(snapshot, stopped=stopped)):
+        return Verdict(snapshot, [problem], failover.obstacles(), connectivity_problem=problem)
     served = certificates.of_answering(environment, snapshot)
     snapshot = witnesses.with_unreachable(snapshot, stopped)
     findings = [*diagnose(snapshot), *health.warnings(snapshot), *certificates.warnings(served)]
@@ -124,7 +124,7 @@ def _without_guesses(verdict: Verdict) -> Verdict:
         verdict,
         findings=[finding for finding in verdict.findings if finding.kind != Kind.WAITING],
         obstacles=unreachable,
-        blindness=of_redis.get(master),
+        connectivity_problem=of_redis.get(master),
     )
 
 
@@ -161,8 +161,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             drift = runtime_drift.read_drift(environment, snapshot)
         found = judge_guarded(environment, guarded, {setting.name for setting in drift})
         # Servers that have stopped explain the silence of all.
-        if found.blindness and not found.blindness.node and stops.result():
-            found = replace(found, findings=health.diagnose(snapshot), blindness=None)
+        if found.connectivity_problem and not found.connectivity_problem.node and stops.result():
+            found = replace(found, findings=health.diagnose(snapshot), connectivity_problem=None)
         findings = [
             # The nodes have the names of replaced data, and know an acknowledgement at once.
             *(finding for finding in found.findings if finding.kind != Kind.REPLACED_DATA),

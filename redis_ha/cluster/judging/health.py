@@ -70,7 +70,7 @@ def failures(snapshot: Snapshot) -> list[Diagnosis]:
     ]
 
 
-def blindness(snapshot: Snapshot) -> Diagnosis | None:
+def connectivity_problem(snapshot: Snapshot) -> Diagnosis | None:
     """Return why this machine sees no Redis, unless it is known that they are down.
 
     From outside, a firewall that rejects connections looks like a server that has stopped.

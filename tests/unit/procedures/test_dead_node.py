@@ -4,7 +4,7 @@ import pytest
 
 from redis_ha import recover
 from redis_ha.backup import rdb
-from redis_ha.cluster.changing import living
+from redis_ha.cluster.changing import reachable
 from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.journal import Change
 from redis_ha.provision import apply, plan
@@ -18,20 +18,22 @@ WITHOUT = "{} does not answer: this command goes on without it"
 
 
 def switch_over(fake, to=None):
-    return living.switch_over(living.without_dead_nodes(fake.environment, fake.log), to, fake.log)
+    return reachable.switch_over(
+        reachable.without_dead_nodes(fake.environment, fake.log), to, fake.log
+    )
 
 
 @pytest.mark.parametrize("dead", ["redis1", "redis2"])
 def test_backup_comes_from_the_remaining_replica(fake, dead):
     lose(fake, dead)
-    assert rdb.take(living.without_dead_nodes(fake.environment, fake.log)).keys == len(KEYS)
+    assert rdb.take(reachable.without_dead_nodes(fake.environment, fake.log)).keys == len(KEYS)
     assert fake.lines == [WITHOUT.format(dead)]
 
 
 def test_nothing_goes_on_without_any_node(fake):
     lose(fake, "redis1", "redis2", "redis3")
     with pytest.raises(Unreachable, match="do not run"):
-        living.without_dead_nodes(fake.environment, fake.log)
+        reachable.without_dead_nodes(fake.environment, fake.log)
 
 
 def test_switchover_promotes_the_remaining_replica(fake):
@@ -73,14 +75,14 @@ def test_no_switchover_without_a_majority_of_sentinels(fake):
 
 def test_unfinished_change_on_a_dead_node_is_kept(fake, monkeypatch):
     lose(fake, "redis3")
-    environment = living.without_dead_nodes(fake.environment, fake.log)
+    environment = reachable.without_dead_nodes(fake.environment, fake.log)
     entry = recover.UnfinishedChange("1", Change("", "priority", "redis3", "100", command=""))
     monkeypatch.setattr(recover, "_recorded_changes", lambda _: [entry])
     assert recover.find_unfinished(environment) == [entry]
 
 
 def check(fake):
-    environment = living.without_dead_nodes(fake.environment, fake.log)
+    environment = reachable.without_dead_nodes(fake.environment, fake.log)
     roles = plan.available_roles(environment)
     apply.provision(environment, roles, fake.on_step, fake.log, ProvisionRequest(is_check=True))
     return {step.node for step in fake.steps if step.result == "due"}

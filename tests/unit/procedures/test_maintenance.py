@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.cluster.changing import living, switchover
+from redis_ha.cluster.changing import reachable, switchover
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.monitor import metrics, reading
 from redis_ha.monitor.check import Check, State
@@ -13,12 +13,12 @@ from tests.unit.procedures.steps import lose
 
 
 def begin(fake, target):
-    environment = living.without_dead_nodes(fake.environment, fake.log)
+    environment = reachable.without_dead_nodes(fake.environment, fake.log)
     return maintenance.begin(environment, target, fake.log)
 
 
 def end(fake, target):
-    return maintenance.end(living.without_dead_nodes(fake.environment, fake.log), target)
+    return maintenance.end(reachable.without_dead_nodes(fake.environment, fake.log), target)
 
 
 def verdict(fake):
