@@ -72,6 +72,7 @@ class RedisState:
         follows: the address of a replica's master; None until its guard has admitted it.
         running_priority: the current `replica-priority`, None if unknown.
         is_in_maintenance: its guard keeps that priority at 0 for maintenance.
+        is_priority_pending: its guard keeps that priority at 0 only until it has seen the sync end.
         refusal: the commands that it refuses and why.
         stays_refused: the refusal does not end by itself.
         is_locked: it refuses the password of the environment.
@@ -102,6 +103,7 @@ class RedisState:
     is_syncing: bool = False
     running_priority: int | None = None
     is_in_maintenance: bool = False
+    is_priority_pending: bool = False
     refusal: SavedDiagnosis | None = None
     stays_refused: bool = False
     is_locked: bool = False

@@ -332,8 +332,13 @@ def priorities_known(snapshot: Snapshot) -> bool:
 
 
 def unsettled_servers(snapshot: Snapshot) -> list[str]:
-    """Return in words the replicas for which a Sentinel has an old priority."""
-    return [
+    """Describe the replicas whose priority is about to change, or is outdated in a Sentinel."""
+    pending = [
+        f"the guard of {replica.name} has not yet raised its `replica-priority` from 0"
+        for replica in snapshot.replicas
+        if replica.is_priority_pending
+    ]
+    return pending + [
         f"Sentinel {sentinel.name} has read {known} as {name}'s `replica-priority`, which is {real}"
         for sentinel in snapshot.sentinels
         for name, real in snapshot.replicas_of(sentinel)

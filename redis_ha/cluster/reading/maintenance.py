@@ -1,11 +1,12 @@
 """What the guards report about maintenance. Each one reports it for the whole set."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 import redis
 
 from redis_ha.cluster.reading.client import send
-from redis_ha.cluster.state import Snapshot
+from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.errors import Diagnosis
 from redis_ha.guard.survey import REPORTS
 from redis_ha.guard.view import ALL, Report
@@ -15,13 +16,17 @@ from redis_ha.places import CMD
 PAUSED = "automatic failover is paused"
 
 
-def is_reported(client: redis.Redis, address: str) -> bool:
-    """Say whether the guard of a Redis reports that it is in maintenance."""
+def explain_priority(client: redis.Redis, state: RedisState) -> RedisState:
+    """Add the guard's reason for a `replica-priority` of 0 to the state of a Redis."""
     pipeline = client.pipeline(transaction=False)
     send(pipeline, "CLIENT", "LIST")
     (clients,) = pipeline.execute(raise_on_error=False)  # a user may lack the right
-    reports = filter(None, map(Report.parse, REPORTS.findall(str(clients))))
-    return any({ALL, address} & report.in_maintenance for report in reports)
+    reports = list(filter(None, map(Report.parse, REPORTS.findall(str(clients)))))
+    return replace(
+        state,
+        is_in_maintenance=any({ALL, state.address} & report.in_maintenance for report in reports),
+        is_priority_pending=bool(reports) and all(report.is_eligible for report in reports),
+    )
 
 
 def is_paused(snapshot: Snapshot) -> bool:

@@ -118,8 +118,7 @@ def _redis_state(environment: Environment, node: Node, down: RedisState) -> Redi
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account, own_user(environment, "redis"))
             if replies.priority == 0:
-                is_reported = maintenance.is_reported(client, down.address)
-                down = replace(down, is_in_maintenance=is_reported)
+                down = maintenance.explain_priority(client, down)
         server = with_address(node.name, node.address, down.port)
         _check_default_user(environment, "redis", server, replies.users)
     except ServerRefused as error:

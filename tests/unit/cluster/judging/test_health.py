@@ -175,6 +175,17 @@ def test_cluster_with_a_replica_that_an_operator_excluded_is_settled() -> None:
     assert health.priorities_known(excluded)
 
 
+def test_cluster_is_not_settled_before_a_guard_raises_the_priority_of_its_synced_replica() -> None:
+    synced = snapshot(
+        [MASTER, replace(TWO, running_priority=0, is_priority_pending=True), THREE],
+        [replace(view, replicas=(("redis2", 0), ("redis3", 100))) for view in (S1, S2, S3)],
+    )
+    assert not health.priorities_known(synced)
+    assert health.unsettled_servers(synced) == [
+        "the guard of redis2 has not yet raised its `replica-priority` from 0"
+    ]
+
+
 def test_cluster_with_excluded_replicas_is_settled() -> None:
     excluded = [replace(view, priority=0, running_priority=0) for view in (TWO, THREE)]
     read = [replace(view, replicas=(("redis2", 0), ("redis3", 0))) for view in (S1, S2, S3)]
