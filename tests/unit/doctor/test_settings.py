@@ -3,9 +3,10 @@
 import pytest
 
 from redis_ha import inventory
-from redis_ha.doctor.rules import check_settings, join_findings
+from redis_ha.doctor.rules import check_settings, guarantee, join_findings
 from redis_ha.doctor.settings import RedisSettings, SentinelSettings, read_settings
 from redis_ha.finding import Finding, Severity
+from redis_ha.nodes import handover_switch
 from redis_ha.provision import files
 
 TOPOLOGY = inventory.load("default")
@@ -76,7 +77,7 @@ def test_sentinel_of_another_master_is_ignored() -> None:
 FINDINGS = {
     "default": {("client.retry_budget_ms", "note")},
     "fast": {("client.retry_budget_ms", "note"), ("down-after-milliseconds", "risky")},
-    "production.example": {("client.retry_budget_ms", "note")},
+    "production.example": set(),
     "applications.example": {("client.retry_budget_ms", "note")},
     "site": {("client.retry_budget_ms", "note")},
     "two-nodes": {
@@ -97,6 +98,12 @@ def test_shipped_inventories_have_only_known_findings(
     topology = inventory.load(name)
     findings = check_settings(read_settings(topology, files.planned_texts(topology)))
     assert {(finding.setting, str(finding.severity)) for finding in findings} == expected
+
+
+def test_production_template_has_no_findings_with_the_hand_over_of_a_new_set() -> None:
+    topology = handover_switch.with_value(inventory.load("production.example"), is_on=True)
+    settings = read_settings(topology, files.planned_texts(topology))
+    assert [*check_settings(settings), *guarantee(settings)] == []
 
 
 def test_all_shipped_inventories_are_tested() -> None:
