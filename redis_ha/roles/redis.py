@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
+from redis_ha.guard.timing import FENCED_LAG_S
 from redis_ha.guard.view import BLOCKED_USER, NO_MASTER
 from redis_ha.places import CMD
 from redis_ha.roles import aof_repair
@@ -161,10 +162,13 @@ class Redis:
     """The number of databases."""
     min_replicas_to_write: Natural = 1
     """The master accepts writes only if at least this many replicas are connected."""
-    min_replicas_max_lag: Annotated[int, Field(ge=1, le=3600)] = SHORTEST_LAG_S
-    """Such a replica must have sent a message within this time, in seconds. Without the key it is 5
-    with `sentinel.handover` and a `sentinel.down_after_ms` of 2000 or more, unless the set is
-    adopted. Above 4500 it grows with that time."""
+    # The schema shows the value of a new set, which `Inventory.with_default_lag` fills in.
+    min_replicas_max_lag: Annotated[
+        int, Field(ge=1, le=3600, json_schema_extra={"default": FENCED_LAG_S})
+    ] = SHORTEST_LAG_S
+    """Such a replica must have sent a message within this time, in seconds. The default grows with
+    a `sentinel.down_after_ms` above 4500. It is 1 if that time is below 2000, if the hand-over is
+    off, or if the set is adopted."""
     appendfsync: Literal["everysec", "always"] | None = None
     """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
     key it is `everysec`; an adopted server keeps its own."""
