@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from redis_ha.drill import checks, external_clients
+from redis_ha.drill import checks, external_clients, web_history
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill.checks import Availability, Edits, Locks, Pages, SurvivingWrites, Writes
 from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE
@@ -14,7 +14,6 @@ from redis_ha.drill.expected import MOVES, Expected, Prediction
 from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
 from redis_ha.drill.record import ClientFigures, Round
 from redis_ha.drill.timeline import Event, Phases, election_events, has_handed_over, phase_times
-from redis_ha.drill.web import web_clients
 
 
 @dataclass(frozen=True)
@@ -62,12 +61,12 @@ class Analysis:
         first_s = self.first_write_s(CONFIRMED)
         return {
             kind: checks.pages(self.history.writes(kind), self.evidence.fault_s, first_s)
-            for kind in web_clients.ALL_KINDS
+            for kind in web_history.ALL_KINDS
         }
 
     @cached_property
     def edits(self) -> Edits:
-        return checks.edits(self.history.writes(web_clients.EDITOR), self.evidence.stories)
+        return checks.edits(self.history.writes(web_history.EDITOR), self.evidence.stories)
 
     @cached_property
     def confirmed_availability(self) -> Availability:
@@ -251,15 +250,15 @@ def _disk_problems(analysis: Analysis) -> Iterator[str]:
 
 def _visitor_problems(analysis: Analysis) -> Iterator[str]:
     """Yield the problems of web clients; the handler of php-redis guarantees less."""
-    sessions = analysis.pages[web_clients.SESSION]
-    if count := sessions.logged_out + analysis.pages[web_clients.VISITOR].logged_out:
+    sessions = analysis.pages[web_history.SESSION]
+    if count := sessions.logged_out + analysis.pages[web_history.VISITOR].logged_out:
         yield f"visitors were logged out {count} times"
-    if count := analysis.pages[web_clients.BACKEND].logged_out:
+    if count := analysis.pages[web_history.BACKEND].logged_out:
         yield f"the editor was logged out {count} times"
     if analysis.evidence.sessions == OWN_HANDLER:
         if sessions.went_back:
             yield f"sessions were rolled back {sessions.went_back} times"
-        writes, keys = analysis.history.writes(web_clients.SESSION), analysis.surviving.possible
+        writes, keys = analysis.history.writes(web_history.SESSION), analysis.surviving.possible
         if lost := sum(write.acknowledged and write.key not in keys for write in writes):
             yield f"{lost} confirmed session writes are lost"
     injection = analysis.evidence.strike
@@ -303,7 +302,7 @@ def _edit_problems(analysis: Analysis) -> Iterator[str]:
         yield f"pages not served 30 s after the last edit: {', '.join(unserved)}"
 
 
-ALL_KINDS = (*KINDS, *web_clients.ALL_KINDS, *external_clients.EXTERNAL_KINDS)
+ALL_KINDS = (*KINDS, *web_history.ALL_KINDS, *external_clients.EXTERNAL_KINDS)
 
 
 def analyze(evidence: Evidence, history: History) -> Round:
@@ -373,6 +372,6 @@ def _client_figures(analysis: Analysis, kind: str) -> ClientFigures:
         longest_wait_s=availability.longest_wait_s,
         refusals=checks.refusals(analysis.history.writes(kind)),
         pages=analysis.pages.get(kind),
-        locks=analysis.locks if kind == web_clients.LOCK else None,
-        edits=analysis.edits if kind == web_clients.EDITOR else None,
+        locks=analysis.locks if kind == web_history.LOCK else None,
+        edits=analysis.edits if kind == web_history.EDITOR else None,
     )

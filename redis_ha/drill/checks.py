@@ -8,8 +8,14 @@ from itertools import pairwise
 from redis_ha.drill.evidence import CheckResult, Evidence
 from redis_ha.drill.history import Count, History, Operation, Outcome, Seconds
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web.edits import EditedPage, edit_number, edited_path
-from redis_ha.drill.web.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
+from redis_ha.drill.web_history import (
+    LOGGED_OUT,
+    OLD_TEXT,
+    WENT_BACK,
+    EditedPage,
+    edit_number,
+    edited_path,
+)
 
 THRESHOLD_S = 0.5
 """The minimum time between two acknowledged writes that counts as a gap."""

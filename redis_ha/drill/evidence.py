@@ -12,7 +12,7 @@ from redis_ha.cluster.changing.switchover import Switchover
 from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web.edits import EditedPage
+from redis_ha.drill.web_history import EditedPage
 
 
 class CheckResult(StrEnum):

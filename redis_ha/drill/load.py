@@ -1,14 +1,14 @@
 """The load of a drill: several kinds of writers and a reader, in a separate process."""
 
 import gzip
-import json
+import pickle
 import secrets
 import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -23,20 +23,9 @@ from redis_ha.drill import external_clients, hooks
 from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import SITE_PAGE, History, Operation
-from redis_ha.drill.web.site import Site
-from redis_ha.drill.web.web_clients import (
-    ALL_KINDS,
-    EDITOR,
-    PAGE,
-    REQUESTS_PER_S,
-    SESSION,
-    SITE_REQUESTS_PER_S,
-    VISIT_KINDS,
-    VISITOR,
-    WebLoad,
-    require_site,
-)
-from redis_ha.drill.worker import WORKER_CONFIG, WorkerConfig, WriterConfig
+from redis_ha.drill.hooks import VisitedSite, WebProgram
+from redis_ha.drill.web_history import ALL_KINDS, OF_SITE, VISIT_KINDS
+from redis_ha.drill.worker import WorkerConfig, WriterConfig
 from redis_ha.errors import RedisHaError, TimedOut
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -124,39 +113,44 @@ def require_clients(environment: Environment, kinds: Collection[str]) -> dict[st
     """
     if unknown := [kind for kind in kinds if kind not in CLIENT_KINDS]:
         raise RedisHaError(unknown_name("kind of client", unknown[0], CLIENT_KINDS))
-    require_site(environment, [kind for kind in kinds if kind in VISIT_KINDS])
+    require_web_node(environment, kinds)
     return external_clients.client_versions(environment, kinds)
+
+
+def require_web_node(environment: Environment, kinds: Collection[str]) -> list[Node]:
+    """Return the node that runs the web clients among these kinds; no node if there are none.
+
+    Raises:
+        RedisHaError: no node has the role that they need.
+    """
+    kinds = [kind for kind in kinds if kind in VISIT_KINDS]
+    role = TYPO3 if set(kinds) & set(OF_SITE) else WEB
+    nodes = environment.nodes_with(role) if kinds else []
+    if kinds and not nodes:
+        raise RedisHaError(
+            f"--clients: {', '.join(kinds)}: no node of `{environment.topology.name}` has the role "
+            f"`{role}`"
+        )
+    return nodes[:1]
 
 
 WRITES = 50
 """Acknowledged writes of each kind of client that show that the load runs."""
-PAGES = {SESSION: WRITES, PAGE: WRITES, EDITOR: 3, SITE_PAGE: 20}
-"""Pages that show the same for web clients: after 3 the editor has logged in."""
-LOGGED_IN_PAGES = 2
-"""Pages of a visitor after the login: the first is the reply to the form."""
+SITE_PAGES = 20
+"""The same for the pages of `--site`."""
 
 
 def slowest_count(history: History, config: WorkerConfig) -> int:
-    """Return the number of writes of the slowest kind of client.
-
-    Every visitor with a login counts: a fault during a login would look like a lost session.
-    """
+    """Return the progress of the slowest kind of client; `WRITES` means that it is ready."""
     acknowledged = [op for op in history if op.acknowledged]
     counts = Counter(op.kind for op in acknowledged)
-    web_kinds = {kind for web_load in config.web_loads for kind in web_load.kinds}
-    web_kinds |= {SITE_PAGE} if config.site else set()
     required = {load.kind: WRITES for load in LOADS}
     required |= {client.kind: WRITES for client in config.external_clients}
-    required |= {kind: count for kind, count in PAGES.items() if kind in web_kinds}
-    scaled = [counts[kind] * WRITES // count for kind, count in required.items()]
-    pages = Counter(op.client for op in acknowledged if op.kind == VISITOR)
-    logged_in = sum(count >= LOGGED_IN_PAGES for count in pages.values())
-    scaled += [
-        logged_in * WRITES // web_load.typo3.visitors
-        for web_load in config.web_loads
-        if web_load.typo3 and VISITOR in web_load.kinds
-    ]
-    return min(scaled)
+    required |= {SITE_PAGE: SITE_PAGES} if config.site else {}
+    progress = [(counts[kind], needed) for kind, needed in required.items()]
+    for web_load in config.web_loads:
+        progress += web_load.warm_up(acknowledged)
+    return min(count * WRITES // needed for count, needed in progress)
 
 
 WORKER_COMMAND = (sys.executable, "-P", "-m", "redis_ha.drill.worker")
@@ -186,9 +180,9 @@ class Workload:
         sides: Sequence[Sequence[str]] = (),
         confirmations: int | None = None,
         share: float = 1.0,
-        web_loads: Sequence[WebLoad] = (),
+        web_loads: Sequence[WebProgram] = (),
         external_clients: Sequence[ExternalClient] = (),
-        site: Site | None = None,
+        site: VisitedSite | None = None,
     ) -> None:
         if confirmations is None:
             confirmations = environment.topology.redis.min_replicas_to_write
@@ -216,14 +210,12 @@ class Workload:
             WORKER_COMMAND,
             stdin=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            text=True,
             process_group=0,
             cwd=PROJECT,
         )
-        config = json.dumps(WORKER_CONFIG.dump_python(self._config, mode="json"))
         with suppress(BrokenPipeError):  # `wait_warm` reports a process that has ended
             if self._process.stdin:
-                self._process.stdin.write(f"{config}\n")
+                self._process.stdin.write(pickle.dumps(self._config))
                 self._process.stdin.flush()
         return self
 
@@ -304,8 +296,8 @@ class Workload:
 
     def _check(self) -> None:
         if self._process.poll() is not None:
-            output = self._process.stderr.read() if self._process.stderr else ""
-            reason = last_line(output)
+            output = self._process.stderr.read() if self._process.stderr else b""
+            reason = last_line(output.decode(errors="replace"))
             raise RedisHaError(f"the load process has ended: {reason}")
 
 
@@ -323,7 +315,7 @@ def last_failure(history: History, since_s: float) -> str:
 
 def visitor_config(
     environment: Environment, kinds: Collection[str], requests_per_s: float | None = None
-) -> tuple[WebLoad, ...]:
+) -> tuple[WebProgram, ...]:
     """Return the load of the web node.
 
     Args:
@@ -331,10 +323,7 @@ def visitor_config(
         requests_per_s: page requests per second, for sessions and for the TYPO3 site each; None for
             the defaults.
     """
-    loads = []
-    for node in require_site(environment, [kind for kind in kinds if kind in VISIT_KINDS]):
-        web_load, site_load = hooks.WEB_LOAD.required_of(WEB), hooks.SITE_LOAD.required_of(TYPO3)
-        load = web_load(environment, node, kinds, requests_per_s or REQUESTS_PER_S)
-        site = site_load(environment, node, kinds, requests_per_s or SITE_REQUESTS_PER_S)
-        loads.append(replace(load, typo3=site))
-    return tuple(loads)
+    return tuple(
+        hooks.WEB_LOAD.required_of(WEB)(environment, node, kinds, requests_per_s)
+        for node in require_web_node(environment, kinds)
+    )

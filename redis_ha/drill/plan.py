@@ -11,13 +11,11 @@ from pathlib import Path
 from redis_ha import faults
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
-from redis_ha.drill import hooks
+from redis_ha.drill import hooks, web_history
 from redis_ha.drill import load as drill_load
 from redis_ha.drill.evidence import ClusterMember, Injection
 from redis_ha.drill.expected import Expected, expected_result
 from redis_ha.drill.record import FigureValue
-from redis_ha.drill.web import web_clients
-from redis_ha.drill.web.site import Site
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import ALL_FAULTS, Fault
 from redis_ha.faults.target import REDIS, SENTINEL, Target, make_target
@@ -51,7 +49,7 @@ class DrillPlan:
     load: float | None = None
     clients: tuple[str, ...] = ()
     requests_per_s: float | None = None
-    site: Site | None = None
+    site: hooks.VisitedSite | None = None
     handover: bool = True
 
     @property
@@ -61,7 +59,7 @@ class DrillPlan:
     @property
     def has_site(self) -> bool:
         """Say whether the load has users of the TYPO3 site."""
-        return any(kind in web_clients.OF_SITE for kind in self.clients)
+        return any(kind in web_history.OF_SITE for kind in self.clients)
 
     @property
     def spec(self) -> str:

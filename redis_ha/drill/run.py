@@ -20,7 +20,7 @@ from redis_ha.cluster.reading.client import chunks, redis_client
 from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import run_each
-from redis_ha.drill import evidence, external_clients, hooks
+from redis_ha.drill import evidence, external_clients, hooks, web_history
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import plan as drill_plan
@@ -31,8 +31,7 @@ from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan, check_drill, machine_facts
 from redis_ha.drill.record import Drill, Round, drill_verdict
 from redis_ha.drill.timeline import OnBegin, RoundMonitor, Timeline
-from redis_ha.drill.web import ddev, web_clients
-from redis_ha.drill.web.edits import EditedPage
+from redis_ha.drill.web_history import EditedPage
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.faults.target import Target, make_target
 from redis_ha.nodes import Node
@@ -101,7 +100,7 @@ def run_drill(
         UnsupportedVersion: the server of a node is too old.
     """
     check_drill(environment, plan)
-    ddev.require_fault(environment, plan.fault)
+    hooks.REQUIRE_FAULT.required_of(TYPO3)(environment, plan.fault)
     ports.require_direct_access(environment)
     versions = drill_load.require_clients(environment, plan.clients)
     started = _timestamp()
@@ -383,7 +382,7 @@ def find_remaining(environment: Environment, after: Snapshot, load: Workload) ->
     refuses, the keys stay until they expire.
     """
     writes = load.history.writes()
-    keys = [write.key for write in writes if write.kind not in web_clients.ALL_KINDS]
+    keys = [write.key for write in writes if write.kind not in web_history.ALL_KINDS]
     drill = load.prefix if len(keys) < len(writes) else None
     masters = [environment.node(state.name) for state in after.masters]
     run_each(masters, partial(_wait_for_replicas, environment, len(after.replicas)))
@@ -453,7 +452,7 @@ def read_edits(
     Raises:
         RedisHaError: the records cannot be read.
     """
-    edits = load.history.writes(web_clients.EDITOR)
+    edits = load.history.writes(web_history.EDITOR)
     if not edits:
         return {}
     log(f"waiting {AFTER_S:g} s, then reading every edited page again")

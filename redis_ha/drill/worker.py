@@ -1,18 +1,20 @@
 """The load process of a drill; `Workload` starts and ends it.
 
-It reads its configuration as one line of JSON from standard input, so that no password is visible
-in argv. It writes the history file and ends when its standard input is closed.
+It reads its configuration from standard input, so that no password is visible in argv. That is a
+pickle, because the optional services add objects of their own. The process writes the history file
+and exits when its standard input is closed.
 """
 
 import csv
 import json
 import os
+import pickle
 import subprocess
 import sys
 import tempfile
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -21,7 +23,6 @@ from pathlib import Path
 from typing import IO, Any
 
 import redis
-from pydantic import TypeAdapter
 
 from redis_ha.cluster.reading import client as cluster_client
 from redis_ha.drill.clients import (
@@ -35,8 +36,7 @@ from redis_ha.drill.clients import (
 )
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import COLUMNS, READER, Operation, Outcome, to_row
-from redis_ha.drill.web.site import VISITORS, Site
-from redis_ha.drill.web.web_clients import WebLoad
+from redis_ha.drill.hooks import ClientProgram, VisitedSite, WebProgram
 from redis_ha.providers import routes
 from redis_ha.text import last_line
 from redis_ha.wait import now_s, ticks
@@ -46,10 +46,6 @@ CLOCK_INTERVAL_S = 0.25
 """Interval between clock requests."""
 SAMPLES = 40
 """Number of latest clock replies, those of 10 s: the fastest one counts."""
-
-
-ClientTask = WebLoad | ExternalClient
-"""The configuration of a client program."""
 
 
 class NodeClock:
@@ -83,7 +79,7 @@ class ClientProcess:
     """
 
     def __init__(
-        self, task: ClientTask, prefix: str, on_operation: Callable[[Operation], object]
+        self, task: ClientProgram, prefix: str, on_operation: Callable[[Operation], object]
     ) -> None:
         self._task, self._prefix, self._on_operation = task, prefix, on_operation
         self._clock = NodeClock()
@@ -188,13 +184,10 @@ class WorkerConfig:
     writers: tuple[WriterConfig, ...]
     settings: ClientSettings
     reads_per_s: float
-    web_loads: tuple[WebLoad, ...] = ()
+    web_loads: tuple[WebProgram, ...] = ()
     external_clients: tuple[ExternalClient, ...] = ()
-    site: Site | None = None
+    site: VisitedSite | None = None
     published: dict[str, dict[int, int]] = field(default_factory=routes.published.copy)
-
-
-WORKER_CONFIG = TypeAdapter(WorkerConfig)
 
 
 class Worker:
@@ -214,7 +207,10 @@ class Worker:
     def run(self, control: IO[str]) -> None:
         """Run until `control` is closed."""
         routes.published.update(self._config.published)
-        programs: tuple[ClientTask, ...] = (*self._config.web_loads, *self._config.external_clients)
+        programs: tuple[ClientProgram, ...] = (
+            *self._config.web_loads,
+            *self._config.external_clients,
+        )
         threads = [
             *(threading.Thread(target=partial(self._write, w)) for w in self._config.writers),
             threading.Thread(target=self._read),
@@ -222,7 +218,8 @@ class Worker:
         ]
         if site := self._config.site:
             threads += (
-                threading.Thread(target=self._visit, args=(site, n)) for n in range(VISITORS)
+                threading.Thread(target=self._visit, args=(requests,))
+                for requests in site.visitors(self._done)
             )
         saver = threading.Thread(target=self._save)
         for thread in (*threads, saver):
@@ -253,11 +250,11 @@ class Worker:
             elif kind == CONFIRMED:
                 self._recent.append(key)
 
-    def _visit(self, site: Site, visitor: int) -> None:
-        for operation in site.visit(visitor, self._done):
+    def _visit(self, requests: Iterator[Operation]) -> None:
+        for operation in requests:
             self._operations.append(operation)
 
-    def _run_program(self, task: ClientTask) -> None:
+    def _run_program(self, task: ClientProgram) -> None:
         program = ClientProcess(task, self._config.prefix, self._operations.append)
         if reason := program.run(self._done):
             self._stop(reason)
@@ -316,7 +313,8 @@ def _read_status(node: str, client: redis.Redis, key: str) -> Operation:
 
 def main() -> None:
     """Read the configuration from standard input and run the load."""
-    Worker(WORKER_CONFIG.validate_python(json.loads(sys.stdin.readline())), _stop).run(sys.stdin)
+    config = pickle.load(sys.stdin.buffer)  # noqa: S301 - a pipe from the parent process
+    Worker(config, _stop).run(sys.stdin)
 
 
 def _stop(reason: str) -> None:

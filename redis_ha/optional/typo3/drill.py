@@ -7,8 +7,7 @@ from contextlib import closing, contextmanager
 from dataclasses import replace
 
 from redis_ha.drill import hooks
-from redis_ha.drill.web.edits import EditedPage, page_and_number
-from redis_ha.drill.web.web_clients import EDITOR, OF_SITE, VISITOR, SiteLoad
+from redis_ha.drill.web_history import EDITOR, OF_SITE, VISITOR, EditedPage, page_and_number
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
@@ -21,6 +20,7 @@ from redis_ha.optional.typo3.service import BACKEND
 from redis_ha.optional.typo3.settings import MODES, failover_wait_s
 from redis_ha.optional.web import role as web_role
 from redis_ha.optional.web import service as web_service
+from redis_ha.optional.web.clients import SITE_LOAD, SiteLoad
 from redis_ha.providers import Log
 from redis_ha.provision import apply
 from redis_ha.provision.access import firewall
@@ -135,7 +135,7 @@ def _find_edit(text: str) -> str | None:
     return edit[0] if edit else None
 
 
-@hooks.SITE_LOAD.offer
+@SITE_LOAD.offer
 def site_load(
     environment: Environment, node: Node, kinds: Collection[str], requests_per_s: float
 ) -> SiteLoad | None:

@@ -8,11 +8,13 @@ import redis
 
 from redis_ha.cluster.reading.client import CHUNK, chunks, redis_client
 from redis_ha.drill import hooks
-from redis_ha.drill.web.web_clients import LOCK, LOCKS, OF_PAGE, SESSION, VISITORS, WebLoad
+from redis_ha.drill.web_history import LOCK, OF_PAGE, SESSION
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.optional.web import service
+from redis_ha.optional.web import clients, service
+from redis_ha.optional.web.clients import WebLoad
 from redis_ha.optional.web.role import PROGRAM, Web
+from redis_ha.roles import TYPO3
 
 SESSION_KEYS = "session:*"
 SESSION_VALUE = r'(?:\||";)s:\d+:"([^"]*)"'
@@ -29,18 +31,20 @@ def php_command(node: Node, script: str, flags: Iterable[str]) -> tuple[str, ...
 
 @hooks.WEB_LOAD.offer
 def web_load(
-    environment: Environment, node: Node, kinds: Collection[str], requests_per_s: float
+    environment: Environment, node: Node, kinds: Collection[str], requests_per_s: float | None
 ) -> WebLoad:
-    """Return the load of a web node without a TYPO3 site."""
+    """Return the load of a web node, including the users of its TYPO3 site."""
+    site_load = clients.SITE_LOAD.required_of(TYPO3)
     return WebLoad(
         node=node.name,
         command=php_command(node, "visitors.php", ()),
         address=service.addresses(environment, node)[0],
         port=environment.topology.table(Web).port,
         servers={redis_node.address: redis_node.name for redis_node in environment.redis_nodes},
-        visitors=VISITORS if SESSION in kinds else 0,
-        requests_per_s=requests_per_s,
-        locks=LOCKS if LOCK in kinds else 0,
+        visitors=clients.VISITORS if SESSION in kinds else 0,
+        requests_per_s=requests_per_s or clients.REQUESTS_PER_S,
+        locks=clients.LOCKS if LOCK in kinds else 0,
+        typo3=site_load(environment, node, kinds, requests_per_s or clients.SITE_REQUESTS_PER_S),
     )
 
 

@@ -23,7 +23,6 @@ from redis_ha.drill.history import History, Operation, Outcome
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.errors import (
     InventoryError,
     NotApplicable,
@@ -35,6 +34,7 @@ from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.inventory import Inventory
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.web.clients import WebLoad
 from redis_ha.report import phrases
 from tests.unit import builders
 from tests.unit.builders import after_failover, operation, redis_view, snapshot, writes

@@ -13,8 +13,7 @@ from redis_ha.drill.expected import MOVES, Expected, expected_result
 from redis_ha.drill.history import NO_MASTER, History, Operation, Outcome
 from redis_ha.drill.record import Round
 from redis_ha.drill.timeline import Event
-from redis_ha.drill.web.edits import EditedPage
-from redis_ha.drill.web.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
+from redis_ha.drill.web_history import LOGGED_OUT, OLD_TEXT, WENT_BACK, EditedPage
 from tests.unit.builders import NAMES, operation, snapshot
 from tests.unit.saved_round import (
     FAULT_S,

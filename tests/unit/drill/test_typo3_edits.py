@@ -10,7 +10,7 @@ import pytest
 from redis_ha.drill import run as drill_run
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import Workload
-from redis_ha.drill.web.edits import EditedPage
+from redis_ha.drill.web_history import EditedPage
 from redis_ha.inventory import load
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment

@@ -4,8 +4,9 @@ from redis_ha.drill import load as drill_load
 from redis_ha.drill.clients import ClientSettings
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import LOADS
-from redis_ha.drill.web.web_clients import EDITOR, PAGE, VISITOR, SiteLoad, WebLoad
+from redis_ha.drill.web_history import EDITOR, PAGE, VISITOR
 from redis_ha.drill.worker import WorkerConfig
+from redis_ha.optional.web.clients import SiteLoad, WebLoad
 from tests.unit import builders
 
 SITE_LOAD = SiteLoad((PAGE, VISITOR, EDITOR), 20.0, "secret", "secret", visitors=3)

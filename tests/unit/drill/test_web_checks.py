@@ -6,8 +6,7 @@ import pytest
 
 from redis_ha.drill.checks import CLOCK_S, Edits, Locks, Pages, edits, locks, pages
 from redis_ha.drill.history import Operation, Outcome
-from redis_ha.drill.web.edits import EditedPage
-from redis_ha.drill.web.web_clients import LOGGED_OUT, OLD_TEXT, WENT_BACK
+from redis_ha.drill.web_history import LOGGED_OUT, OLD_TEXT, WENT_BACK, EditedPage
 from tests.unit.builders import operation
 
 

@@ -14,7 +14,6 @@ from redis_ha.cluster.reading.client import connect
 from redis_ha.drill import worker
 from redis_ha.drill.clients import ClientSettings, NoMaster
 from redis_ha.drill.history import COLUMNS, History, Operation, Outcome
-from redis_ha.drill.web.web_clients import WebLoad
 from redis_ha.drill.worker import (
     ClientProcess,
     NodeClock,
@@ -23,6 +22,7 @@ from redis_ha.drill.worker import (
     WriterConfig,
     try_write,
 )
+from redis_ha.optional.web.clients import WebLoad
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.unit import resp
 

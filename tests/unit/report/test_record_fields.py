@@ -7,10 +7,9 @@ from typing import Any
 
 import pytest
 
-from redis_ha.drill import clients
+from redis_ha.drill import clients, web_history
 from redis_ha.drill.evidence import EVIDENCE
 from redis_ha.drill.record import DRILL
-from redis_ha.drill.web import web_clients
 from redis_ha.templates import PROJECT
 
 Schema = dict[str, Any]
@@ -108,5 +107,5 @@ def test_every_field_has_a_description(name: str) -> None:
 
 def test_documentation_names_every_kind_of_client() -> None:
     description = types()["Round"]["properties"]["clients"]["description"]
-    kinds = (*clients.KINDS, *web_clients.ALL_KINDS)
+    kinds = (*clients.KINDS, *web_history.ALL_KINDS)
     assert [kind for kind in kinds if f"`{kind}`" not in description] == []

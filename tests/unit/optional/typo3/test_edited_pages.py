@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.drill.web.edits import EditedPage, edit_number, edited_path
+from redis_ha.drill.web_history import EditedPage, edit_number, edited_path
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3 import drill

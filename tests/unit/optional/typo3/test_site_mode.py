@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
-from redis_ha.drill.web.web_clients import OF_SITE
+from redis_ha.drill.web_history import OF_SITE
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3 import drill as typo3_drill

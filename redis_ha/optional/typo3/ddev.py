@@ -12,6 +12,7 @@ from typing import Any
 
 from redis_ha import proc, state
 from redis_ha.cluster.judging.existing import ExistingProvider
+from redis_ha.drill import hooks
 from redis_ha.errors import Diagnosis, NotApplicable, ProviderError, Unreachable
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.model import tables
@@ -107,6 +108,7 @@ class AddOn(Environment):
         return Journal(self.folder)
 
 
+@hooks.ADD_ON.offer
 def find_add_on(host: str) -> AddOn | None:
     """Return the add-on of the DDEV project with this host name, None if there is none.
 
@@ -125,6 +127,7 @@ def find_add_on(host: str) -> AddOn | None:
     return _add_on(own) if own else None
 
 
+@hooks.REQUIRE_FAULT.offer
 def require_fault(environment: Environment, fault: str) -> None:
     """Raise `NotApplicable` for a fault that the containers of the add-on do not support."""
     if isinstance(environment, AddOn) and fault not in FAULTS:

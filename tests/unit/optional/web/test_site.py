@@ -8,9 +8,9 @@ from threading import Event
 import pytest
 
 from redis_ha.drill.history import History
-from redis_ha.drill.web.site import Site, _browser, find_pages, host_of
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.certificates import Store
+from redis_ha.optional.web.site import Site, _browser, find_pages, host_of
 from tests.unit import builders
 from tests.web_server import serving
 

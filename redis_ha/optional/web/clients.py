@@ -4,33 +4,24 @@ The program php/bin/visitors.php on the node runs them; `worker.ClientProcess` s
 """
 
 import json
-from collections.abc import Collection
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
-from redis_ha.drill.history import SITE_PAGE
-from redis_ha.errors import RedisHaError
+from redis_ha.drill.history import Operation
+from redis_ha.drill.web_history import EDITOR, LOCK, PAGE, SESSION, VISITOR
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles import TYPO3, WEB
+from redis_ha.roles import Hook
 
-SESSION, LOCK = "php-session", "php-lock"
-PAGE, VISITOR, EDITOR = "typo3-page", "typo3-visitor", "typo3-editor"
-OF_PAGE = (SESSION, LOCK)
-"""Kinds of client that need a web node without a TYPO3 site."""
-VISIT_KINDS = (*OF_PAGE, PAGE, VISITOR, EDITOR)
-"""Kinds of client that need a web node."""
-NOW, BACKEND = "typo3-now", "typo3-backend"
-"""Further kinds in the history of a TYPO3 site: with `typo3-page` the page with an uncached part,
-with `typo3-editor` the backend pages that save nothing."""
-OF_SITE = (PAGE, NOW, VISITOR, BACKEND, EDITOR)
-ALL_KINDS = (*OF_PAGE, *OF_SITE, SITE_PAGE)
-"""All kinds of web clients in histories."""
-LOGGED_OUT = "logged out"
-"""The error of a page whose visitor lost the session and got a new one."""
-WENT_BACK = "counter went back"
-"""The error of a page with an older session than on an earlier page."""
-OLD_TEXT = "old text"
-"""The error of a page with an older text than one that was saved before the request."""
+VISITORS, REQUESTS_PER_S, LOCKS = 25, 50.0, 3
+"""Defaults: visitors, page requests per second, and sessions with a shared lock."""
+SITE_REQUESTS_PER_S = 20.0
+"""Default of page requests per second for a TYPO3 site."""
+WARM_PAGES = {SESSION: 50, PAGE: 50, EDITOR: 3}
+"""Pages that each kind needs before a fault: after 3 the editor has logged in."""
+LOGGED_IN_PAGES = 2
+"""Pages that prove a visitor's login: the first is only the reply to the form."""
 
 
 @dataclass(frozen=True)
@@ -96,24 +87,18 @@ class WebLoad:
         """Return the configuration for the program as JSON in one line."""
         return json.dumps({**asdict(self), "prefix": prefix})
 
+    def warm_up(self, acknowledged: Sequence[Operation]) -> Iterator[tuple[int, int]]:
+        """Yield the count so far and the required count, for pages and for logins.
 
-VISITORS, REQUESTS_PER_S, LOCKS = 25, 50.0, 3
-"""Defaults: visitors, page requests per second, and sessions with a shared lock."""
-SITE_REQUESTS_PER_S = 20.0
-"""Default of page requests per second for a TYPO3 site."""
+        Every visitor must have logged in: a fault during a login would look like a lost session.
+        """
+        counts = Counter(op.kind for op in acknowledged)
+        yield from ((counts[kind], WARM_PAGES[kind]) for kind in self.kinds if kind in WARM_PAGES)
+        if self.typo3 and VISITOR in self.kinds:
+            pages = Counter(op.client for op in acknowledged if op.kind == VISITOR)
+            yield sum(count >= LOGGED_IN_PAGES for count in pages.values()), self.typo3.visitors
 
 
-def require_site(environment: Environment, kinds: Collection[str]) -> list[Node]:
-    """Return the node for these kinds of client; none without any kind.
-
-    Raises:
-        RedisHaError: there is no web node.
-    """
-    role = TYPO3 if set(kinds) & set(OF_SITE) else WEB
-    nodes = environment.nodes_with(role) if kinds else []
-    if kinds and not nodes:
-        raise RedisHaError(
-            f"--clients: {', '.join(kinds)}: no node of `{environment.topology.name}` has the role "
-            f"`{role}`"
-        )
-    return nodes[:1]
+SITE_LOAD = Hook[Callable[[Environment, Node, Collection[str], float], SiteLoad | None]](
+    "drill", "site_load"
+)

@@ -17,12 +17,13 @@ from urllib.parse import urljoin, urlsplit
 
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import run_each
+from redis_ha.drill import hooks
 from redis_ha.drill.history import SITE_PAGE, Operation, Outcome
-from redis_ha.drill.web.web_clients import SITE_REQUESTS_PER_S
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.pages import FIRST_PAGE_S, encoded, linked_pages
+from redis_ha.optional.web.clients import SITE_REQUESTS_PER_S
 from redis_ha.providers import Log
 from redis_ha.text import printable
 from redis_ha.wait import now_s
@@ -46,6 +47,10 @@ class Site:
     pages: tuple[str, ...]
     requests_per_s: float
 
+    def visitors(self, done: Event) -> list[Iterator[Operation]]:
+        """Return the requests of each visitor, which continue until `done` is set."""
+        return [self.visit(visitor, done) for visitor in range(VISITORS)]
+
     def visit(self, visitor: int, done: Event) -> Iterator[Operation]:
         """Yield the requests of one of the visitors, who count from 0, until `done` is set."""
         name, due_s = f"{SITE_PAGE}-{visitor + 1}", now_s() + visitor / self.requests_per_s
@@ -61,6 +66,7 @@ class Site:
                 due_s += VISITORS / self.requests_per_s
 
 
+@hooks.SITE_HOST.offer
 def host_of(url: str) -> str:
     """Return the host name of the value of `--site`.
 
@@ -76,6 +82,7 @@ def host_of(url: str) -> str:
     raise RedisHaError("--site: takes an address such as https://website.ddev.site")
 
 
+@hooks.EXPLORE.offer
 def explore(environment: Environment, url: str, requests_per_s: float | None, log: Log) -> Site:
     """Find the pages of a site, and warn if they do not use the Redis of the environment.
 
