@@ -1,1 +1,1 @@
-"""What an operator asks for, as functions. Tasks and test suites call the same ones."""
+"""The operations that an operator can request. Tasks and test suites call the same functions."""

@@ -42,22 +42,22 @@ HEADER = f"""\
 # All keys with their meanings: `{CMD} schema --keys`
 """
 NUMBERS = ("port", "databases", "min-replicas-to-write", "min-replicas-max-lag")
-"""Settings of Redis with a number in the table `redis`."""
+"""Numeric Redis settings that have their own key in the `redis` table."""
 FILE_NAMES = ("dbfilename", "appenddirname", "appendfilename")
-"""Directives for the inventory if they differ from their default."""
+"""Directives that go into the inventory if they differ from their default."""
 SHARED = ("appendfsync", "save", "maxclients")
-"""Directives for the inventory if all nodes have the same value."""
+"""Directives that go into the inventory if all nodes have the same value."""
 SYNCS = ("everysec", "always")
-"""The values of `appendfsync` that the key of that name can have."""
+"""The values that the inventory key `redis.appendfsync` accepts."""
 SENTINEL_NUMBERS = {
     "quorum": "quorum",
     "down_after_ms": "down-after-milliseconds",
     "failover_timeout_ms": "failover-timeout",
     "parallel_syncs": "parallel-syncs",
 }
-"""Fields of SENTINEL MASTER by their key in the table `sentinel`."""
+"""Fields of SENTINEL MASTER by their key in the `sentinel` table."""
 OpenMachines = Callable[[inventory.Inventory, Path], Environment]
-"""Returns the environment of an inventory with this state folder."""
+"""Returns the environment for an inventory and a state folder."""
 
 
 def _over_ssh(topology: inventory.Inventory, folder: Path) -> Environment:
@@ -75,7 +75,7 @@ def adopt(
     """Take a backup of a running set, and write its inventory. The servers are not changed.
 
     Args:
-        hosts: the keys of the table `hosts`.
+        hosts: the contents of the `hosts` table.
 
     Raises:
         CheckFailed: the set is not healthy, its nodes differ, or the backup failed.
@@ -92,7 +92,7 @@ def adopt(
     if directives["appendonly"] == "yes" and directives.get("appendfsync") in SYNCS:
         tables[REDIS]["appendfsync"] = directives.pop("appendfsync")
     tables["sentinel.directives"] = _reboot_period(found.topology.name, services)
-    tables["adopted"] = {**_places(snapshot, services), **users}
+    tables["adopted"] = {**_installation(snapshot, services), **users}
     text = _as_toml(tables, nodes)
     with _drafted(path, text, passwords, open_machines) as environment:
         _require_files(environment)
@@ -124,10 +124,10 @@ def _require_healthy(found: ExistingSet) -> Snapshot:
 
 
 def _same(setting: str, values: Mapping[str, Value]) -> Value:
-    """Return the value that all servers have.
+    """Return the value of a setting, which must be the same on all servers.
 
     Raises:
-        CheckFailed: they differ.
+        CheckFailed: the values differ.
     """
     first, *others = values.values()
     if any(value != first for value in others):
@@ -157,7 +157,7 @@ def _nodes(found: ExistingSet, snapshot: Snapshot) -> list[dict[str, Any]]:
 
 
 def _logins(found: ExistingSet, snapshot: Snapshot) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the passwords by role, and the ACL users by their key in the table `adopted`."""
+    """Return the passwords by role, and the ACL users by their key in the `adopted` table."""
     passwords, users = {}, {}
     for role, lines in ((REDIS, snapshot.nodes[0].users), (SENTINEL, snapshot.sentinels[0].users)):
         user = found.login.options(role)["user"] or DEFAULT
@@ -169,7 +169,7 @@ def _logins(found: ExistingSet, snapshot: Snapshot) -> tuple[dict[str, str], dic
 
 
 def _settings(found: ExistingSet, snapshot: Snapshot) -> Tables:
-    """Return the tables `redis` and `sentinel`."""
+    """Return the `redis` and `sentinel` tables."""
     redis = {
         **{name.replace("-", "_"): int(_setting(snapshot, name)) for name in NUMBERS},
         "maxmemory": as_size(int(_setting(snapshot, "maxmemory"))),
@@ -200,10 +200,10 @@ def _directives(snapshot: Snapshot) -> dict[str, str]:
 
 @dataclass(frozen=True)
 class Service:
-    """How a Redis or a Sentinel runs on its machine.
+    """How a Redis server or a Sentinel is installed on its machine.
 
     Args:
-        programs: the folder of its program.
+        programs: the directory that contains its executable.
         file: the content of its configuration file.
     """
 
@@ -216,19 +216,19 @@ class Service:
     file: persist.ConfigFile
 
     def setting(self, *key: str) -> str:
-        """Return a value of its file, empty if it is not set."""
+        """Return a setting from its configuration file, or "" if it is not set."""
         return " ".join(self.file.settings.get(key, ((),))[-1])
 
     @property
     def log(self) -> str:
-        """Return its log file, empty for the journal."""
+        """Return the path of its log file, or "" if it logs to the journal."""
         name = self.setting("logfile")
         path = Path(self.setting("dir"), name)
         return str(path) if name and path.is_absolute() and not path.is_relative_to("/dev") else ""
 
 
 Services = Mapping[str, Sequence[Service]]
-"""By node."""
+"""The services on each node, by node name."""
 
 
 def _services(found: ExistingSet, node: Node) -> list[Service]:
@@ -236,10 +236,10 @@ def _services(found: ExistingSet, node: Node) -> list[Service]:
 
 
 def _service(found: ExistingSet, server: Server) -> Service:
-    """Ask a server for its process and its file, and its machine for the rest.
+    """Ask a server for its PID and configuration file, and look up the rest on its machine.
 
     Raises:
-        NotApplicable: it has no unit or no file, or redis-ha has installed it.
+        NotApplicable: it has no systemd unit or configuration file, or redis-ha installed it.
     """
     with server_connection(found, server) as client:
         info = client.info("server")
@@ -258,12 +258,12 @@ def _service(found: ExistingSet, server: Server) -> Service:
         raise NotApplicable(
             "is managed by redis-ha already",
             server=where,
-            fix=f"`{CMD} secrets.export` hands it over",
+            fix=f"to share it with a colleague, use `{CMD} secrets.export`",
         )
-    # A server that was found on PATH reports a wrong folder.
+    # A server that was started through PATH reports the wrong directory.
     program = Path(info["executable"])
-    is_there = node.run("test", "-x", str(program), sudo=True, check=False).ok
-    programs = str(program.parent) if is_there else Adopted.programs
+    exists = node.run("test", "-x", str(program), sudo=True, check=False).ok
+    programs = str(program.parent) if exists else Adopted.programs
     return Service(server.role, unit, account, group, programs, config, file)
 
 
@@ -276,8 +276,8 @@ def _by_position(services: Services, role: str) -> list[dict[str, Service]]:
     return list(positions.values())
 
 
-def _places(snapshot: Snapshot, services: Services) -> dict[str, Any]:
-    """Return the units, paths and accounts for the table `adopted`."""
+def _installation(snapshot: Snapshot, services: Services) -> dict[str, Any]:
+    """Return the units, paths and accounts for the `adopted` table."""
 
     def same(field: str, servers: Mapping[str, Service]) -> Any:
         return _same(field, {name: getattr(server, field) for name, server in servers.items()})
@@ -298,7 +298,7 @@ def _places(snapshot: Snapshot, services: Services) -> dict[str, Any]:
 
 
 def _reboot_period(master: str, services: Services) -> dict[str, str]:
-    """Return this directive as the files have it: no command shows it, and it has a default."""
+    """Read the reboot period from the files: no command shows it, and our default may differ."""
     periods = {
         name: service.setting(*REBOOT.split(), master) or "0"
         for sentinels in _by_position(services, SENTINEL)
@@ -308,7 +308,7 @@ def _reboot_period(master: str, services: Services) -> dict[str, str]:
 
 
 def _as_toml(tables: Tables, nodes: Sequence[Mapping[str, Any]]) -> str:
-    """Return the text of an inventory. Its values have the same form in JSON and TOML."""
+    """Return the text of an inventory. Its values are spelled the same in JSON and TOML."""
     named = [(name, tables[name]) for name in sorted(tables) if tables[name]]
     lines = []
     for name, table in (*named, *(("[nodes]", node) for node in nodes)):
@@ -325,7 +325,7 @@ def _drafted(
 
     Raises:
         NotApplicable: the inventory is invalid.
-        RedisHaError: its name belongs to other servers.
+        RedisHaError: another environment already uses its name.
     """
     with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
         draft = Path(folder, path.name)
@@ -344,7 +344,7 @@ def _drafted(
 
 
 def _require_free_name(environment: Environment, passwords: Mapping[str, str]) -> None:
-    """Check that no passwords of other servers would be replaced."""
+    """Refuse a name that is in use, so that another environment keeps its passwords."""
     name, file = environment.topology.name, environment.folder / secrets.FILE
     saved = secrets.read_passwords(file)
     if state.last_used(name) not in (None, HOSTS) or (saved and passwords.items() - saved.items()):
@@ -355,7 +355,7 @@ def _require_free_name(environment: Environment, passwords: Mapping[str, str]) -
 
 
 def _require_files(environment: Environment) -> None:
-    """Check that `provision` accepts the files of the servers, and that these can write them."""
+    """Check that `provision` accepts the servers' files, and that the servers can write them."""
     master = environment.topology.first_master.name
     for_each(environment.server_nodes, lambda node: files.read_files(environment, node, master))
     if problems := processes.diagnose_files(environment):
@@ -363,7 +363,7 @@ def _require_files(environment: Environment) -> None:
 
 
 def _save(environment: Environment, text: str, passwords: Mapping[str, str]) -> None:
-    """Save the passwords, and last the inventory."""
+    """Save the passwords first and the inventory last."""
     name, path = environment.topology.name, environment.topology.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if not (file := environment.folder / secrets.FILE).exists():

@@ -1,9 +1,9 @@
-"""Throughput of the provisioned master, compared with the default configuration of the vendor.
+"""Compare the throughput of the provisioned master with the vendor's default configuration.
 
-There are two such servers: one alone, and one with as many replicas on the same nodes. The first
-shows the cost of the environment, the second the cost of its configuration. redis-benchmark runs on
-the node of the master, against each server in turn within one run: other load on the machine
-affects all of them.
+Two servers run with the defaults: one standalone, and one with as many replicas as the master, on
+the same nodes. The first shows what the whole environment costs, the second what its configuration
+costs. redis-benchmark runs on the master's node and alternates between the servers, so that other
+load on the machine affects them equally.
 """
 
 import csv
@@ -28,14 +28,14 @@ SERVERS = ("master", "vendor", "replicated")
 REQUESTS = 50_000
 """Requests of each kind per run, if that takes no longer than RUN_S."""
 PROBE = 2_000
-"""Requests for measuring the speed of a node; also the minimum per run."""
+"""The number of requests used to estimate a node's speed, and also the minimum per run."""
 RUN_S = 10.0
 CLIENTS = 50
 ROUNDS = 3
 VENDOR_PORT = 6390
 REPLICATED_PORT = 6391
-ANY_USER = "none"
-"""Stands for the password of a user without one."""
+ANY_PASSWORD = "none"  # noqa: S105
+"""A placeholder: a user with `nopass` accepts any password."""
 SCRIPT = "provision/redis/vendor-instance.sh"
 
 
@@ -55,8 +55,8 @@ class Medians:
     """The medians of one kind of request on all servers.
 
     Args:
-        spread: the largest deviation of a round from the median of its server, as a share: smaller
-            differences between servers mean nothing.
+        spread: the largest relative deviation of a round from its server's median. Smaller
+            differences between servers are noise.
     """
 
     test: str
@@ -112,7 +112,7 @@ def run_benchmark(
 
     Raises:
         CheckFailed: there is no master.
-        RedisHaError: the node of the master has no redis-benchmark.
+        RedisHaError: redis-benchmark is not installed on the master's node.
     """
     snapshot = query.read_snapshot(environment)
     node = environment.node(health.require_master(snapshot))
@@ -142,9 +142,9 @@ def run_benchmark(
 
 
 def request_count(probe: list[BenchmarkRun]) -> int:
-    """Return the number of requests per run: what a slow node handles within RUN_S.
+    """Return the number of requests per run: at most what the node can handle in RUN_S.
 
-    An emulated machine handles some hundred per second, a container some ten thousand.
+    An emulated machine handles a few hundred per second, a container tens of thousands.
     """
     slowest = min(sample.per_second for sample in probe)
     return min(REQUESTS, max(PROBE, int(slowest * RUN_S)))
@@ -184,10 +184,10 @@ def median_run(samples: list[BenchmarkRun], server: str, test: str) -> Benchmark
 
 
 def require_tool(node: Node) -> None:
-    """Check that a node has redis-benchmark.
+    """Check that redis-benchmark is installed on a node.
 
     Raises:
-        RedisHaError: it has none.
+        RedisHaError: it is not.
     """
     if not node.run("redis-benchmark", "--version", check=False).ok:
         raise RedisHaError(
@@ -212,15 +212,15 @@ def _measure(
 def temporary_user(environment: Environment, node: Node) -> Iterator[tuple[str, ...]]:
     """Create a user without a password for one run; yield its flags for redis-benchmark.
 
-    redis-benchmark accepts a password only in argv, where others can read it. The user has only the
-    commands and keys of redis-benchmark, and a random name.
+    redis-benchmark accepts a password only in argv, where others can read it. Instead, the user
+    gets a random name, and access only to the commands and keys that redis-benchmark uses.
     """
     user = f"benchmark-{secrets.token_hex(16)}"
     rules = ("reset", "on", "nopass", "~key:*", "+get", "+set", "+ping", "+config|get")
     with redis_client(environment, node) as client:
         send(client, "ACL", "SETUSER", user, *rules)
         try:
-            yield ("--user", user, "-a", ANY_USER)
+            yield ("--user", user, "-a", ANY_PASSWORD)
         finally:
             send(client, "ACL", "DELUSER", user)
             client.unlink("key:__rand_int__")
@@ -228,7 +228,7 @@ def temporary_user(environment: Environment, node: Node) -> Iterator[tuple[str, 
 
 @contextmanager
 def _vendor_server(node: Node, port: int, replicas: list[Node]) -> Iterator[None]:
-    """Run a Redis with the vendor configuration, with replicas or without."""
+    """Run a temporary server with the vendor configuration, and its replicas if any."""
     with ExitStack() as stack:
         for server in (node, *replicas):
             script = stack.enter_context(uploaded(server, SCRIPT))

@@ -1,4 +1,4 @@
-"""The checks `sentinel` and `write-and-read`, and the task that restores the preferred master."""
+"""The `sentinel` and `write-and-read` checks, and the switch back to the preferred master."""
 
 import secrets
 from contextlib import ExitStack
@@ -24,8 +24,8 @@ def reset_master(environment: Environment) -> str:
     """Switch over to the preferred master without losing writes; describe the result.
 
     Raises:
-        Unreachable: the nodes do not run.
-        CheckFailed: the cluster is not healthy, or Sentinel refuses.
+        Unreachable: the nodes are not running.
+        CheckFailed: the set is not healthy, or Sentinel refuses.
     """
     environment.require_up()
     snapshot = query.read_snapshot(environment)
@@ -66,14 +66,14 @@ class SentinelReport:
 def check_sentinels(environment: Environment) -> SentinelReport:
     """Check the state that every Sentinel reports.
 
-    A wrong state is read again for a while: Sentinels update their information every 10 s.
+    An unexpected state is polled for a while, because Sentinels refresh it only every 10 s.
     """
     snapshot = wait.wait_for(environment, _is_final, wait.LEARNS_S)
     return SentinelReport(environment.choice.name, tuple(judge_sentinels(snapshot)))
 
 
 def _is_final(snapshot: Snapshot) -> bool:
-    """Say whether the Sentinels are up to date, or one is down for its peers too."""
+    """Return True if the Sentinels are up to date, or a peer also sees a silent one as down."""
     silent = {(sentinel.node, sentinel.port) for sentinel in snapshot.sentinels if sentinel.error}
     peers = (peer for sentinel in snapshot.sentinels for peer in sentinel.peers_seen)
     down = {(peer.node, peer.port) for peer in peers if "s_down" in peer.flags}
@@ -111,7 +111,7 @@ POLL_S = 0.0002
 
 @dataclass(frozen=True)
 class Delay:
-    """Time between the reply of the master and the arrival on a replica; milliseconds."""
+    """The time from the master's reply until a write arrives on a replica, in milliseconds."""
 
     replica: str
     read: int
@@ -139,7 +139,7 @@ class ReplicationReport:
 
 
 def write_and_read(environment: Environment, writes: int = WRITES) -> ReplicationReport:
-    """Write on the master and read on every replica.
+    """Write to the master and read from every replica.
 
     Raises:
         CheckFailed: there is no master or no replica.

@@ -23,7 +23,7 @@ from redis_ha.text import endpoint, unknown_name
 from redis_ha.tool import locate
 
 PASSWORDS = "passwords"
-"""The folder in that of an environment with a file for each password that a program reads."""
+"""The directory in the state folder with one file for each password that a client reads."""
 CLIENTS = ("redis-cli", "valkey-cli")
 
 
@@ -32,7 +32,7 @@ class ClientLogin:
     """A user with its password. An empty user stands for `default`.
 
     Args:
-        file: has only the password, after `save`.
+        file: where `save` writes the password.
     """
 
     user: str
@@ -51,7 +51,7 @@ class ClientLogin:
 
 @dataclass(frozen=True)
 class ProxyAddress:
-    """The address of a proxy. On a machine it is valid only there."""
+    """The address of a proxy. If the node is a machine, it is reachable only from there."""
 
     node: Node
     address: str
@@ -62,7 +62,7 @@ class ProxyAddress:
         return endpoint(self.address, self.port) + place
 
     def url(self, login: ClientLogin) -> str:
-        """Return the address with a login, as most libraries take it."""
+        """Return a URL with the login, in the form that most libraries accept."""
         password = quote(login.password, safe="")
         return f"redis://{login.name}:{password}@{endpoint(self.address, self.port)}"
 
@@ -72,7 +72,7 @@ class ApplicationAccess:
     """The addresses and logins of an application.
 
     Args:
-        ca: the file with the CA, None without TLS.
+        ca: the CA certificate file, or None without TLS.
     """
 
     sentinels: tuple[tuple[str, int], ...]
@@ -90,11 +90,11 @@ class ApplicationAccess:
 SITE_SETTINGS = Hook[Callable[[Environment, ApplicationAccess, str], str]](
     "settings", "for_application"
 )
-"""Returns a service's settings for a user: the form of `connect` that has the service's name."""
+"""Returns the settings that `connect SERVICE` prints for a user."""
 
 
 def application_access(environment: Environment, user: str = "") -> ApplicationAccess:
-    """Return what an application needs; by default for the user `app`.
+    """Return the addresses and logins for an application, by default for the user `app`.
 
     Raises:
         RedisHaError: there is no such user.
@@ -162,7 +162,7 @@ def _login(environment: Environment, role: str, user: str) -> ClientLogin:
 
 
 def printed_form(environment: Environment, form: str, user: str = "") -> str:
-    """Return settings or a program. Only `env` contains passwords; the others read files.
+    """Return settings or sample code. Only `env` contains passwords; other forms read files.
 
     Raises:
         RedisHaError: there is no such user, or a change of TLS is unfinished.
@@ -184,7 +184,7 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
 
 
 def _key_prefix(environment: Environment, user: str) -> str:
-    """Return the beginning of keys that a user may write: `shop:example:` for `shop:*`."""
+    """Return a key prefix that a user may write to: `shop:example:` for `shop:*`."""
     applications = environment.topology.table(Access).applications
     pattern = next((item.keys[0] for item in applications if item.name == user), "")
     return re.split(r"[*?\[]", pattern)[0] + "example:"
@@ -192,7 +192,7 @@ def _key_prefix(environment: Environment, user: str) -> str:
 
 @dataclass(frozen=True)
 class ClientCommand:
-    """The command line of redis-cli, and the variables with its password."""
+    """A redis-cli command line, and the environment variables that pass its password."""
 
     master: str
     argv: tuple[str, ...]
@@ -201,7 +201,7 @@ class ClientCommand:
 
 @contextmanager
 def client_command(environment: Environment, user: str = "") -> Iterator[ClientCommand]:
-    """Yield the command that opens the current master; existing machines get an SSH tunnel.
+    """Yield a command that connects to the master, through an SSH tunnel on existing machines.
 
     Raises:
         RedisHaError: the program is not installed, or there is no such user.

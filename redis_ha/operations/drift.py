@@ -35,7 +35,7 @@ class FileDrift:
     Args:
         differences: between the file and the rendered one.
         running: between the settings of its running server and the rendered file.
-        vendor: a unified diff from the distribution's file, None if there is none.
+        vendor: a unified diff against the distribution's file, or None if there is none.
         unmanaged: settings that are not rendered; they are kept.
     """
 
@@ -49,11 +49,11 @@ class FileDrift:
 
 @dataclass(frozen=True)
 class Drift:
-    """All files of all nodes, passwords masked.
+    """The differences in all files on all nodes, with passwords masked.
 
     Args:
-        due: by node, the steps that `provision --check` reports.
-        plan: its other lines, which say what restarts.
+        due: the steps that `provision --check` reports, by node.
+        plan: the rest of its output, which says what would restart.
     """
 
     files: tuple[FileDrift, ...]
@@ -109,7 +109,7 @@ def examine(environment: Environment) -> Drift:
 
 
 def _check(environment: Environment, snapshot: Snapshot) -> tuple[dict[str, list[str]], list[str]]:
-    """Return the due steps and the lines of `provision --check`, which knows more than files."""
+    """Return the due steps and the output of `provision --check`, which covers more than files."""
     steps: list[StepResult] = []
     lines: list[str] = []
     roles = plan.available_roles(environment)
@@ -167,7 +167,7 @@ def _compare_files(
 
 
 def _unwritable_paths(file: NodeFile, unwritable: Collection[str]) -> Iterator[str]:
-    """Yield an error for the file and for its folder: a server needs both to rewrite the file."""
+    """Yield an error if the file or its directory is not writable: a rewrite needs both."""
     if file.target.file.is_rewritten:
         for path in {file.path, file.path.rpartition("/")[0]} & {*unwritable}:
             yield f"its server cannot write {path}"

@@ -36,7 +36,7 @@ PRIVATE = 0o700
 
 
 class _EmptyNode(SshNode):
-    """A machine on which nothing is installed yet. It is not contacted."""
+    """A machine on which nothing is installed yet. It is never contacted."""
 
     def execute(self, command: Command) -> Result:
         return Result(command.argv, 1, "")
@@ -52,7 +52,7 @@ class MachineCommands:
     Args:
         commands: to be run as root, in this order, in the folder of the machine.
         files: what they install.
-        rules: those of its firewall, if it has one.
+        rules: its firewall rules, if it has any.
     """
 
     node: Node
@@ -67,13 +67,13 @@ def export(environment: Environment, folder: Path) -> list[Path]:
     Passwords are placeholders. No machine is contacted.
 
     Raises:
-        RedisHaError: the folder is not empty, or the nodes are no machines.
+        RedisHaError: the folder is not empty, or the nodes are local processes.
     """
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise RedisHaError(f"{folder} is not empty: name a new folder")
     planned = _without_connections(environment)
     folder.mkdir(PRIVATE, parents=True, exist_ok=True)
-    hide_from_git(folder, "*")  # later the files have passwords
+    hide_from_git(folder, "*")  # the operator will fill in the passwords
     master = environment.topology.first_master.name
     nodes = sorted(planned.nodes.values(), key=lambda node: node.name != master)
     steps = []
@@ -104,7 +104,9 @@ def _without_connections(environment: Environment) -> Environment:
     nodes = {}
     for host in environment.provider.hosts():
         if not isinstance(host.access, Ssh):
-            raise NotApplicable("--to: local nodes are no machines; use another --provider")
+            raise NotApplicable(
+                "--to: local nodes are processes, not machines; use another --provider"
+            )
         processes = environment.topology.processes(host.spec)
         nodes[host.spec.name] = _EmptyNode(host, host.access, processes)
     access = environment.topology.table(Access)
@@ -123,14 +125,14 @@ def _roles(environment: Environment) -> list[Role]:
 
 
 def _is_complete(role: Role) -> bool:
-    """Say whether files and packages are all that a role needs."""
+    """Return True if a role needs nothing but files and packages."""
     return not provision_hooks.PAYLOADS.of(role.name)
 
 
 def _machine(
     environment: Environment, node: Node, master: str
 ) -> tuple[dict[str, bytes], MachineCommands]:
-    """Return the files for the folder of a machine, and how to install them."""
+    """Return the files for a machine's folder, and the commands that install them."""
     selected = [
         role for role in _roles(environment) if role.is_on(node.spec) and _is_complete(role)
     ]
@@ -175,7 +177,7 @@ def _certificate_commands(node: Node) -> Iterator[str]:
 
 
 def _with_placeholders(environment: Environment, content: bytes) -> bytes:
-    """Return a file in which ACL users have a placeholder, not its hash."""
+    """Replace the hash of each placeholder in ACL rules with the placeholder itself."""
     for password in _placeholders(environment).values():
         content = content.replace(hashed(password).encode(), f">{password}".encode())
     return content

@@ -11,7 +11,7 @@ from redis_ha.templates import PROJECT
 
 SCRIPT = "provision/common/hosts.sh"
 BLOCK = "hosts"
-"""In the environment's state folder: the block that was written to this machine's hosts file."""
+"""The file in the state folder with a copy of the block in this machine's hosts file."""
 
 
 def lines(environment: Environment) -> list[str]:

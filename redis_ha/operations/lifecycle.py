@@ -1,4 +1,4 @@
-"""Bring an environment up, and take it down. Both lock the environment."""
+"""Bring an environment up or take it down. Both operations lock the environment."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -45,13 +45,13 @@ NO_DISPLAY = nullcontext()
 
 @dataclass(frozen=True)
 class UpResult:
-    """A healthy cluster, and what `up` could not do besides.
+    """The state of the healthy set, and the parts of `up` that failed.
 
     Args:
         missing: why optional roles failed, by name.
         service_problems: processes that do not work, and essential roles that failed.
-        machine_problems: why existing machines without a Redis or a Sentinel cannot be used, by
-            name. They were skipped.
+        machine_problems: why existing machines were skipped, by name. None of them runs Redis or a
+            Sentinel.
     """
 
     snapshot: Snapshot
@@ -94,11 +94,11 @@ def up(
     """Check the inventory, then start the nodes and apply it.
 
     Args:
-        backup: the data for new nodes, and the key if they are encrypted.
-        only_required: leave out the optional roles. A change of users or TLS needs them to end.
+        backup: the backup to load on new nodes, and its key if it is encrypted.
+        only_required: skip the optional roles. A change of users or TLS cannot finish without them.
 
     Raises:
-        RedisHaError: the cluster is not up; `apply.provision` lists the reasons.
+        RedisHaError: the set is not up; `apply.provision` lists the reasons.
     """
     if backup and request.data_from:
         raise RedisHaError("name only one of `--from` and `--data-from`")
@@ -121,7 +121,7 @@ def up(
 
 
 def start_nodes(run: ScriptRun) -> None:
-    """Take the steps of `up` that come before provisioning. The caller holds the lock."""
+    """Run the steps of `up` that come before provisioning. The caller holds the lock."""
     _check_start(run, only_required=False)
     run.environment = run.environment.without(_check_machines(run, None))
     _check_inventory(run, None)
@@ -133,7 +133,7 @@ def start_nodes(run: ScriptRun) -> None:
 
 
 def _check_start(run: ScriptRun, *, only_required: bool) -> None:
-    """Ask the operator, and log in, before the lock is taken and the progress is shown."""
+    """Ask for confirmation and log in, before taking the lock and showing progress."""
     inventory_changes.confirm_new_environment(run.environment, run.request.confirm)
     run.environment.provider.log_in()
     if not only_required:
@@ -148,7 +148,7 @@ def _require_sources(environment: Environment) -> None:
 
 
 def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
-    """Check existing machines; return why some without a server cannot be used, by name."""
+    """Check existing machines; return the problems of machines that run no server, by name."""
     environment = run.environment
     if file:
         new_set.begin(environment, file)
@@ -175,7 +175,7 @@ def _check_inventory(run: ScriptRun, file: Source | None) -> None:
 def _check_running_set(
     run: ScriptRun, previous: PreviousSet | None, *, only_required: bool
 ) -> None:
-    """Make the checks that need the servers, if provisioning would come to them too late."""
+    """Run the checks that need live servers and cannot wait until provisioning."""
     if not only_required:
         _confirm_impact(run, previous)
     if previous:
@@ -183,7 +183,7 @@ def _check_running_set(
 
 
 def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
-    """Ask now about what the last steps will do to users, as far as running nodes show it."""
+    """Confirm up front how later steps will affect users, as far as the running nodes show."""
     environment, request = run.environment, run.request
     running = environment.provider.running()
     for role in plan.optional_roles(environment):
@@ -202,7 +202,7 @@ def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
 
 @contextmanager
 def _reporting_changes(run: ScriptRun) -> Iterator[list[str]]:
-    """Add to an error what has changed in an existing set, and what still runs.
+    """On an error, report what has changed in an existing set and what is still running.
 
     Yields:
         A list for the changes that are not provisioning steps.
@@ -242,7 +242,7 @@ def _still_running(run: ScriptRun) -> str:
 
 
 def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[str]) -> Removal:
-    """Stop the nodes that have left the inventory, rename and start the others."""
+    """Stop the nodes that were removed from the inventory; rename and start the others."""
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
     if previous and environment.provider.pending_restarts().all_at_once:
@@ -254,7 +254,7 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     changes += removal.changes
     environment.provider.up(log)
     changes += (f"renamed {old} to {new}" for old, new in renamed.items())
-    environment.require_not_newer()  # machines that were stopped show it only now
+    environment.require_not_newer()  # stopped machines could not be checked earlier
     state.remember(environment.topology.name, environment.choice.name)
     if previous and (names := environment.provider.pending_restarts().before):
         current = previous.environment.without([node.name for node in previous.removed])
@@ -263,7 +263,7 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
 
 
 def _provision_servers(run: ScriptRun, file: Source | None, removal: Removal) -> Snapshot:
-    """Revert what killed commands have left, and provision Redis and the Sentinels."""
+    """Revert the leftovers of killed commands, then provision Redis and the Sentinels."""
     log, request = run.log, run.request
     is_undone = recover.undo(run.environment, log, may_postpone=True)
     environment = run.environment = run.environment.with_handover_of_nodes()
@@ -295,13 +295,13 @@ def _provision_services(
     credentials.report_outdated(environment, run.log)
     snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
     states = processes.follow_processes(environment, snapshot, missing)
-    _take_login_problems(environment)  # later logins have found the same ones
-    problems = [*processes.process_problems(states), *_essential(environment, missing)]
+    _take_login_problems(environment)  # discard the duplicates from later logins
+    problems = [*processes.process_problems(states), *_fatal_reasons(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
 
 
 def _take_login_problems(environment: Environment) -> dict[str, str]:
-    """Return why logins have failed. `up` reports that itself, so its task must not repeat it."""
+    """Return and clear the login problems. `up` reports them, so its task must not repeat them."""
     provider = environment.provider
     if not isinstance(provider, ExistingMachines):
         return {}
@@ -309,8 +309,8 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
     return problems
 
 
-def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
-    """Yield the reasons for missing roles without which `up` has failed."""
+def _fatal_reasons(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
+    """Yield the reason for each missing role that makes `up` fail."""
     for role, reason in missing.items():
         is_essential = provision_hooks.IS_ESSENTIAL.of(role)
         if is_essential and is_essential(environment):
@@ -318,7 +318,7 @@ def _essential(environment: Environment, missing: Mapping[str, str]) -> Iterator
 
 
 def exists(environment: Environment) -> bool:
-    """Say whether an environment has nodes, or passwords in its state folder."""
+    """Return True if an environment has nodes, or has passwords in its state folder."""
     provider = environment.provider
     if (environment.folder / secrets.FILE).exists() or not isinstance(provider, NodeLister):
         return True

@@ -1,8 +1,8 @@
-"""Begin and end the maintenance of a node, or of all nodes.
+"""Start and end maintenance on one node or on all nodes.
 
-The guard of a node in maintenance keeps its `replica-priority` at 0. If all do that, no Sentinel
-and no guard promotes a replica. Every Redis node has an empty file for each maintenance: it
-survives a reboot, and the other guards report a node while it is down.
+The guard of a node in maintenance keeps its `replica-priority` at 0. If all guards do, neither
+Sentinel nor a guard promotes a replica. Each maintenance is stored as an empty file on every Redis
+node, so it survives a reboot, and the other guards can report it while the node is down.
 """
 
 from collections.abc import Sequence
@@ -26,15 +26,15 @@ from redis_ha.wait import wait_until
 
 
 def begin(environment: Environment, target: str, log: Log) -> str:
-    """Move the master away from a node and exclude it from promotion, or pause the failover.
+    """Move the master away from a node and exclude it from promotion, or pause failover.
 
     Args:
         environment: without its dead nodes.
         target: the name of a node, or `ALL`.
 
     Raises:
-        CheckFailed: a node is down, or the others would take no writes; nothing was changed.
-        TimedOut: a guard or a Sentinel has not followed; the maintenance has not begun.
+        CheckFailed: a node is down, or the others would reject writes; nothing was changed.
+        TimedOut: a guard or a Sentinel did not pick up the change; it was reverted.
     """
     entry = _entry(environment, target)
     names = [node.name for node in environment.whole.redis_nodes if target in (ALL, node.name)]
@@ -49,14 +49,14 @@ def begin(environment: Environment, target: str, log: Log) -> str:
         _store(environment, entry, is_on=was_on)
         raise
     if snapshot.master == target:
-        raise CheckFailed("has become master meanwhile", target, fix="repeat the command")
+        raise CheckFailed("became master in the meantime", target, fix="repeat the command")
     if target == ALL:
         return f"{PAUSED}: no replica replaces a master that fails"
     return f"{target} is in maintenance: it may be stopped, and is never promoted"
 
 
 def end(environment: Environment, target: str) -> str:
-    """Let a node become master again and wait until it is in sync, or end the pause.
+    """Make a node eligible for promotion again and wait until it is in sync, or resume failover.
 
     Raises:
         CheckFailed: the node is down; nothing was changed.
@@ -79,7 +79,7 @@ def end(environment: Environment, target: str) -> str:
 
 
 def _entry(environment: Environment, target: str) -> str:
-    """Return the name of the file for a target. Guards know each other only by address."""
+    """Return the file name for a target. Guards identify each other only by address."""
     entries = {node.name: node.address for node in environment.whole.redis_nodes} | {ALL: ALL}
     if target not in entries:
         raise RedisHaError(unknown_name("Redis node", target, entries))
@@ -88,7 +88,7 @@ def _entry(environment: Environment, target: str) -> str:
 
 def _require_running(environment: Environment, names: Sequence[str]) -> None:
     if dead := ", ".join(name for name in names if name in environment.dead):
-        raise CheckFailed(f"{dead} must run for this; nothing was changed")
+        raise CheckFailed(f"{dead} must be running; nothing was changed")
 
 
 def _in_sync(snapshot: Snapshot) -> set[str | None]:
@@ -97,7 +97,7 @@ def _in_sync(snapshot: Snapshot) -> set[str | None]:
 
 
 def _move_master(environment: Environment, name: str, log: Log) -> None:
-    """Check that the other nodes take writes without this one, and make one of them master."""
+    """Check that the set accepts writes without this node, and switch over if it is the master."""
     snapshot = query.read_snapshot(environment)
     master = health.require_master(snapshot)
     guarded = guards.read_guarded(environment, snapshot)
@@ -111,7 +111,7 @@ def _move_master(environment: Environment, name: str, log: Log) -> None:
     needed = environment.topology.redis.min_replicas_to_write + 1
     if len(others) < needed:
         raise CheckFailed(
-            f"without {name} the set would take no writes: that needs {needed} nodes that are in "
+            f"without {name} the set would reject writes: it needs {needed} nodes that are in "
             f"sync and not in maintenance, and {len(others)} would be left; nothing was changed",
             fix="bring the others back first, or lower `redis.min_replicas_to_write`",
         )
@@ -153,15 +153,15 @@ def _wait_until_known(environment: Environment, entry: str, *, is_on: bool) -> S
         read,
         accept=lambda result: not result[1],
         show=lambda result: "; ".join(result[1]),
-        what="guards and Sentinels know of the change",
+        what="the guards and Sentinels have seen the change",
         timeout_s=wait.LEARNS_S,
     )[0]
 
 
 def _old_priorities(snapshot: Snapshot) -> list[str]:
-    """Return in words the Sentinels that answer and have an old priority of a linked replica."""
+    """Return a message for each outdated priority that a Sentinel has for a connected replica."""
     return [
-        f"Sentinel {sentinel.name} has an old priority of {node.name}"
+        f"Sentinel {sentinel.name} still has the old priority for {node.name}"
         for sentinel in snapshot.sentinels
         for node in snapshot.replicas
         if node.link == "up"

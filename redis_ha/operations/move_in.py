@@ -30,18 +30,18 @@ from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import endpoint
 
 Ask = Callable[[str, Callable[[], object]], bool]
-"""Asks whether to switch. Until it has an answer, it calls the function several times a second."""
+"""Asks whether to switch, and calls the callback several times a second while it waits."""
 
 
 def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, display: Display) -> None:
-    """Begin or continue a move. It ends when the set takes writes; `lifecycle.up` does the rest.
+    """Start or resume a move, until the set accepts writes. `lifecycle.up` does the rest.
 
     Args:
         wanted: the record for a new move.
 
     Raises:
-        NotApplicable: this source cannot fill this set.
-        ConfirmationNeeded: the answer is no; the nodes keep replicating.
+        NotApplicable: this source cannot be copied to this set.
+        ConfirmationNeeded: the operator declined the switch; the nodes keep replicating.
     """
     environment = run.environment
     with environment.changing(during_move=True):
@@ -67,7 +67,7 @@ def _install(run: ScriptRun, source: Source, wanted: MoveRecord) -> tuple[MoveRe
     run.log(checks.sync_cost(source, info))
     lifecycle.start_nodes(run)
     environment = run.environment
-    _require_new(environment)  # nodes that were stopped show their data only now
+    _require_new(environment)  # stopped nodes could not be checked earlier
     checks.require_route(replication.first_node(environment), source)
     for_each(environment.server_nodes, lambda node: write_file(node, GATE, f"{record.url}\n"))
     digest = hashlib.sha256(json.dumps(tables_of(environment.topology)).encode()).hexdigest()
@@ -83,7 +83,7 @@ def _require_new(environment: Environment) -> None:
     record, names = unfinished_move.read(environment.folder), new_set.nodes_with_data(environment)
     gates = read_from_all(map(environment.node, names), GATE) if record else {}
     if others := ", ".join(name for name in names if not gates.get(name)):
-        if record and not any(gates.values()):  # this set has left the move, or was never in it
+        if record and not any(gates.values()):  # the move is over, or was for another set
             (environment.folder / unfinished_move.FILE).unlink()
         raise RedisHaError(
             f"`--from` is for new nodes, and there are data on {others}",
@@ -116,15 +116,15 @@ def _copy_and_switch(
     record = record.save(folder, run_id=record.run_id or info["run_id"])
     copy = Replication(environment, source, record.run_id, run.log, has_begun=has_begun)
     try:
-        state = _checked(run, copy.wait_ready())
+        state = _require_exact_copy(run, copy.wait_ready())
         if not ask(_question(environment, state), lambda: copy.step(is_quiet=True)):
             raise ConfirmationNeeded(
                 "the source still takes the writes, and the nodes keep replicating from it",
                 fix=f"`{record.command}` asks again",
             )
-        _checked(run, copy.wait_ready())
+        _require_exact_copy(run, copy.wait_ready())
         record = switch.close_source(environment, record, source, copy)
-        _checked(run, copy.read())  # this also shows that the source has not restarted
+        _require_exact_copy(run, copy.read())  # also checks that the source has not restarted
         record = record.save(folder, phase=Phase.PROMOTED)
     finally:
         switch.reopen_source(environment, lambda: source, run.log)
@@ -138,7 +138,7 @@ def _copy_and_switch(
 
 
 def _prepare_link(run: ScriptRun, source: Source, record: MoveRecord) -> None:
-    """Hold servers that a killed command has released, and let the first node trust the source."""
+    """Hold any servers that a killed command released, and make the first node trust the source."""
     environment, first = run.environment, replication.first_node(run.environment)
     for_each(environment.redis_nodes, lambda node: replication.hold(environment, node))
     if source.address.has_tls:
@@ -149,8 +149,8 @@ def _prepare_link(run: ScriptRun, source: Source, record: MoveRecord) -> None:
         run.log("warning: the source does not use TLS, so its password and data are not encrypted")
 
 
-def _checked(run: ScriptRun, state: CopyState) -> CopyState:
-    """Check that the nodes have an exact copy, and would keep it as master."""
+def _require_exact_copy(run: ScriptRun, state: CopyState) -> CopyState:
+    """Check that the nodes have an exact copy, and would evict none of it after a promotion."""
     checks.require_applied(state.nodes)
     checks.require_room(run.environment, state.nodes, may_evict=run.request.may_evict)
     return state
@@ -178,13 +178,13 @@ def _question(environment: Environment, state: CopyState) -> str:
 
 
 def keep_copy(run: ScriptRun, record: MoveRecord, display: Display) -> None:
-    """End a move without its source: the set starts with the data that the nodes have.
+    """Finish a move without its source: start the set with the data copied so far.
 
     Raises:
         ConfirmationNeeded: the operator has not confirmed it.
     """
     impact = (
-        f"the set starts with its copy of {record.url}, and lacks all later writes; stop the "
+        f"the set starts with its copy of {record.url}, without any later writes; stop the "
         "source first"
     )
     if not run.request.confirm(impact):
@@ -203,7 +203,7 @@ def _start_with_copy(run: ScriptRun, record: MoveRecord) -> None:
 
 
 def interrupt(environment: Environment, log_in: Callable[[], Source], log: Log) -> None:
-    """Prepare `down` during a move: a source that was closed before the promotion opens again."""
+    """Prepare for `down` during a move: reopen the source unless the set was already promoted."""
     with environment.changing(during_move=True):
         try:
             switch.reopen_source(environment, log_in, log)

@@ -1,6 +1,6 @@
 """Replace the certificates of a running set while clients write.
 
-An interrupted renewal continues with the next run.
+If a renewal is interrupted, the next run resumes it.
 """
 
 from redis_ha.cluster.reading import query
@@ -18,10 +18,10 @@ from redis_ha.provision.scripts import OnStep, ScriptRun
 
 
 def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
-    """Replace the certificates of all nodes, also expired ones.
+    """Replace the certificates of all nodes, even if they have expired.
 
     Raises:
-        RedisHaError: a server refuses its certificate, or does not answer.
+        RedisHaError: a server rejects its certificate, or does not answer.
     """
     environment = environment.accepting_expired()
     identity.require_own(environment)
@@ -40,7 +40,7 @@ def replace_authority(
         confirm: asks whether other clients trust the new CA.
 
     Raises:
-        CheckFailed: it was not confirmed; the old CA is still in use.
+        CheckFailed: the operator did not confirm; the old CA is still in use.
         NotApplicable: an application server does not answer; nothing was changed.
         RedisHaError: as for `renew`.
     """
@@ -57,7 +57,7 @@ def replace_authority(
         clients.append(credentials.SERVICES)
     need = f"{', '.join(clients)} must trust the CAs in {store.path}"
     if clients and not confirm(need):
-        raise CheckFailed(f"{need}; then `{CMD} certificates.renew --ca --yes` continues")
+        raise CheckFailed(f"{need}; then run `{CMD} certificates.renew --ca --yes`")
     store.use_next_authority()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
 

@@ -1,19 +1,19 @@
-"""Change the passwords of ACL users, or the only one, while clients write.
+"""Rotate the passwords of ACL users, or the single shared password, while clients write.
 
-1. New passwords are saved beside the old ones, and all servers accept both.
+1. New passwords are saved next to the old ones, and all servers accept both.
 2. Everything that this tool configures gets the new ones.
 3. The old ones are removed on trial, and connections that may have used them are closed. If a
-   client then logs in with an old one, that is accepted again at once, and the client is named.
-   So is one for which a client has not connected again: an idle one would be locked out later.
+   client then tries an old password, it is restored at once and the client is reported. The same
+   happens if a client does not reconnect, because an idle client would be locked out later.
 
 The trial sees only open connections, and PHP keeps none between requests. So on existing machines
 the old passwords of applications are tried only in a later run, when the operator has had the
 chance to hand out the new ones.
 
-With one password, this tool and the replicas use it as well. So it is replaced only when all
-servers accept the new one.
+A single shared password is also used by this tool and by the replicas, so it is replaced only after
+all servers accept the new one.
 
-The saved passwords show how far a rotation is, so an interrupted one continues with the next run.
+The saved passwords show how far a rotation has progressed, so the next run can resume it.
 """
 
 import re
@@ -67,10 +67,10 @@ STEP = "password"
 ROUTINE_LINE = re.compile(r"(; nothing restarts| \([\d.]+ s\))$")
 APPLICATIONS = "your applications"
 UNANNOUNCED = "rotation"
-"""The file in the state folder that lists the users with new passwords until a run has ended. The
-run that continues an interrupted one still counts as their first."""
+"""The file in the state folder that lists the users whose new passwords are not announced yet.
+A run that resumes an interrupted one still counts as the first run for these users."""
 Logins = set[tuple[str, str]]
-"""Users, each with the address of a client."""
+"""Pairs of a user name and a client address."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class Rotation:
     """The result of a rotation.
 
     Args:
-        done: the users with only their new password.
+        done: the users whose old password has been removed.
         waiting: users whose old password may still be in use, each with its clients.
         created: the users who got their new password in this run, or in an interrupted one.
     """
@@ -91,15 +91,15 @@ class Rotation:
 def rotate(
     environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool = False
 ) -> Rotation:
-    """Change the passwords of all users, or of one; continue an interrupted rotation.
+    """Change the passwords of all users, or of one; resume an interrupted rotation.
 
     Args:
-        finish: begin no rotation, and remove the old passwords whatever clients do. A server does
-            not show which wrong password a client has sent.
+        finish: only remove the old passwords, even if clients seem to use them. A server does not
+            show which wrong password a client has sent.
 
     Raises:
-        NotApplicable: the users are changing, a server does not answer, or `finish` would lock an
-            application server out; nothing was changed.
+        NotApplicable: a change of users is unfinished, a server does not answer, or `finish` would
+            lock out an application server; nothing was changed.
         RedisHaError: there is no such user, or a variable sets its password; nothing was changed.
     """
     _check_request(environment, only)
@@ -114,7 +114,7 @@ def rotate(
 
 
 def revoke(environment: Environment, only: str, on_step: OnStep, log: Log) -> Rotation:
-    """Replace every password that is valid now, whatever clients do. It fails as `rotate` does."""
+    """Replace every valid password, even if clients still use it. See `rotate` for the errors."""
     _check_request(environment, only)
     _require_no_lockout(environment, [only] if only else user_names(environment))
     if _started(environment, only):  # either of the two passwords may have leaked
@@ -148,7 +148,7 @@ def _rotate(
     environment.reload_secrets()
     log("updating the servers and the services")
     apply.provision(environment, plan.available_roles(environment), on_step, _without_steps(log))
-    waiting = {} if finish else _spared(environment, changing, unannounced)
+    waiting = {} if finish else _exempt_from_trial(environment, changing, unannounced)
     tried = [user for user in changing if user not in waiting]
     waiting |= _Trial(environment, tried, start_s, log).run(is_final=finish)
     done = tuple(user for user in changing if user not in waiting)
@@ -170,7 +170,7 @@ def _check_request(environment: Environment, only: str) -> None:
     if is_adopted(environment.topology):
         raise NotApplicable("adopted servers have their passwords in their own files")
     if environment.phase not in (Phase.USERS, Phase.ONE_PASSWORD):
-        raise NotApplicable(f"the change of ACL users has not ended: first `{CMD} provision`")
+        raise NotApplicable(f"a change of ACL users is unfinished; run `{CMD} provision` first")
     if only and only not in user_names(environment):
         raise RedisHaError(unknown_name("user", only, user_names(environment)))
     application_servers.require_no_lockout(environment)
@@ -196,12 +196,12 @@ def _save_unannounced(environment: Environment, names: set[str]) -> None:
         path.unlink(missing_ok=True)
 
 
-def _spared(
+def _exempt_from_trial(
     environment: Environment, changing: Sequence[str], unannounced: set[str]
 ) -> dict[str, list[str]]:
-    """Return the users whose old password gets no trial, each with the clients that may have it."""
+    """Return the users who keep their old password for now, with the clients that may use it."""
     clients = {user: application_servers.with_password_of(environment, user) for user in changing}
-    for user in _of_services(environment, changing):
+    for user in _used_by_services(environment, changing):
         clients[user].append(credentials.SERVICES)
     if isinstance(environment.provider, ExistingMachines):
         for user in changing:
@@ -210,10 +210,11 @@ def _spared(
     return {user: names for user, names in clients.items() if names}
 
 
-def _of_services(environment: Environment, changing: Iterable[str]) -> set[str]:
-    """Return the users whose old password services have. These log in too rarely for a trial.
+def _used_by_services(environment: Environment, changing: Iterable[str]) -> set[str]:
+    """Return the users whose old password was issued to services that run unattended.
 
-    The record of their credentials was lost with a lost password, so they may have that one.
+    These services log in too rarely for a trial to notice them. If a password was lost, so was the
+    list of issued credentials, and the services may still have that password.
     """
     passwords, issued = environment.secrets, credentials.issued(environment)
 
@@ -240,7 +241,7 @@ def _set_default(environment: Environment, commands: Callable[[Server], Commands
             server.node.journaled("provision", STEP),
             server_connection(environment, server) as client,
         ):
-            pipeline = client.pipeline(transaction=server.role == REDIS)  # a Sentinel has none
+            pipeline = client.pipeline(transaction=server.role == REDIS)  # Sentinel has no MULTI
             for command in (*commands(server), SAVE[server.role]):
                 send(pipeline, *command)
             pipeline.execute()
@@ -249,9 +250,9 @@ def _set_default(environment: Environment, commands: Callable[[Server], Commands
 
 
 def _also_accept(environment: Environment, server: Server, prepared: Mapping[str, str]) -> Commands:
-    """Return the commands with which a server accepts a new password as well.
+    """Return the commands that make a server accept a new password next to the current one.
 
-    CONFIG SET requirepass removes all other passwords, so the present one follows.
+    CONFIG SET requirepass removes all other passwords, so ACL SETUSER has to come after it.
     """
     if server.role not in prepared:
         return ()
@@ -263,7 +264,7 @@ def _also_accept(environment: Environment, server: Server, prepared: Mapping[str
 
 
 def _require_password(environment: Environment, server: Server) -> Commands:
-    """Return the command that makes the saved password the only one; a Sentinel has none."""
+    """Return the command that makes the saved password the only one; none for a Sentinel."""
     if server.role == SENTINEL:
         return ()
     return (("CONFIG", "SET", "requirepass", environment.secrets[REDIS]),)
@@ -280,7 +281,7 @@ def _require_servers(environment: Environment) -> None:
 
 
 class _Trial:
-    """All servers refuse the old passwords, unless a client still uses one.
+    """Removes the old passwords from all servers, and restores any that a client still uses.
 
     Args:
         start_s: when the nodes began to get the new passwords.
@@ -295,13 +296,13 @@ class _Trial:
         self._start_s, self._log = start_s, log
         self._servers = all_servers(environment)
         self._waiting: dict[str, list[str]] = {}
-        self._absent: set[tuple[str, str]] = set()
+        self._disconnected: set[tuple[str, str]] = set()
 
     def run(self, *, is_final: bool) -> dict[str, list[str]]:
         """Return the users whose old password is in use, each with the addresses of its clients.
 
         Args:
-            is_final: no old password is accepted again.
+            is_final: never restore an old password.
         """
         if self._selected:
             self._log("removing the old passwords" + ("" if is_final else " on trial"))
@@ -310,8 +311,13 @@ class _Trial:
             self._set_old(self._selected, is_valid=False)
             self._close_old_logins()
             if not is_final:
-                poll(self._look, accept=lambda _: False, timeout_s=WATCH_S, interval_s=POLL_S)
-                self._keep(self._absent, "did not connect again, and may still have")
+                poll(
+                    self._restore_if_used,
+                    accept=lambda _: False,
+                    timeout_s=WATCH_S,
+                    interval_s=POLL_S,
+                )
+                self._keep(self._disconnected, "did not connect again, and may still have")
         except BaseException:
             self._set_old(self._selected, is_valid=True)
             raise
@@ -322,14 +328,14 @@ class _Trial:
         with self._connect(server) as client:
             send(client, *SAVE[server.role])
 
-    def _look(self) -> None:
-        """Accept an old password again as soon as a client has used it."""
+    def _restore_if_used(self) -> None:
+        """Restore an old password as soon as a client has tried it."""
         self._keep(self._logins(self._refused), "was refused, and may still use")
-        if self._absent:
-            self._absent -= self._logins(_connected)
+        if self._disconnected:
+            self._disconnected -= self._logins(_connected)
 
     def _keep(self, logins: Logins, reason: str) -> None:
-        """Accept the old passwords of these users again."""
+        """Restore the old passwords of these users, and log the clients that need them."""
         for user, address in sorted(logins):
             if user not in self._selected or address in self._waiting.get(user, ()):
                 continue
@@ -351,7 +357,7 @@ class _Trial:
         return server_connection(self._environment, server)
 
     def _set_old(self, selected: Iterable[str], *, is_valid: bool) -> None:
-        """Accept or refuse the old passwords of users, only in the memory of the servers."""
+        """Enable or disable the old passwords of users, without saving the change to disk."""
 
         def change(server: Server) -> None:
             with self._connect(server) as client:
@@ -377,18 +383,18 @@ class _Trial:
         nodes = {node.address for node in self._environment.nodes.values()}
 
         def close(client: redis.Redis) -> Iterator[tuple[str, str]]:
-            """Yield the logins of the clients that should connect again."""
+            """Yield the logins of the clients that are expected to reconnect."""
             age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
             for entry in client.client_list():
-                # A service of a node has connected again because it got the new password.
-                has_moved = client_address(entry) in nodes and int(entry["age"]) < age_s
-                is_old = entry["user"] in others and not has_moved
+                # A service on a node that connected after the start already has the new password.
+                has_reconnected = client_address(entry) in nodes and int(entry["age"]) < age_s
+                is_old = entry["user"] in others and not has_reconnected
                 if is_old and entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}:
                     send(client, "CLIENT", "KILL", "ID", entry["id"])
                     if is_client(entry) and int(entry["age"]) > max(age_s, 0):
                         yield entry["user"], client_address(entry)
 
-        self._absent = self._logins(close)
+        self._disconnected = self._logins(close)
 
     def _refused(self, client: redis.Redis) -> Iterator[tuple[str, str]]:
         """Yield the logins that a server has refused since the trial began."""

@@ -1,4 +1,4 @@
-"""A plan of `provision` in a file, for a change request."""
+"""Save what `provision` would do to a file, for a change request."""
 
 import hashlib
 import json
@@ -25,9 +25,9 @@ from redis_ha.roles.role import Role
 
 SAVE = f"`{CMD} provision --check --save PLAN`"
 STAGE = re.compile(r"\d+\. ")
-"""The start of a line about a stage. Other lines may describe clients, which come and go."""
-NAMED = 4
-"""The number of differences that a message names."""
+"""Matches the lines that describe a stage. Other lines may describe clients, which come and go."""
+MAX_LISTED = 4
+"""The maximum number of differences listed in a message."""
 
 
 class SavedPlan(BaseModel):
@@ -47,18 +47,18 @@ class SavedPlan(BaseModel):
 
     @classmethod
     def read(cls, path: Path) -> Self:
-        """Read a file.
+        """Read a plan from a file.
 
         Raises:
-            RedisHaError: it is no plan.
+            RedisHaError: the file is not a valid plan.
         """
         try:
             return cls.model_validate(json.loads(input_files.read_text(path, input_files.PLAN)))
         except (ValidationError, ValueError, RecursionError):
-            raise RedisHaError(f"{path} is no complete plan; {SAVE} writes one") from None
+            raise RedisHaError(f"{path} is not a complete plan; {SAVE} writes one") from None
 
     def write(self, path: Path) -> None:
-        """Write a file."""
+        """Write the plan to a file."""
         path.parent.mkdir(parents=True, exist_ok=True)
         state.write_private(path, f"{self.model_dump_json(indent=2)}\n")
 
@@ -72,10 +72,10 @@ class SavedPlan(BaseModel):
             raise CheckFailed(f"the plan is for {self.environment}, not for {present.environment}")
         old, new = self._facts(), present._facts()
         if names := [name for name in old | new if old.get(name) != new.get(name)]:
-            more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
+            more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
             raise CheckFailed(
-                f"not as in the plan: {', '.join(names[:NAMED])}{more}; nothing was changed, and "
-                f"{SAVE} writes a new one"
+                f"not as in the plan: {', '.join(names[:MAX_LISTED])}{more}; nothing was "
+                f"changed, and {SAVE} writes a new one"
             )
 
     def _facts(self) -> dict[str, object]:

@@ -16,8 +16,8 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import HOSTS, Ssh
 
-OF_THIS_MACHINE = frozenset({state.LOCK, journal.FOLDER, "compose.json"})
-"""Files and folders that mean nothing on another machine."""
+LOCAL_ONLY = frozenset({state.LOCK, journal.FOLDER, "compose.json"})
+"""Files and folders that are of no use on another machine."""
 Files = dict[str, str]
 _FILES = TypeAdapter(Files)
 
@@ -35,7 +35,9 @@ def export(environment: Environment, target: Path, recipient: str) -> list[str]:
         raise RedisHaError(f"{target} exists: choose another name")
     files = dict(_read(environment.folder))
     if secrets.FILE not in files:
-        raise NotApplicable(f"{environment.topology.name} has no passwords yet; first `{CMD} up`")
+        raise NotApplicable(
+            f"{environment.topology.name} has no passwords yet; run `{CMD} up` first"
+        )
     if environment.choice.name == HOSTS:
         files["known_hosts"] = _known_hosts(environment)
     record = {
@@ -55,12 +57,12 @@ def take_over(environment: Environment, source: Path, key: encryption.Key) -> li
     """Install the state of an environment from a file; return the file names.
 
     Raises:
-        RedisHaError: it is an earlier state or that of another environment, or cannot be read;
+        RedisHaError: the file is outdated, belongs to another environment, or cannot be read;
             nothing was changed.
     """
     with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
         plain = Path(folder, "state.json")
-        input_files.read_bytes(source, input_files.EXPORT)  # its limit
+        input_files.read_bytes(source, input_files.EXPORT)  # enforces the size limit
         encryption.decrypt(source, plain, key)
         record = _parse(source, plain.read_text(encoding="utf-8"))
     names = environment.topology.name, environment.choice.name
@@ -70,14 +72,14 @@ def take_over(environment: Environment, source: Path, key: encryption.Key) -> li
             f"{record['provider']}: name them with `--inventory` and `--provider`"
         )
     files: Files = record["files"]
-    _require_later(source, environment.folder, files)
+    _require_not_older(source, environment.folder, files)
     _replace(environment.folder, files)
     state.remember(*names)
     return sorted(files)
 
 
 def _known_hosts(environment: Environment) -> str:
-    """Return the keys of all machines. Most operators have them in their own `known_hosts`."""
+    """Return the host keys of all machines. Most operators keep them in their own `known_hosts`."""
     from redis_ha.providers.ssh_host_keys import known_hosts_of  # Paramiko is slow to import
 
     logins = (host.access for host in environment.provider.hosts())
@@ -101,7 +103,7 @@ def _read(folder: Path) -> Iterator[tuple[str, str]]:
         name = path.relative_to(folder)
         # `secrets.recover` keeps replaced files, which may belong to other servers.
         is_private = any(part.startswith(".") or ".replaced-" in part for part in name.parts)
-        if path.is_file() and name.parts[0] not in OF_THIS_MACHINE and not is_private:
+        if path.is_file() and name.parts[0] not in LOCAL_ONLY and not is_private:
             yield name.as_posix(), path.read_text(encoding="utf-8")
 
 
@@ -113,7 +115,7 @@ def _parse(source: Path, text: str) -> dict[str, Any]:
     except (ValueError, KeyError, TypeError, ValidationError):
         is_valid = False
     if not is_valid or not {"inventory", "provider"} <= record.keys():
-        raise RedisHaError(f"{source} is no file of `{CMD} secrets.export`")
+        raise RedisHaError(f"{source} was not created by `{CMD} secrets.export`")
     return record
 
 
@@ -122,8 +124,8 @@ def _is_inside(name: str) -> bool:
     return not path.is_absolute() and ".." not in path.parts
 
 
-def _require_later(source: Path, folder: Path, files: Files) -> None:
-    """Check that an export has the state of the folder or a later one."""
+def _require_not_older(source: Path, folder: Path, files: Files) -> None:
+    """Check that an export is at least as recent as the state folder."""
     own, new = identity.known_names(folder), files.get(identity.FILE, "").split()
     if own and new and identity.is_older(new[-1], own):
         raise RedisHaError(
@@ -135,12 +137,12 @@ def _require_later(source: Path, folder: Path, files: Files) -> None:
 
 
 def _require_same(folder: Path, text: str) -> None:
-    """Check that no nodes use other passwords.
+    """Check that the import does not overwrite the passwords of other nodes.
 
-    After a rotation some passwords are still the same.
+    One password in common is enough, because a rotation leaves some unchanged.
 
     Raises:
-        RedisHaError: those here belong to another environment.
+        RedisHaError: the saved passwords belong to another environment.
     """
     path = folder / secrets.FILE
     if not path.exists() or not (folder / state.APPLIED).exists():  # generated, but never used

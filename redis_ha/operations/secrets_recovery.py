@@ -1,11 +1,11 @@
-"""Make a new state folder from the files on the servers, while clients write.
+"""Rebuild a lost state folder from the files on the servers, while clients write.
 
-The files have some passwords in full, and of the others only a hash. A user of the second kind gets
-a new password, and keeps the lost one until `secrets.rotate` removes it. The certificates of the
-nodes stay, so clients need no new CA.
+The files contain some passwords in plain text, and only hashes of the others. A user with only a
+hash gets a new password, and keeps the lost one until `secrets.rotate` removes it. The nodes keep
+their certificates, so clients need no new CA.
 
-This tool logs in as `operator`. A server gets a new password for it only from its file, so the
-servers restart one after the other, the master last. The next run continues an interrupted one.
+This tool logs in as `operator`. Without that password, a server can learn a new one only from its
+file, so the servers restart one at a time, the master last. An interrupted run can be resumed.
 """
 
 import time
@@ -44,7 +44,7 @@ from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.wait import wait_until
 
 GUARD_KEYS = {REDIS: "password", SENTINEL: "sentinel_password"}
-"""The keys of the guard's configuration with its password for each role."""
+"""The keys in the guard's configuration that hold its password for each role."""
 
 
 @dataclass(frozen=True)
@@ -53,8 +53,8 @@ class Recovery:
 
     Args:
         kept: ACL users with a new password. The lost one stays valid.
-        replaced: other passwords, such as that of the console. Only the new one is valid.
-        has_lost_ca: the CA of the nodes can issue no certificates.
+        replaced: other passwords, such as the console's. Only the new one is valid.
+        has_lost_ca: the key of the nodes' CA is lost, so it cannot issue certificates.
     """
 
     kept: tuple[str, ...]
@@ -67,7 +67,7 @@ class _Files:
     """The configuration of all nodes.
 
     Args:
-        servers: the role and the text of each file of a Redis or a Sentinel.
+        servers: the role and the text of each Redis or Sentinel configuration file.
         guard: the settings of a guard.
     """
 
@@ -83,19 +83,19 @@ class _Files:
                 yield " ".join(values[-1])
 
     def rules(self, user: str, *roles: str) -> list[acl.Rules]:
-        """Return the rules of a user in each file of these roles; none where it is missing."""
+        """Return a user's rules in each file of these roles; empty if the user is not in it."""
         texts = [text for role, text in self.servers if role in roles]
         return [acl.parse_users(text.splitlines()).get(user, frozenset()) for text in texts]
 
 
 def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
-    """Make the state folder fit the servers, and apply the inventory. No client is locked out.
+    """Rebuild the state folder from the servers, and apply the inventory. No client is locked out.
 
     Raises:
-        NotApplicable: the nodes have no files of this tool; nothing was changed.
-        RedisHaError: they have another name or other ports; nothing was changed.
+        NotApplicable: the nodes were not configured by this tool; nothing was changed.
+        RedisHaError: they have a different set name or different ports; nothing was changed.
         Unreachable: a node does not answer; nothing was changed.
-        TimedOut: a server was not ready again after its restart; the others were left alone.
+        TimedOut: a server did not come back after its restart; the others were left alone.
     """
     nodes = for_each(environment.server_nodes, identity.read)
     files = _own_files(environment, nodes)
@@ -130,23 +130,23 @@ def _own_files(environment: Environment, nodes: Mapping[str, identity.Ownership]
         for process in node.servers
         if config_file.MANAGED in (text := nodes[node.name].configs[process.name]) or is_foreign
     ]
-    of_guard = max(node.configs.get(guard.NAME, "") for node in nodes.values())
-    if not (of_guard if is_foreign else servers):
+    guard_config = max(node.configs.get(guard.NAME, "") for node in nodes.values())
+    if not (guard_config if is_foreign else servers):
         raise NotApplicable(
-            "the nodes have no configuration of redis-ha, so there is nothing to recover",
-            fix=f"`{CMD} up` installs new servers, `{CMD} adopt` takes over those of another tool",
+            "the nodes were not configured by redis-ha, so there is nothing to recover",
+            fix=f"`{CMD} up` installs new servers, and `{CMD} adopt` takes over existing ones",
         )
-    return _Files(servers, dict(line.partition(" ")[::2] for line in of_guard.splitlines()))
+    return _Files(servers, dict(line.partition(" ")[::2] for line in guard_config.splitlines()))
 
 
 def _keep_copy(folder: Path, log: Log) -> None:
-    """Copy the passwords that are there: they may be the only ones of other servers."""
+    """Back up the existing password file, which may be the only copy for other servers."""
     path = folder / secrets.FILE
     if not path.exists():
         return
     copy = path.with_name(f"{path.name}.replaced-{time.strftime('%Y-%m-%d-%H%M%S')}")
     state.write_private(copy, path.read_text(encoding="utf-8", errors="replace"))
-    log(f"the passwords that were here are saved: {copy}")
+    log(f"saved the previous passwords to {copy}")
     (folder / identity.FILE).unlink(missing_ok=True)
     try:
         secrets.read_passwords(path)
@@ -155,7 +155,7 @@ def _keep_copy(folder: Path, log: Log) -> None:
 
 
 def _phase(files: _Files) -> Phase:
-    """Return how far the servers are with users. The inventory decides how a change goes on."""
+    """Return the servers' phase in the change to ACL users. The inventory sets the direction."""
     peers = files.rules(users.PEER, SENTINEL) + files.rules(users.REPLICA, REDIS)
     if not any(peers):
         return Phase.ONE_PASSWORD
@@ -167,7 +167,7 @@ def _phase(files: _Files) -> Phase:
 
 
 def _recover_tls(environment: Environment, files: _Files) -> None:
-    """Save how far the servers are with TLS, and copy their certificates."""
+    """Save the servers' TLS phase, and copy their certificates."""
     kinds = [config_file.has_tls(text) for _, text in files.servers]
     access = environment.topology.table(Access)
     changing = TlsPhase.ADDING if access.tls else TlsPhase.REMOVING
@@ -195,7 +195,7 @@ def _logins(environment: Environment) -> dict[str, tuple[str, ...]]:
 
 
 def _recover_passwords(environment: Environment, files: _Files) -> tuple[str, ...]:
-    """Save the passwords of the servers; return those of other roles that are new."""
+    """Save the servers' passwords; return the names of other passwords that were regenerated."""
     environment.reload_secrets()
     present = environment.secrets
     used = (role for role in roles.registry().values() if environment.nodes_with(role.name))
@@ -234,7 +234,7 @@ def _server_passwords(environment: Environment, files: _Files) -> Iterator[tuple
         candidates = [*files.passwords(*places), files.guard.get(GUARD_KEYS[REDIS], ""), present]
         if user == users.DEFAULT and not hashes:  # only `requirepass` counts
             hashes = {hashed(next(filter(None, candidates)))}
-        # The servers refuse a stored password that a colleague has replaced. It must not return.
+        # The servers refuse a stored password that a colleague has replaced. Do not revive it.
         is_replaced = bool(hashes) and present == stored.get(name)
         new = secrets.generate_password() if is_replaced else present
         password = next((candidate for candidate in candidates if hashed(candidate) in hashes), new)
@@ -244,7 +244,7 @@ def _server_passwords(environment: Environment, files: _Files) -> Iterator[tuple
 
 
 def _admit_operator(environment: Environment, log: Log) -> None:
-    """Let all servers accept the password of `operator`."""
+    """Make all servers accept the password of `operator`."""
     if environment.phase is Phase.ONE_PASSWORD:
         return
     environment = environment.accepting_expired()
@@ -266,7 +266,7 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     _add_password(node, process, hashed(environment.secrets[users.secret(users.OPERATOR)]))
     if not is_locked:
         return
-    log(f"{server.name} restarts, to read the new password of {users.OPERATOR}")
+    log(f"{server.name} restarts to load the new password of {users.OPERATOR}")
     with node.journaled("restart", process.name):
         node.units.restart(process.name)
     wait_until(
@@ -278,7 +278,7 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
 
 
 def _is_locked(environment: Environment, server: Server) -> bool:
-    """Say whether a server runs, and refuses the login or accepts it only as `default`."""
+    """Return True if a running server refuses the login, or accepts it only as `default`."""
     try:
         with server_connection(environment, server) as client:
             send(client, "ACL", "LIST")
@@ -288,7 +288,7 @@ def _is_locked(environment: Environment, server: Server) -> bool:
 
 
 def _save_settings(environment: Environment, server: Server) -> None:
-    """Let a Redis save what it has only in memory. The user of the Sentinels may request that."""
+    """Make Redis save its runtime settings. Log in as the Sentinels' user, which may do that."""
     login = environment.accounts.of(REDIS, users.SENTINEL)
     options = {"user": login.user, "via": environment.connect, **environment.tls.client_options()}
     place = (server.name, server.node.address, server.port)
@@ -307,7 +307,7 @@ def _add_password(node: Node, process: Process, rule: str) -> None:
 
 
 def _obstacle(environment: Environment, server: Server) -> str:
-    """Return why the next server cannot restart yet; empty if it can."""
+    """Return why the next server cannot restart yet, or "" if it can."""
     try:
         with server_connection(environment, server) as client:
             if server.role == SENTINEL:

@@ -1,4 +1,4 @@
-"""The status of an environment: its verdict and its history, in words and as a record."""
+"""The status of an environment: its verdict and its history, as text and as JSON."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -23,9 +23,9 @@ REDIS_FIELDS = (
     *("version", "server", "running_priority", "busy_s"),
 )
 SENTINEL_FIELDS = ("node", "port", "master", "quorum_ok")
-"""The fields of servers in the record, beside their refusal. Others contain passwords."""
+"""The server fields in the JSON output, besides `refusal`. Other fields contain passwords."""
 HISTORY_INTERVAL_S = 60
-"""How often a watch reads the history. That uploads and runs a program on each node."""
+"""How often `status --watch` reads the history, which uploads and runs a program on each node."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class EnvironmentStatus:
     """A verdict, and the history of the nodes; `chains` is None if they keep none.
 
     Args:
-        held: the files that unfinished undos hold, in words.
+        held: descriptions of the files that are kept for unfinished undos.
     """
 
     found: Verdict
@@ -58,7 +58,7 @@ class EnvironmentStatus:
     def as_json(self, environment: Environment) -> dict[str, Any]:
         """Return the record."""
         found, snapshot, warnings = self.found, self.snapshot, self.found.warnings
-        listed_apart = {Kind.LEFT, Kind.CHANGED, Kind.UNDO_FILES, *DIFFERENCES}
+        own_field = {Kind.LEFT, Kind.CHANGED, Kind.UNDO_FILES, *DIFFERENCES}
         return {
             "provider": environment.choice.name,
             "inventory": environment.topology.name,
@@ -75,7 +75,7 @@ class EnvironmentStatus:
             "left": [warning.statement for warning in warnings if warning.kind == Kind.LEFT],
             "changed": [warning.statement for warning in warnings if warning.kind == Kind.CHANGED],
             "differences": [str(warning) for warning in warnings if warning.kind in DIFFERENCES],
-            "warnings": [str(warning) for warning in warnings if warning.kind not in listed_apart],
+            "warnings": [str(warning) for warning in warnings if warning.kind not in own_field],
             "held": [*self.held],
             "replaced": [asdict(data) for data in found.replaced],
             **({} if self.chains is None else {"history": history.reach_as_json(self.chains)}),
@@ -88,12 +88,12 @@ def _server_json(state: RedisState | SentinelState, fields: Sequence[str]) -> di
 
 
 def read_status(environment: Environment, snapshot: Snapshot | None = None) -> EnvironmentStatus:
-    """Return the status; arguments and errors as for `read_verdict`."""
+    """Return the status. See `read_verdict` for the arguments and errors."""
     return _with_history(environment, read_verdict(environment, snapshot))
 
 
 def watched(environment: Environment, *, has_history: bool) -> Iterator[EnvironmentStatus]:
-    """Yield a new status each time. Its history, if it needs one, is read less often."""
+    """Yield a fresh status on each iteration. The history, if requested, is read less often."""
     status, due_s = EnvironmentStatus(read_verdict(environment)), 0.0
     while True:
         if has_history and now_s() >= due_s:
@@ -103,17 +103,17 @@ def watched(environment: Environment, *, has_history: bool) -> Iterator[Environm
 
 
 def _with_history(environment: Environment, found: Verdict) -> EnvironmentStatus:
-    living = environment.without(found.snapshot.stopped)
-    if not living.nodes or environment.choice.name == EXISTING:
+    running = environment.without(found.snapshot.stopped)
+    if not running.nodes or environment.choice.name == EXISTING:
         return EnvironmentStatus(found)
-    return EnvironmentStatus(found, history.read_available(living), hold.notes(living))
+    return EnvironmentStatus(found, history.read_available(running), hold.notes(running))
 
 
 def heal(environment: Environment, log: Log, *, acknowledge: bool = False) -> EnvironmentStatus:
-    """Repair what drills break, end the alarms if asked to, and return the status after that."""
+    """Repair what drills have broken, acknowledge alarms if requested, and return the status."""
     recover.repair(environment, log)
     snapshot = None
-    with suppress(CheckFailed):  # the status has all reasons why the set is not healthy
+    with suppress(CheckFailed):  # the status lists every reason why the set is not healthy
         snapshot = recover.settle(environment, log)
         guards.read_connected(environment, snapshot, {*environment.nodes}, guards.STARTS_S)
         processes.follow_processes(environment, snapshot)

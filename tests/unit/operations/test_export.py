@@ -89,5 +89,5 @@ def test_existing_files_stay(tmp_path: Path) -> None:
 
 def test_local_nodes_are_refused(tmp_path: Path) -> None:
     built = builders.folders(tmp_path)
-    with pytest.raises(RedisHaError, match="local nodes are no machines"):
+    with pytest.raises(RedisHaError, match="local nodes are processes, not machines"):
         export.export(replace(built), tmp_path / "out")

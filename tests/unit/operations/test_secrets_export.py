@@ -87,7 +87,7 @@ def test_local_nodes_and_existing_files_are_refused(tmp_path: Path) -> None:
 )
 def test_other_files_are_refused(tmp_path: Path, record: object) -> None:
     (tmp_path / "file").write_text(json.dumps(record))
-    with pytest.raises(RedisHaError, match="is no file of"):
+    with pytest.raises(RedisHaError, match="was not created by"):
         secrets_export.take_over(environment(tmp_path / "own"), tmp_path / "file", Key())
 
 
