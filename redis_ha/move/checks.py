@@ -45,7 +45,7 @@ def require_suitable(environment: Environment, source: Source, *, may_evict: boo
     """Check what the source and the inventory show; return the source's INFO.
 
     Raises:
-        NotApplicable: this source cannot fill this set.
+        NotApplicable: this source cannot be copied to this set.
     """
     if source.address.has_tls and not environment.topology.table(Access).tls:
         raise NotApplicable(
@@ -87,11 +87,14 @@ def _require_permissions(source: Source, *rules: str) -> None:
 def _kind_problems(info: Info) -> Iterator[tuple[str, str]]:
     mode = info.get("redis_mode") or info.get("server_mode")
     if mode == "sentinel":
-        yield "is a Sentinel", "name its master instead"
+        yield "is a Sentinel", "use its master instead"
     if mode == "cluster":
         yield "is part of a cluster", "only a single master can be copied"
     if info["role"] != "master":
-        yield "is a replica", f"name its master, {info['master_host']}:{info['master_port']}"
+        yield (
+            "is a replica",
+            f"use its master, {info['master_host']}:{info['master_port']}",
+        )
     if (found := version.of_info(info)).numbers < OLDEST:
         yield f"runs {found}, and a move needs 6.2.7 or newer", f"upgrade it, or {WITH_DUMP}"
 
@@ -144,7 +147,7 @@ def require_compatible(source: Info, nodes: Mapping[str, Info]) -> None:
         _require_loadable(name, version.of_info(info), version.of_info(source))
         if missing := ", ".join(sorted(_modules(source) - _modules(info))):
             raise NotApplicable(
-                f"lacks modules of the source: {missing}",
+                f"is missing modules that the source has loaded: {missing}",
                 server=name,
                 fix=f"load them on all nodes and repeat the command, or {ABANDON_WITH_DUMP}",
             )
@@ -155,7 +158,7 @@ def _require_loadable(name: str, reader: version.Version, writer: version.Versio
         raise NotApplicable(
             f"has {reader}, which cannot load the data of the source's {writer}",
             server=name,
-            fix=f"use nodes with {writer} or newer; `{CMD} down --purge` removes the present ones",
+            fix=f"use nodes with {writer} or newer; `{CMD} down --purge` removes the current ones",
         )
 
 
@@ -164,7 +167,7 @@ def _modules(info: Info) -> set[str]:
 
 
 def require_node_address(environment: Environment, address: SourceAddress) -> None:
-    """Refuse a loopback address if it means another machine to the nodes than it does here."""
+    """Refuse a loopback address if the nodes have a loopback interface of their own."""
     host = address.host
     try:
         is_loopback = ip_address(host).is_loopback
@@ -173,8 +176,8 @@ def require_node_address(environment: Environment, address: SourceAddress) -> No
     if is_loopback and environment.choice.name in ("docker", "vagrant"):
         raise NotApplicable(
             f"--from: on a node, {host} is the node itself",
-            fix="name an address of this machine that the nodes reach, and add it to the source's "
-            "`bind`",
+            fix="use an address of this machine that the nodes can reach, and add it to the "
+            "source's `bind`",
         )
 
 
@@ -197,7 +200,7 @@ def require_applied(nodes: Mapping[str, Info]) -> None:
             raise NotApplicable(
                 "could not apply a write of the source, so its copy differs",
                 server=name,
-                fix=f"`{CMD} logs.redis` names the command; {ABANDON_WITH_DUMP}",
+                fix=f"`{CMD} logs.redis` shows the command; {ABANDON_WITH_DUMP}",
             )
 
 

@@ -40,7 +40,7 @@ REPORT_S = 5
 HANDSHAKE_S = 20
 """How long the first link to the source may take to appear."""
 OUTAGE_S = 600
-"""How long the copy may stand still afterwards, for example while a machine reboots."""
+"""How long the copy may stall afterwards, for example while a machine reboots."""
 MAX_SYNCS = 3
 SOURCE_CA = f"{NODE_FOLDER}/source-ca.crt"
 """The CAs of the set and of a source with TLS, on the first node."""
@@ -61,7 +61,7 @@ class CopyState:
         return has_history and info["slave_repl_offset"] >= offset
 
     def is_in_sync(self, name: str) -> bool:
-        """Return True if a node lacks only the writes of the last moment."""
+        """Return True if a node is missing only the most recent writes."""
         return self.has_reached(name, self.source["master_repl_offset"] - IN_SYNC_BYTES)
 
     def activity(self, name: str) -> str:
@@ -100,7 +100,7 @@ def _is_syncing(info: Info) -> bool:
 
 
 def _has_written(info: Info) -> bool:
-    """After a full sync, the disk has only the old data until the rewrite has ended."""
+    """Return True if the data are on disk. After a full sync, that takes a complete rewrite."""
     is_rewriting = info["aof_rewrite_in_progress"] or info["aof_rewrite_scheduled"]
     statuses = {info["aof_last_bgrewrite_status"], info["aof_last_write_status"]}
     return bool(info["aof_enabled"]) and not is_rewriting and statuses == {"ok"}
@@ -225,7 +225,7 @@ class Replication:
         return state
 
     def hold_released(self) -> None:
-        """End the open handshakes of all nodes that answer."""
+        """Abort the pending handshakes of all nodes that answer."""
         for name in [*self._released]:
             try:
                 hold(self._environment, self._environment.node(name))
@@ -283,7 +283,7 @@ class Replication:
         return self.has_begun and counters != self._counters
 
     def _observe(self, report: str, *, is_quiet: bool) -> None:
-        """Log the progress, and end a copy that stands still."""
+        """Log the progress, and abort a copy that has stalled."""
         limit_s = OUTAGE_S if self.has_begun else HANDSHAKE_S
         if now_s() - self._advanced_s > limit_s:
             raise TimedOut(

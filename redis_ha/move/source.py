@@ -29,10 +29,10 @@ FIXES = {
     Kind.DOWN: "check the address, and the source's `bind` and firewall",
     Kind.PROTECTED_MODE: "give it a password, or run `CONFIG SET protected-mode no` there",
     Kind.TLS: "begin its address with rediss://",
-    Kind.UNTRUSTED: "name its CA with `--ca`; it must not ask for a client certificate",
+    Kind.UNTRUSTED: "pass its CA with `--ca`; it must not ask for a client certificate",
     Kind.LOADING: "repeat the command when it has loaded them",
 }
-"""The advice for its errors. The usual advice is about the servers of a set."""
+"""Fixes for errors of the source. The default fixes apply only to the servers of a set."""
 Info = Mapping[str, Any]
 
 
@@ -123,7 +123,7 @@ class Source:
         except WrongPassword:
             return False
         except ServerRefused as error:
-            if error.diagnosis.kind is not Kind.OWN_RIGHTS:  # the checks name each permission
+            if error.diagnosis.kind is not Kind.OWN_RIGHTS:  # the checks list missing permissions
                 raise
         return True
 
@@ -150,7 +150,7 @@ class Source:
         with self.connect() as client:
             send(client, "CONFIG", "SET", MIN_REPLICAS, str(CLOSED))
             reply = error_reply(client, "DEL", f"redis-ha:probe:{token_hex(8)}")
-        # A login that may only replicate cannot try a write. The settings then have to do.
+        # A login that may only replicate cannot try a write, so the settings must suffice.
         if not reply.startswith(("NOREPLICAS", "NOPERM")) or not self.is_closed:
             raise CheckFailed(f"still takes writes with `{MIN_REPLICAS} {CLOSED}`", server=NAME)
 

@@ -105,7 +105,7 @@ def open_gates(environment: Environment) -> None:
 def start_services(environment: Environment) -> None:
     """Start the guards, and then the Sentinels.
 
-    A Sentinel that starts before the replicas have joined does not know them for 10 s.
+    A Sentinel that starts before the replicas have joined takes 10 s to discover them.
     """
     _start(environment.redis_nodes, GUARD)
     first = replication.first_node(environment)

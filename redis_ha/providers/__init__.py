@@ -1,4 +1,4 @@
-"""Providers start and stop nodes and know how to connect to them."""
+"""Providers start and stop nodes, and describe how to connect to them."""
 
 import json
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -50,8 +50,8 @@ class Ssh:
         key: the private key; None for all keys of the user.
         known_hosts: the host keys of the environment.
         jump: the host through which the connection goes, None for a direct one.
-        passwords: those of the operator, for an existing machine. A node that a provider has
-            created accepts only `key`, and has None.
+        passwords: the operator's passwords for an existing machine. None for a node that a
+            provider has created, which accepts only `key`.
         config: the user's SSH configuration for an existing machine, None for other nodes.
     """
 
@@ -106,7 +106,7 @@ class ExistingNode:
     """An existing node, or a node of an inventory.
 
     Args:
-        has_redis: whether it has a Redis, and so a copy of the data.
+        has_redis: whether it runs Redis, and so has a copy of the data.
     """
 
     name: str
@@ -141,7 +141,7 @@ class Provider(Protocol):
         """Return the names of the running nodes, without a connection to them."""
 
     def is_up(self) -> bool:
-        """Say whether all nodes run."""
+        """Return True if all nodes are running."""
 
     def log_in(self) -> None:
         """Log in to the nodes ahead of the work, if that may ask for passwords."""
@@ -151,7 +151,7 @@ class Provider(Protocol):
         """Refuse an inventory that `up` could not start; change nothing.
 
         Raises:
-            ProviderError: the reason.
+            ProviderError: the nodes cannot be started with this inventory.
         """
         change_of(self)
 
@@ -209,7 +209,7 @@ class ExistingMachines(Protocol):
 
 @runtime_checkable
 class NodeLister(Protocol):
-    """A provider that can list existing nodes, also those that left the inventory.
+    """A provider that can list existing nodes, including those removed from the inventory.
 
     Args:
         keeps_names: whether an existing node cannot be renamed.
@@ -224,7 +224,7 @@ class NodeLister(Protocol):
 def with_applied_roles(
     nodes: Iterable[ExistingNode], folder: Path, network: IPv4Network
 ) -> tuple[ExistingNode, ...]:
-    """Return the nodes, without a Redis where the inventory that was applied last has none.
+    """Return the nodes, with `has_redis` cleared where the last applied inventory has no Redis.
 
     Such a node may still have old data. Nodes are matched by address, because a renamed one has
     its new name before the inventory counts as applied.
@@ -283,7 +283,7 @@ def change_of(provider: Provider) -> InventoryChange:
 
 
 def loses_cache(provider: Provider) -> bool:
-    """Say whether a simulated power loss discards unflushed writes."""
+    """Return True if a simulated power loss discards unflushed writes."""
     return isinstance(provider, PowerControl) and provider.loses_cache
 
 
@@ -303,7 +303,7 @@ def choose(name: str, inventory_name: str, topology: inventory.Inventory | None 
     """Select the provider with this name; `auto` is the last used one or the best available.
 
     Args:
-        topology: the inventory, which may name existing machines.
+        topology: the inventory, which may list existing machines.
 
     Raises:
         ProviderError: there is no such provider.
@@ -349,7 +349,7 @@ def subnet_of(pool: IPv4Network, number: int, last_host: int = 1) -> IPv4Network
 
 
 def overlap(subnet: IPv4Network, bridge: str) -> str | None:
-    """Return the interface of this machine that overlaps a subnet, None for none.
+    """Return the interface of this machine that overlaps a subnet, or None.
 
     The machines share VirtualBox's host-only interfaces and the bridge, so these do not count.
     """
@@ -398,7 +398,7 @@ def plan_change(
     if with_data and len(leaving) == len(with_data):
         names = ", ".join(node.name for node in with_data)
         refusals.append(
-            f"the inventory has none of the nodes with the data any more ({names}): keep one until "
+            f"the inventory removes all nodes that hold the data ({names}): keep one until "
             f"`{CMD} up` has copied the data to the others, or {PURGE}"
         )
     return InventoryChange(renamed, leaving, tuple(refusals))

@@ -187,7 +187,7 @@ class DockerProvider(Provider):
         return str(self._subnet[spec.host])
 
     def ensure_images(self, log: Log) -> dict[str, str]:
-        """Return the image of each node, and build missing ones. They have some roles already."""
+        """Return the image of each node, and build missing ones. Some roles are preinstalled."""
         scripts = {
             spec.name: tuple(
                 script for role in roles.of(spec) if role.in_image for script in role.prepare
@@ -280,7 +280,7 @@ class DockerProvider(Provider):
         """Check that the containers have the base image and the address of the inventory.
 
         Raises:
-            ProviderError: one has not.
+            ProviderError: one does not.
         """
         entries = self._entries()
         for spec in self._topology.nodes:

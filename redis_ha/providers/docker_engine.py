@@ -1,4 +1,4 @@
-"""Finds the Docker engine and Docker Compose, and says why they cannot be used."""
+"""Find the Docker engine and Docker Compose, or explain why they cannot be used."""
 
 import json
 import os
@@ -22,7 +22,7 @@ DEFAULT_CONTEXT = "default"
 
 
 def context_address() -> str:
-    """Return the address of the engine: DOCKER_HOST or that of the current Docker context."""
+    """Return the address of the engine: from DOCKER_HOST or the current Docker context."""
     if address := os.environ.get("DOCKER_HOST"):
         return address
     folder = Path(os.environ.get("DOCKER_CONFIG") or "~/.docker").expanduser()
@@ -60,7 +60,7 @@ OLDEST_COMPOSE = (2, 15)
 """The first version with the option `cgroup`, which nodes need."""
 TIMEOUT_S = 5
 LIST_TIMEOUT_S = 60
-"""A busy engine answers late."""
+"""A busy engine is slow to respond."""
 WITHOUT_DOCKER = "`--provider local` needs no Docker"
 GROUP = "docker"
 
@@ -188,7 +188,7 @@ def _permission_problem(path: Path) -> Engine:
     with suppress(KeyError):  # a user id without a name
         user = pwd.getpwuid(os.geteuid()).pw_name
     group = GROUP
-    with suppress(OSError, KeyError):  # a closed folder, or a group id without a name
+    with suppress(OSError, KeyError):  # an inaccessible directory, or a group id without a name
         group = GROUP if path.group() == "root" else path.group()
     fix = f"sudo usermod -aG {group} {user}, then log in again, or use sudo"
     return Engine(path, f"{user} may not open the Docker socket {path}", fix)

@@ -64,7 +64,7 @@ def _is_present(client: docker.DockerClient, name: str) -> bool:
 
 
 def _ensure_base(client: docker.DockerClient, log: Log, base: str) -> None:
-    """Pull the base image if it is missing; build it from packages without a registry."""
+    """Pull the base image if it is missing; if that fails, build it from packages."""
     if _is_present(client, base):
         return
     log(f"pulling {base}")

@@ -69,7 +69,7 @@ class HostsProvider(Provider):
         return frozenset(self._logins.keys() - self.problems.keys())
 
     def is_up(self) -> bool:
-        """Return true if all machines accept the login.
+        """Return True if all machines accept the login.
 
         Raises:
             CheckFailed: some do not; the message has the reason for each.
@@ -117,7 +117,7 @@ class HostsProvider(Provider):
         return Path(self._settings.key).expanduser() if self._settings.key else None
 
     def _machine(self, given: SshAddress) -> Ssh:
-        """Return the login to a node. The inventory comes before the SSH configuration."""
+        """Return the login to a node. The inventory overrides the SSH configuration."""
         settings = self._settings
         login = SshAddress(given.host, given.user or settings.user, given.port or settings.port)
         config = ssh_config.lookup(login)
@@ -129,7 +129,7 @@ class HostsProvider(Provider):
         """Return the last of the jump hosts in a text, None without any.
 
         Args:
-            passed: those that this one leads to. `Host *` in a configuration also matches them.
+            passed: the hops already visited. `Host *` also matches them, which would cause a loop.
         """
         jump = None
         for hop in filter(None, text.split(",")):

@@ -26,22 +26,22 @@ class Passwords:
         self._known: dict[str, str] = {}
 
     def spellings(self, key: str, purpose: str) -> tuple[str, ...]:
-        """Return a password; one in a file also without spaces around it. See `get`."""
+        """Return the variants to try: a password from a file is also tried stripped. See `get`."""
         password = self.get(key, purpose)
         is_file = getattr(self._settings, key).startswith("file:")
         return input_files.spellings(password) if is_file else (password,)
 
     def get(self, key: str, purpose: str) -> str:
-        """Return a password as its source has it.
+        """Return a password exactly as its source provides it.
 
         Args:
             key: its key in the table `hosts`.
             purpose: for the prompt, such as `sudo on redis1`.
 
         Raises:
-            RedisHaError: its source has none.
+            RedisHaError: its source provides no password.
         """
-        name = purpose if key == "passphrase" else key  # each key file may have another one
+        name = purpose if key == "passphrase" else key  # each key file may have its own
         with self._lock:  # several nodes need it at the same time
             if name not in self._known:
                 self._known[name] = self._read(key, purpose)
@@ -62,7 +62,7 @@ class Passwords:
 
 @cache
 def passwords(settings: Hosts) -> Passwords:
-    """Return the passwords for a table `hosts`; they are asked for once in a command."""
+    """Return the passwords for a table `hosts`; each is requested only once per command."""
     return Passwords(settings)
 
 

@@ -4,7 +4,7 @@ import socket
 from collections.abc import Callable
 
 Route = Callable[[int], socket.socket | None]
-"""Connects to a port of a machine; returns None if SSH forwards no connections there."""
+"""Connects to a port of a machine; returns None if its sshd forbids forwarding."""
 _routes: dict[str, Route] = {}
 published: dict[str, dict[int, int]] = {}
 """The ports on this machine that lead to containers, by address and port of the container."""
@@ -19,7 +19,7 @@ def connect(address: str, port: int, timeout_s: float | None) -> socket.socket |
     """Connect to a server; return None for an address that needs a direct connection.
 
     Args:
-        timeout_s: of the connected socket.
+        timeout_s: the timeout of the connected socket.
 
     Raises:
         Unreachable: the machine does not accept the login.

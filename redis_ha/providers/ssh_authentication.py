@@ -89,7 +89,7 @@ class _Login:
         return self._ssh.passwords.spellings(key, purpose) if self._ssh.passwords else ()
 
     def _keys(self, in_agent: Sequence[PKey]) -> Iterator[PKey]:
-        """Yield the named keys first, for servers allow few attempts; a passphrase comes last."""
+        """Yield configured keys first, because servers limit attempts; encrypted keys come last."""
         files = {path: _public_key(path) for path in self._config.keys}
         named = [(key, path) for path in files for key in in_agent if key.asbytes() == files[path]]
         for key, path in named:
@@ -114,7 +114,7 @@ class _Login:
         except PasswordRequiredException:
             raise
         except SSHException as error:
-            if self._ssh.key:  # the inventory names it
+            if self._ssh.key:  # the inventory asks for this key
                 raise
             self._unusable.append(str(error))
         else:
@@ -140,7 +140,7 @@ def _read(path: Path) -> str:
 
 
 def _certified_key(path: Path) -> bytes | None:
-    """Return the public key in a certificate, None if the file is none."""
+    """Return the public key in a certificate, or None if the file is not a certificate."""
     with suppress(SSHException, ValueError, UnsupportedAlgorithm):
         found = serialization.load_ssh_public_identity(_read(path).strip().encode())
         if isinstance(found, serialization.SSHCertificate):
@@ -162,7 +162,7 @@ def _load_key(path: Path, passphrase: str | None = None, *others: str) -> PKey:
 
     Raises:
         PasswordRequiredException: it needs a passphrase.
-        SSHException: it is no private key, or has another passphrase.
+        SSHException: it is not a private key, or the passphrase is wrong.
     """
     text = _read(path)
     if PKCS8[1] in text and not passphrase:

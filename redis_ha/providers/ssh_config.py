@@ -40,8 +40,8 @@ class HostConfig:
         only_keys: the agent's other keys are not offered.
         agent: the socket of the agent, empty for none.
         host_key_alias: its name in the files with host keys, empty for its address.
-        ca_algorithms: those with which an authority may sign its certificate.
-        host_key_algorithms: those with which it may prove its identity.
+        ca_algorithms: the algorithms with which an authority may sign its certificate.
+        host_key_algorithms: the algorithms with which it may prove its identity.
         rsa_bits: the size of the smallest RSA key that is accepted.
         revoked: the file with revoked keys, empty for none.
         checks_address: no other key may be known for the address behind its name.
@@ -74,7 +74,7 @@ class HostConfig:
 
 
 def lookup(login: SshAddress) -> HostConfig:
-    """Return the configuration of a host; the user and the port of the login come first.
+    """Return the configuration of a host; the login's user and port take precedence.
 
     Raises:
         ProviderError: OpenSSH is missing, or refuses its configuration.
@@ -119,7 +119,7 @@ def lookup(login: SshAddress) -> HostConfig:
 
 
 def configured_user(host: str, default: str) -> str:
-    """Return the user that the user's own configuration names for a host, else the default."""
+    """Return the `User` for a host from the user's own configuration, or else the default."""
     text = f'Include "{_user_file()}"\nMatch all\nUser {default}\n'
     return _options(host, "-F", "/dev/stdin", config=text)["user"][0]
 
@@ -152,7 +152,7 @@ def _options(host: str, *flags: str, config: str = "") -> Mapping[str, list[str]
 
 
 def _tokens(name: str, options: Mapping[str, list[str]]) -> dict[str, str]:
-    """Return the values of `%h` and its like, which ssh leaves in paths and commands."""
+    """Return the values of tokens such as `%h`, which ssh leaves in paths and commands."""
     account, machine = pwd.getpwuid(os.getuid()), socket.gethostname()
     remote = {"h": options["hostname"][0], "p": options["port"][0], "r": options["user"][0]}
     names = {"n": name, "k": next(iter(options["hostkeyalias"]), name), "%": "%"}

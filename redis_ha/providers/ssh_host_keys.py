@@ -33,7 +33,7 @@ CERTIFICATE = "-cert-v01@openssh.com"
 
 
 class HostKeyRefused(SSHException):
-    """The host key is unknown or revoked, or another one is known."""
+    """The host key is unknown or revoked, or differs from the known one."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class KnownKeys:
         return {entry.key: entry for entry in self._entries if entry.marker == marker}
 
     def lines(self) -> Iterator[str]:
-        """Yield what is known about the host, for a machine that may lack the user's alias."""
+        """Yield the host's known_hosts lines, for a machine that may not have the user's alias."""
         ssh = self._ssh
         names = ",".join(dict.fromkeys((self._name, self._with_port(ssh.address))))
         for entry in self._entries:
@@ -106,17 +106,19 @@ class KnownKeys:
         ordered, config = dict.fromkeys([*signed, *known, *offered]), self._ssh.config
         if allowed := [key for key in ordered if not config or key in config.host_key_algorithms]:
             return allowed
-        raise HostKeyRefused(f"`HostKeyAlgorithms` for {self._name} has none that redis-ha can use")
+        raise HostKeyRefused(
+            f"`HostKeyAlgorithms` for {self._name} allows none that redis-ha supports"
+        )
 
     def check(self, key: PKey, algorithm: str, address: str) -> None:
         """Check that the key is known, or has the certificate of a known authority.
 
         Args:
-            algorithm: the one that the host has selected.
-            address: the one behind the name of the host, if this machine connects to it directly.
+            algorithm: the host key algorithm that the host has selected.
+            address: the host's IP address, if this machine connects to it directly.
 
         Raises:
-            HostKeyRefused: it is not; the message has its fingerprint and the way on.
+            HostKeyRefused: it is not; the message has its fingerprint and the fix.
         """
         if (config := self._ssh.config) and config.known_hosts_command:
             self._load(key)
@@ -147,7 +149,7 @@ class KnownKeys:
         known = {entry.key: entry for entry in self._read(name, key) if not entry.marker}
         if known and key.get_base64() not in known:
             raise HostKeyRefused(
-                f"host key {key.fingerprint} of {self._name} differs from that of {name} in "
+                f"host key {key.fingerprint} of {self._name} differs from the key for {name} in "
                 f"{next(iter(known.values())).file} (`CheckHostIP`)"
             )
 
@@ -171,7 +173,7 @@ class KnownKeys:
             found.type is SSHCertificateType.HOST
             and not found.critical_options
             and found.valid_after <= time.time() < found.valid_before
-            # OpenSSH knows only `*` and `?`. Since 10.3 it refuses a certificate without names.
+            # OpenSSH supports only `*` and `?`. Since 10.3 it refuses a certificate without names.
             and any(fnmatchcase(self._host, name.replace("[", "[[]")) for name in names)
             and _signature_algorithm(blob.key_blob, authority) in self._ssh.config.ca_algorithms
         )
@@ -236,7 +238,7 @@ def _restriction(config: HostConfig, key: PKey, algorithm: str) -> str | None:
 
 
 def _is_revoked(file: Path, key: PKey) -> bool:
-    """Say whether a key, its certificate or its authority is in a list of keys or in a KRL."""
+    """Return True if a key, its certificate or its authority is in a list of keys or in a KRL."""
     blob = key.public_blob
     kind, data = (blob.key_type, blob.key_blob) if blob else (key.get_name(), key.asbytes())
     with _temporary(f"{kind} {b64encode(data).decode()}\n") as public, _temporary("") as krl:
@@ -269,10 +271,10 @@ def _signature_algorithm(certificate: bytes, authority: bytes) -> str:
 
 
 def _manual_login(ssh: Ssh, key: Path | None, *options: str) -> str:
-    """Return the command by which the user logs in. Aliases stay, for their other options.
+    """Return the `ssh` command for a manual login. It keeps aliases, so that their options apply.
 
     Args:
-        key: the one that the inventory names, which the jump hosts need too.
+        key: the private key from the inventory, which the jump hosts need too.
     """
     port = () if ssh.port == SSH_PORT else ("-p", str(ssh.port))
     forgets = ssh.config and ssh.config.forgets_host_keys

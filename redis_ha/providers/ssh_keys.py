@@ -19,10 +19,10 @@ SYSTEM_EXTRA = Path("/usr/local/share/ca-certificates")
 
 
 def certificate_bundle() -> Path | None:
-    """Return the CA bundle for nodes: that of a variable, or this machine's if it has own CAs.
+    """Return the CA bundle for nodes: from a variable, or this machine's if it has custom CAs.
 
     Raises:
-        ProviderError: a variable names a missing file.
+        ProviderError: a variable points to a missing file.
     """
     for variable in ("REDIS_HA_CA_BUNDLE", "SSL_CERT_FILE"):
         if value := os.environ.get(variable):
@@ -66,7 +66,7 @@ SCAN_S = 10
 
 
 def accepts_logins(address: str, port: int = SSH_PORT) -> bool:
-    """Say whether an SSH server answers."""
+    """Return True if an SSH server answers."""
     try:
         with socket.create_connection((address, port), timeout=1) as connection:
             connection.settimeout(1)

@@ -25,13 +25,13 @@ from redis_ha.text import last_line
 
 CONNECT_TIMEOUT_S = 5
 GREETING_TIMEOUT_S = 8
-"""A busy machine accepts a connection long before its SSH server greets."""
+"""A busy machine accepts a connection long before its SSH server sends its banner."""
 LOGIN_TIMEOUT_S = 15
 ROOT = "root"
 # Otherwise Python prints its log, with errors that are raised as well.
 getLogger("paramiko").addHandler(NullHandler())
 CHANNELS = 8
-"""Commands at the same time on an existing machine. By default sshd allows 10 (MaxSessions)."""
+"""Concurrent commands on an existing machine. By default sshd allows 10 (MaxSessions)."""
 CHANNEL_WAIT_S = 60
 NEEDS_TERMINAL = "must have a tty"
 NOT_FOUND = 127
@@ -50,7 +50,7 @@ REQUIRED_PROGRAMS = {
 
 
 class SudoUnusable(SSHException):
-    """The login works, and sudo runs no command."""
+    """The login works, but sudo cannot run commands."""
 
 
 Stream = Channel
@@ -66,7 +66,7 @@ class Session:
         self._open = SingleFlight(self._connect)  # once for all threads
         self._channels = BoundedSemaphore(CHANNELS)
         self.kept: Transport | None = None
-        """A connection that `close` only stops to use: it holds a lock."""
+        """A connection that `close` leaves open, because it holds a lock."""
 
     def transport(self) -> Transport:
         """Return the open connection; connect if there is none.
@@ -84,7 +84,7 @@ class Session:
         """Return a connection from the machine to an address.
 
         Raises:
-            ChannelException: the machine does not reach it, or forwards no connections.
+            ChannelException: the machine cannot reach it, or does not allow forwarding.
             SSHException, OSError: as for `transport`.
         """
         return self.transport().open_channel(
@@ -96,8 +96,8 @@ class Session:
         """Return the password that sudo asks for, None if it asks for none.
 
         Raises:
-            RedisHaError: the operator's passwords have none for sudo.
-            SudoUnusable: it is missing, or needs a terminal.
+            RedisHaError: no password is available for sudo.
+            SudoUnusable: sudo is missing, or needs a terminal.
         """
         if not self._ssh.passwords or self._ssh.user == ROOT:
             return None
@@ -116,7 +116,7 @@ class Session:
 
     @cached_property
     def missing_programs(self) -> list[str]:
-        """Return the `REQUIRED_PROGRAMS` that the machine lacks."""
+        """Return the `REQUIRED_PROGRAMS` that are not installed on the machine."""
         test = 'for name; do command -v "$name" >/dev/null || echo "missing $name"; done'
         with self.transport().open_session() as channel:
             channel.exec_command(shlex.join(("sh", "-c", test, "sh", *REQUIRED_PROGRAMS)))
@@ -178,14 +178,14 @@ class Session:
         except HostKeyRefused:
             raise
         except ChannelException as error:
-            raise SSHException(f"{jump.place} does not reach it: {error.text}") from None
+            raise SSHException(f"{jump.place} cannot reach it: {error.text}") from None
         except (SSHException, EOFError, OSError) as error:
             raise SSHException(f"jump host {jump.place}: {_cause(error)}") from None
 
 
 @contextmanager
 def _through(command: str) -> Iterator[socket.socket]:
-    """Yield a connection to a `ProxyCommand`, which ends with it.
+    """Yield a connection to a `ProxyCommand`, which exits when the connection closes.
 
     Raises:
         SSHException: the login fails, and the command has printed an error.
@@ -214,7 +214,7 @@ CHUNK = 1 << 15
 
 
 def connect_through(name: str, ssh: Ssh, address: str, port: int) -> socket.socket | None:
-    """Connect from a machine to an address; return None if its sshd forwards no connections.
+    """Connect from a machine to an address; return None if its sshd forbids forwarding.
 
     Raises:
         Unreachable: the machine does not accept the login.
@@ -238,7 +238,7 @@ def _as_socket(channel: Channel) -> socket.socket:
         with suppress(OSError):
             while chunk := receive(CHUNK):
                 send(chunk)
-        # The other direction ends as well: servers and clients close both together.
+        # Close the other direction too: servers and clients close both together.
         channel.close()
         with suppress(OSError):
             far.shutdown(socket.SHUT_RDWR)
@@ -262,7 +262,7 @@ def session(ssh: Ssh) -> Session:
 
 @contextmanager
 def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
-    """Replace the errors of a connection.
+    """Translate SSH and socket errors into `Unreachable`.
 
     Raises:
         Unreachable: the machine called `name` does not answer, or refuses the login.
@@ -323,7 +323,7 @@ def _host_key_options(ssh: Ssh, config: HostConfig) -> list[str]:
     """Return the options that restrict which host keys are accepted."""
     kinds = [name.removesuffix(CERTIFICATE) for name in config.host_key_algorithms]
     values = {
-        "GlobalKnownHostsFile": os.devnull,  # those of the configuration are named already
+        "GlobalKnownHostsFile": os.devnull,  # `UserKnownHostsFile` already lists these files
         "HostKeyAlgorithms": ",".join(KnownKeys(ssh).algorithms(kinds)),
         "CASignatureAlgorithms": ",".join(config.ca_algorithms),
         "RequiredRSASize": config.rsa_bits,
@@ -339,7 +339,7 @@ def _literal(text: str) -> str:
 
 
 def problem_of(name: str, ssh: Ssh) -> RedisHaError | None:
-    """Log in to a machine; return why that is impossible."""
+    """Log in to a machine; return the error if it cannot be used."""
     try:
         with connection_errors(name, ssh):
             session(ssh).transport()
@@ -351,4 +351,4 @@ def problem_of(name: str, ssh: Ssh) -> RedisHaError | None:
         return None
     packages = " ".join(REQUIRED_PROGRAMS[program] for program in missing)
     fix = f"run `sudo dnf install {packages}` there, or `sudo apt-get install {packages}`"
-    return Unreachable(f"the machine lacks {', '.join(missing)}", node=name, fix=fix)
+    return Unreachable(f"the machine is missing {', '.join(missing)}", node=name, fix=fix)

@@ -86,7 +86,7 @@ RUNNING = "RUNNING"
 RETRY_S = 15
 """The longest time for which supervisord retries a start."""
 TOO_QUICKLY = "Exited too quickly"
-"""supervisord's message about a process that ended soon after its start."""
+"""supervisord's message about a process that exited soon after its start."""
 ALIVE_STATES = (RUNNING, "STARTING")
 BUSY_STATES = ("STARTING", "BACKOFF")
 """The states of a process that supervisord is starting."""
@@ -107,7 +107,7 @@ class Supervisor:
         self._socket = socket
 
     def answers(self) -> bool:
-        """Say whether supervisord runs and accepts commands."""
+        """Return True if supervisord is running and accepts commands."""
         try:
             return bool(self._call("getState")["statename"] == RUNNING)
         except (ProviderError, CommandFailed):  # it does not run, or it is shutting down
@@ -119,7 +119,7 @@ class Supervisor:
         return {f"{info['group']}:{info['name']}": info["statename"] for info in infos}
 
     def runs(self, process: str) -> bool:
-        """Say whether a process runs; wait while supervisord is starting it."""
+        """Return True if a process is running; wait while supervisord is starting it."""
         state = poll(
             lambda: self.processes().get(process),
             accept=lambda state: state not in BUSY_STATES,
@@ -146,7 +146,7 @@ class Supervisor:
             self._call("startProcess", process)
 
     def restart(self, process: str) -> bool:
-        """Stop a process with SIGTERM and start it; say whether it had to be killed."""
+        """Stop a process with SIGTERM and start it; return True if it had to be killed."""
         was_killed = bool(self.terminate([process]))
         if was_killed:
             self.kill(process)
@@ -154,7 +154,7 @@ class Supervisor:
         return was_killed
 
     def stop(self, process: str) -> bool:
-        """Stop a process with SIGTERM; say whether it had to be killed."""
+        """Stop a process with SIGTERM; return True if it had to be killed."""
         was_killed = bool(self.terminate([process]))
         if self.runs(process):
             self.kill(process)
@@ -172,11 +172,11 @@ class Supervisor:
     def terminate(self, processes: Collection[str]) -> list[str]:
         """Send SIGTERM to those that run, and wait; return those that still run after `STOPS_S`.
 
-        supervisord starts a process again that ends with an error. The new one does not count.
+        supervisord restarts a process that exits with an error. The new process does not count.
         """
         pids = {name: pid for name, pid in self._pids().items() if name in processes}
         for name in pids:
-            with suppress(CommandFailed):  # it has just ended
+            with suppress(CommandFailed):  # it has just exited
                 self.signal(name, signal.SIGTERM)
         return poll(
             lambda: [name for name, pid in self._pids().items() if pids.get(name) == pid],

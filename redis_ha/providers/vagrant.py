@@ -45,7 +45,7 @@ PROGRESS = {
     "Machine booted and ready": "booted",
     "Configuring and enabling network": "configuring the network",
 }
-"""The progress messages for lines of Vagrant's output, by how these begin."""
+"""The progress messages for lines of Vagrant's output, by the prefix of the line."""
 MACHINE_LINE = re.compile(r"^==> (?P<machine>[\w.-]+): (?P<text>.*)")
 SENTENCE_ENDS = re.compile(r"(?<=[.!])\s+(?=[A-Z])")
 CAUSE = re.compile(r"^(?:Error|Message): (.*)", re.MULTILINE)
@@ -61,7 +61,7 @@ INTRODUCTIONS = (
     "Vagrant failed to initialize",
     "Vagrant attempted to execute",
 )
-"""Paragraphs with these texts do not have the reason of an error."""
+"""Paragraphs with these phrases only introduce an error, and do not give its reason."""
 
 
 def progress_line(line: str) -> str | None:
@@ -324,7 +324,7 @@ class VagrantProvider(Provider):
             vagrant_box.build(log)
 
     def needs_build(self) -> bool:
-        """Say whether our own box has to be built before Vagrant can create the machines."""
+        """Return True if our own box has to be built before Vagrant can create the machines."""
         return not self.ids() and vagrant_box.needs_build(self.box(), self.kind)
 
     def cut_power(self, names: Sequence[str]) -> None:

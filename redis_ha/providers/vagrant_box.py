@@ -24,7 +24,7 @@ class BoxImage:
 
     Args:
         version: empty for the newest.
-        url: where Vagrant gets a box that it lacks: a catalogue of versions, or the box's file.
+        url: where Vagrant downloads a missing box: a catalogue of versions, or the box's file.
             Without one, Vagrant asks its registry.
         checksum: the SHA-256 of that file; a catalogue has its own.
     """
@@ -36,7 +36,7 @@ class BoxImage:
 
     @property
     def is_own_build(self) -> bool:
-        """Say whether it comes from `build`. The boxes of earlier releases have no catalogue."""
+        """Return True if it comes from `build`. Boxes of earlier releases have no catalogue."""
         return self.name == OWN_NAME and bool(self.url)
 
 
@@ -65,7 +65,7 @@ def choose(settings: Vagrant, hypervisor: str) -> BoxImage:
     """Return the box for new machines; prefer one that is on this machine.
 
     Raises:
-        ProviderError: a variable names a missing CA bundle.
+        ProviderError: a variable points to a missing CA bundle.
     """
     if settings.box:
         return _named_box(settings)
@@ -84,7 +84,7 @@ def _named_box(settings: Vagrant) -> BoxImage:
         # Vagrant keeps a box by its name, so another file needs another name.
         return BoxImage(f"redis-ha/box-{checksum[:12]}", url=url, checksum=checksum)
     if settings.has_url:
-        # Vagrant demands the name that the catalogue has. By custom its URL ends with it.
+        # Vagrant requires the name in the catalogue. By convention, the URL ends with that name.
         path = PurePosixPath(urlsplit(settings.box).path.removesuffix(".json"))
         return BoxImage(f"{path.parent.name}/{path.name}", settings.box_version, settings.box)
     return BoxImage(settings.box, settings.box_version)
@@ -95,13 +95,13 @@ def _file_of(settings: Vagrant) -> Path:
 
 
 def is_present(box: BoxImage, hypervisor: str) -> bool:
-    """Say whether Vagrant has a box, or it has been built here."""
+    """Return True if Vagrant has a box, or it has been built here."""
     is_built = box.name == OWN_NAME and _build_folder(box.version) in _builds()
     return is_built or any(_installed_files(box, f"{hypervisor}/metadata.json"))
 
 
 def needs_build(box: BoxImage, hypervisor: str) -> bool:
-    """Say whether a box is ours, and has yet to be built."""
+    """Return True if a box is ours, and has yet to be built."""
     return box.name == OWN_NAME and not is_present(box, hypervisor)
 
 
@@ -173,7 +173,7 @@ def _run_build(folder: Path, log: Log) -> None:
     state.STATE.mkdir(mode=state.PRIVATE, exist_ok=True)
     ignore_in_git(state.STATE, "*")
     folder.parent.mkdir(exist_ok=True)
-    shutil.rmtree(folder, ignore_errors=True)  # of an interrupted build
+    shutil.rmtree(folder, ignore_errors=True)  # left by an interrupted build
     bundle = ssh_keys.certificate_bundle()
     variables = {**os.environ, "BOX_CA_BUNDLE": str(bundle or "")}
     command = ("bash", str(BUILD_SCRIPT), SUITE, str(folder))

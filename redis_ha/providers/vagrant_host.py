@@ -48,7 +48,7 @@ class Hypervisor:
         return set(UUID.findall(proc.run(*self.list_running, check=False).stdout))
 
     def answers(self) -> bool:
-        """Say whether the hypervisor answers.
+        """Return True if the hypervisor answers.
 
         Raises:
             ProviderError: the program is missing.
@@ -56,7 +56,7 @@ class Hypervisor:
         return proc.run(*self.list_running, check=False).ok
 
     def off(self, ids: Collection[str]) -> None:
-        """Power off the running ones of these machines."""
+        """Power off these machines if they are running."""
         running = self.running().intersection(ids)
         with ThreadPoolExecutor(max_workers=len(running) or 1) as pool:
             list(pool.map(lambda machine: _run(self.cut_power, machine), running))
@@ -182,7 +182,7 @@ def probe_kvm(kernel: Path) -> Kvm:
     if any(BOOTED in line for line in lines):
         return Kvm(True, "a kernel boots with it")
     errors = [line for line in [*lines, *result.stderr.splitlines()] if "rror" in line]
-    return Kvm(False, f"a kernel does not boot with it: {(errors or ['it ended at once'])[0]}")
+    return Kvm(False, f"a kernel does not boot with it: {(errors or ['QEMU exited at once'])[0]}")
 
 
 GUESTS = {"debian-13": "debian", "enterprise-linux-9": "redhat"}
@@ -250,10 +250,11 @@ def _processor(driver: str, system: str) -> dict[str, str]:
 
 
 def _cpu_features(driver: str, system: str, box: BoxImage) -> list[dict[str, str]]:
-    """An emulated cmpxchg16b can make a kernel panic, but HAProxy does not start without it.
+    """Return the CPU features to disable for an emulated machine.
 
-    The kernel of our builds avoids that instruction, and it is part of x86-64-v2. So only other
-    boxes of Debian lose it.
+    An emulated cmpxchg16b can make a kernel panic, but HAProxy does not start without it. Our own
+    box's kernel avoids the instruction, and x86-64-v2 requires it, so only other Debian boxes
+    lose it.
     """
     if driver == "kvm" or box.is_own_build or system != OWN_SYSTEM:
         return []

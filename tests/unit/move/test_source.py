@@ -45,7 +45,9 @@ def test_node_needs_the_modules_of_the_source():
     plain = {"redis_version": "7.0.15"}
     with_module = {**plain, "modules": [{"name": "ReJSON"}]}
     checks.require_compatible(plain, {"redis1": with_module})
-    with pytest.raises(NotApplicable, match="redis1 lacks modules of the source: ReJSON"):
+    with pytest.raises(
+        NotApplicable, match="redis1 is missing modules that the source has loaded: ReJSON"
+    ):
         checks.require_compatible(with_module, {"redis1": plain})
 
 

@@ -52,7 +52,7 @@ def test_node_is_identified_by_its_address(
     [
         ({"redis1": 11, "redis2": 42}, False, "redis2 was created with the address 10.0.0.12"),
         ({"redis1": 21, "redis2": 22, "redis3": 23}, False, "redis1 was created with"),
-        ({"cache1": 21, "cache2": 22}, False, "none of the nodes with the data any more"),
+        ({"cache1": 21, "cache2": 22}, False, "removes all nodes that hold the data"),
         ({"cache1": 11, "redis2": 12}, True, "cache1 has the address of redis1, which cannot"),
     ],
     ids=["another address", "another network", "all others", "a rename of a container"],

@@ -162,7 +162,7 @@ def test_missing_program_is_named_with_its_package(machine: Machine, monkeypatch
     provider = machine.provider(sudo_password="env:SECRET")
     assert provider.running() == frozenset()
     assert provider.problems["redis1"].startswith(
-        "redis1: the machine lacks absent-tar; run `sudo dnf install its-package` there"
+        "redis1: the machine is missing absent-tar; run `sudo dnf install its-package` there"
     )
 
 

@@ -158,7 +158,7 @@ def test_kvm_works_if_a_kernel_boots(kernel: Path) -> None:
     [
         ("echo 'KVM internal error. Suberror: 1'", "KVM internal error. Suberror: 1"),
         ("echo 'error: failed to set MSR' >&2; exit 1", "error: failed to set MSR"),
-        ("exit 1", "it ended at once"),
+        ("exit 1", "QEMU exited at once"),
     ],
     ids=["of KVM", "of QEMU", "none"],
 )
