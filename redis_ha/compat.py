@@ -22,12 +22,19 @@ CLUSTER = {
     "changing": "data_files handover persist restart switchover wait",
 }
 SERVICES = ("commander", "proxy", "typo3", "web")
+DRILL = {
+    "ddev": "optional.typo3.ddev",
+    "edits": "drill.web_history",
+    "site": "optional.web.site",
+    "web_clients": "drill.web_history optional.web.clients",
+}
 MOVED = {
     **{f"cluster.{name}": f"cluster.{to}.{name}" for to in CLUSTER for name in CLUSTER[to].split()},
     **{f"roles.{name}": f"optional.{name}.role" for name in SERVICES},
     **{f"services.{name}": f"optional.{name}.service" for name in SERVICES},
     **{f"provision.{name}": f"optional.{name}.provision" for name in SERVICES},
-    **{f"drill.{name}": f"drill.web.{name}" for name in ("ddev", "edits", "site", "web_clients")},
+    **{f"{package}.{name}": to for package in ("drill", "drill.web") for name, to in DRILL.items()},
+    "drill.web": "",  # only a package
     "checkers": "doctor",
     "checkers.configuration": "finding",
     "checkers.configuration.finding": "finding",

@@ -21,7 +21,7 @@ from redis_ha.cli.task import (
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 from redis_ha.report import phrases
-from redis_ha.roles import TYPO3
+from redis_ha.roles import TYPO3, WEB
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from rich.table import Table
 
     from redis_ha.cli.task import Body
+    from redis_ha.drill.hooks import VisitedSite
     from redis_ha.drill.plan import DrillPlan
     from redis_ha.drill.record import Drill
-    from redis_ha.drill.web.site import Site
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations import benchmark as benchmark_module
     from redis_ha.operations import checks
@@ -77,13 +77,12 @@ def _on_nodes_of_site(body: Body) -> Body:
 
     @wraps(body)
     def with_environment(chosen: EnvironmentOptions, *, site: str = "", **values: Any) -> None:
-        from redis_ha.drill.web.ddev import find_add_on
-        from redis_ha.drill.web.site import host_of
+        from redis_ha.drill.hooks import ADD_ON, SITE_HOST
 
         site = site.strip()
-        host = host_of(site) if site else None
+        host = SITE_HOST.required_of(WEB)(site) if site else None
         names_nodes = chosen != EnvironmentOptions("default", "auto")
-        if host and not names_nodes and (add_on := find_add_on(host)):
+        if host and not names_nodes and (add_on := ADD_ON.required_of(TYPO3)(host)):
             output.note(f"provider: {add_on.choice.name} ({add_on.choice.why})")
             body(add_on, site=site, **values)
             return
@@ -96,7 +95,7 @@ def _on_nodes_of_site(body: Body) -> Body:
 def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
     """Return the additional clients. Only the users of the site notice its mode."""
     from redis_ha.drill.plan import split_names
-    from redis_ha.drill.web.web_clients import EDITOR, PAGE, VISITOR
+    from redis_ha.drill.web_history import EDITOR, PAGE, VISITOR
 
     return tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
 
@@ -115,9 +114,10 @@ def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
             yield changed
 
 
-def _explore(environment: Environment, url: str, requests_per_s: int | None) -> Site | None:
-    from redis_ha.drill.web.site import explore
+def _explore(environment: Environment, url: str, requests_per_s: int | None) -> VisitedSite | None:
+    from redis_ha.drill.hooks import EXPLORE
 
+    explore = EXPLORE.required_of(WEB)
     return explore(environment, url, requests_per_s, output.progress) if url else None
 
 

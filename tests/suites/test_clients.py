@@ -10,13 +10,12 @@ from redis_ha import report
 from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
-from redis_ha.drill import checks, external_clients, run
+from redis_ha.drill import checks, external_clients, run, web_history
 from redis_ha.drill import load as drill_load
 from redis_ha.drill.checks import Locks, account_for
 from redis_ha.drill.external_clients import DETECTOR
 from redis_ha.drill.load import Workload
 from redis_ha.drill.plan import DrillPlan
-from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import drill as web_drill
 from redis_ha.optional.web import service as web_service
@@ -123,12 +122,10 @@ def test_a_session_lock_with_two_holders_is_detected(
     environment: Environment, tmp_path: Path
 ) -> None:
     wait.wait_settled(environment)
-    clients = drill_load.visitor_config(
-        environment, (web_clients.LOCK,), web_clients.REQUESTS_PER_S
-    )
+    clients = drill_load.visitor_config(environment, (web_history.LOCK,))
     master = environment.node(str(query.read_snapshot(environment).master))
     database = web_drill.session_database(environment)
-    (node,) = web_clients.require_site(environment, web_clients.OF_PAGE)
+    (node,) = drill_load.require_web_node(environment, web_history.OF_PAGE)
 
     def read_locks() -> Locks:
         return checks.locks(load.read_history().holds())
@@ -154,10 +151,8 @@ def test_a_session_lock_with_two_holders_is_detected(
 
 @pytest.mark.usefixtures("web_node")
 def test_visitors_end_when_the_command_is_killed(environment: Environment) -> None:
-    (node,) = web_clients.require_site(environment, web_clients.OF_PAGE)
-    (client,) = drill_load.visitor_config(
-        environment, (web_clients.SESSION,), web_clients.REQUESTS_PER_S
-    )
+    (node,) = drill_load.require_web_node(environment, web_history.OF_PAGE)
+    (client,) = drill_load.visitor_config(environment, (web_history.SESSION,))
 
     def is_running() -> bool:
         return node.run("pgrep", "--full", "bin/[v]isitors.php", check=False).ok

@@ -11,7 +11,7 @@ import redis
 from redis_ha import proc
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.drill.clients import NoMaster, SentinelAware, client_settings
-from redis_ha.drill.web import ddev
+from redis_ha.optional.typo3 import ddev
 from redis_ha.providers import docker_image, no_log
 from redis_ha.roles.redis import ROLE
 from redis_ha.templates import PROJECT

@@ -9,10 +9,10 @@ from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.reading import query
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import run as drill_run
+from redis_ha.drill import web_history
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload
-from redis_ha.drill.web import web_clients
 from redis_ha.faults import target
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
@@ -109,9 +109,9 @@ def test_a_site_recovers_after_an_outage_of_all_redis_servers(
     first_s = first_success_s(load.history, healing_s, CONFIRMED)
     recovery_s = {
         kind: round(first_success_s(load.history, healing_s, kind) - first_s, 2)
-        for kind in (web_clients.PAGE, web_clients.NOW, web_clients.VISITOR, web_clients.BACKEND)
+        for kind in (web_history.PAGE, web_history.NOW, web_history.VISITOR, web_history.BACKEND)
     }
-    requests = {kind: load.history.writes(kind) for kind in web_clients.OF_SITE}
+    requests = {kind: load.history.writes(kind) for kind in web_history.OF_SITE}
     errors = {
         kind: sum(not request.acknowledged for request in done) for kind, done in requests.items()
     }
@@ -120,7 +120,7 @@ def test_a_site_recovers_after_an_outage_of_all_redis_servers(
         for kind, done in requests.items()
     }
     logged_out = sum(
-        request.error == web_clients.LOGGED_OUT for done in requests.values() for request in done
+        request.error == web_history.LOGGED_OUT for done in requests.values() for request in done
     )
     stale = [path for path, page in pages.items() if page.is_stale or not page.served]
     save_record(
@@ -165,7 +165,7 @@ def test_a_site_and_php_sessions_use_tls_and_acl_users(environment: Environment)
 
 def failed_pages(site: Environment, action: Callable[[], object]) -> list[tuple[str, str | None]]:
     """Return kind and error of each request that fails around an action."""
-    kinds = (web_clients.PAGE, web_clients.VISITOR, web_clients.SESSION)
+    kinds = (web_history.PAGE, web_history.VISITOR, web_history.SESSION)
     clients = drill_load.visitor_config(site, kinds, requests_per_s=5)
     file, either = report.HISTORIES / "site-tls.csv", site.with_tls(TlsPhase.ADDING)
     with Workload(either, file, share=site_drills.LOAD, web_loads=clients) as load:

@@ -17,7 +17,7 @@ from redis_ha import faults
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import query
 from redis_ha.drill.analysis import Analysis
-from redis_ha.drill.web.web_clients import OF_PAGE
+from redis_ha.drill.web_history import OF_PAGE
 from redis_ha.faults.target import make_target
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.web import service as web_service

@@ -15,11 +15,11 @@ from redis_ha import faults, report, roles
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import query
 from redis_ha.drill import load as drill_load
+from redis_ha.drill import web_history
 from redis_ha.drill.checks import LATE_S
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.load import Workload
-from redis_ha.drill.web import web_clients
 from redis_ha.faults import target as faults_target
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
@@ -112,7 +112,7 @@ class StaticPage:
 def loading_static_page(environment: Environment) -> Iterator[StaticPage]:
     """Load a page without PHP twice a second during the block."""
     page, ended = StaticPage(), threading.Event()
-    (node, *_) = web_clients.require_site(environment, web_clients.OF_PAGE)
+    (node, *_) = drill_load.require_web_node(environment, web_history.OF_PAGE)
     with web_service.tunnel(environment, node) as url, ExitStack() as stack:
 
         def load_repeatedly() -> None:
@@ -141,9 +141,7 @@ def test_without_redis_pages_fail_at_once_and_work_again_with_it(
     target_ = faults_target.make_target(
         environment, "all", faults.named("kill").affects, str(before.master)
     )
-    clients = drill_load.visitor_config(
-        environment, (web_clients.SESSION,), web_clients.REQUESTS_PER_S
-    )
+    clients = drill_load.visitor_config(environment, (web_history.SESSION,))
     file = report.HISTORIES / "all-down.csv"
     with (
         loading_static_page(environment) as static_page,
@@ -159,7 +157,7 @@ def test_without_redis_pages_fail_at_once_and_work_again_with_it(
         pause_until(now_s() + 5)
     wait.wait_healthy(environment)
     grace_s = proxy_service.grace_s(environment.topology)
-    requests = load.history.writes(web_clients.SESSION)
+    requests = load.history.writes(web_history.SESSION)
     failed = [
         request
         for request in requests

@@ -4,21 +4,20 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from redis_ha import archive, report
-from redis_ha.drill import run
+from redis_ha.drill import run, web_history
 from redis_ha.drill.checks import Edits, Pages
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History, Operation
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
-from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from tests.suites.support.output import print_round
 
 LOAD = 0.1
 """The load of the writers as a share of the full load: the site needs the machine too."""
-CLIENTS = (web_clients.PAGE, web_clients.VISITOR, web_clients.EDITOR)
+CLIENTS = (web_history.PAGE, web_history.VISITOR, web_history.EDITOR)
 
-WITHOUT_SESSION = (web_clients.PAGE, web_clients.NOW)
+WITHOUT_SESSION = (web_history.PAGE, web_history.NOW)
 """Kinds of client in a history whose pages need no session."""
 
 
@@ -34,7 +33,7 @@ class SiteRound:
         return {
             kind: figures
             for kind, figures in self.round.clients.items()
-            if kind in web_clients.OF_SITE
+            if kind in web_history.OF_SITE
         }
 
     @property
@@ -43,7 +42,7 @@ class SiteRound:
 
     @property
     def edits(self) -> Edits:
-        edits = self.clients[web_clients.EDITOR].edits
+        edits = self.clients[web_history.EDITOR].edits
         assert edits
         return edits
 
@@ -116,7 +115,7 @@ def table(drill: Drill, site: str) -> Iterator[str]:
     yield f"  edits {[edit.saved for edit in edits]}, lost {[edit.lost for edit in edits]}"
     yield f"  outdated pages at the end {[len(edit.stale) for edit in edits]}"
     yield f"  pages outdated for a time {[visits.total('outdated') for visits in rounds]}"
-    for kind in web_clients.OF_SITE:
+    for kind in web_history.OF_SITE:
         figures = [visits.clients[kind] for visits in rounds if kind in visits.clients]
         statuses = [client.pages.statuses for client in figures if client.pages]
         gaps = [_s(client.longest_gap_s) for client in figures]

@@ -4,14 +4,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from redis_ha import archive, report
-from redis_ha.drill import evidence, run
+from redis_ha.drill import evidence, run, web_history
 from redis_ha.drill.checks import Locks, Pages
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.evidence import Evidence
 from redis_ha.drill.history import History
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import ClientFigures, Drill, Round
-from redis_ha.drill.web import web_clients
 from redis_ha.nodes.environment import Environment
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import LIGHT_LOAD
@@ -28,7 +27,7 @@ class VisitorRound:
 
     @property
     def visitors(self) -> ClientFigures:
-        return self.round.clients[web_clients.SESSION]
+        return self.round.clients[web_history.SESSION]
 
     @property
     def pages(self) -> Pages:
@@ -37,7 +36,7 @@ class VisitorRound:
 
     @property
     def locks(self) -> Locks:
-        locks = self.round.clients[web_clients.LOCK].locks
+        locks = self.round.clients[web_history.LOCK].locks
         assert locks
         return locks
 
@@ -64,7 +63,7 @@ def run_visitor_drill(
 ) -> Drill:
     """Run a drill with writers, visitors, and clients that hold session locks."""
     plan = DrillPlan(
-        fault, report.HISTORIES, target, rounds, load=LIGHT_LOAD, clients=web_clients.OF_PAGE
+        fault, report.HISTORIES, target, rounds, load=LIGHT_LOAD, clients=web_history.OF_PAGE
     )
     return run.run_drill(environment, plan, print_round)
 
@@ -121,6 +120,6 @@ def late_writes(round_: Round) -> int:
     limit_s = sorted(switched_s.values())[needed - 1] + DISCONNECT_S
     return sum(
         write.acknowledged and write.node == round_.old_master and write.ended_s > limit_s
-        for kind in web_clients.OF_PAGE
+        for kind in web_history.OF_PAGE
         for write in history.writes(kind)
     )
