@@ -223,15 +223,16 @@ class RoundStatus:
     Args:
         stage: the current step, in words.
         since_s: seconds since the fault, None before it.
-        acknowledged, refused, unanswered: writes of all clients so far.
+        confirmed, failed, indeterminate: writes so far of the clients with WAIT, which are the
+            ones that the verdict counts.
     """
 
     stage: str
     since_s: float | None
     phases: Phases
-    acknowledged: int
-    refused: int
-    unanswered: int
+    confirmed: int
+    failed: int
+    indeterminate: int
 
 
 class RoundMonitor:
@@ -283,19 +284,21 @@ class RoundMonitor:
             stage=self._stage,
             since_s=None if self._fault_s is None else now_s() - self._fault_s,
             phases=phases,
-            acknowledged=self._counts[Outcome.ACKNOWLEDGED],
-            refused=self._counts[Outcome.FAILED],
-            unanswered=self._counts[Outcome.INDETERMINATE],
+            confirmed=self._counts[Outcome.ACKNOWLEDGED],
+            failed=self._counts[Outcome.FAILED],
+            indeterminate=self._counts[Outcome.INDETERMINATE],
         )
 
     def _count(self) -> None:
-        """Count the operations since the last call."""
+        """Count the writes of clients with WAIT since the last call."""
         history = self._load.read_history()
         for op in islice(history, self._counted, None):
             self._counted += 1
+            if op.kind != CONFIRMED:
+                continue
             self._counts[op.outcome] += 1
             is_first = self._first_write_s is None and self._fault_s is not None
-            if is_first and op.acknowledged and op.kind == CONFIRMED:
+            if is_first and op.acknowledged:
                 is_new = op.node != self._master and op.ended_s >= (self._fault_s or 0)
                 self._first_write_s = op.ended_s if is_new else None
 

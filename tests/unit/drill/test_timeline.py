@@ -181,8 +181,19 @@ def test_status_before_fault_has_no_phases() -> None:
         GrowingLoad(writes(3), writes(2, Outcome.FAILED), writes(1, Outcome.INDETERMINATE))
     ).status()
     assert (status.since_s, status.phases.sdown_s) == (None, None)
-    assert (status.acknowledged, status.refused, status.unanswered) == (3, 0, 0)
+    assert (status.confirmed, status.failed, status.indeterminate) == (3, 0, 0)
     assert status.stage == "waiting until every client writes"
+
+
+def test_status_counts_the_same_writes_as_the_verdict() -> None:
+    others = [
+        operation(1.0, client="unconfirmed-1"),
+        operation(1.0, client="naive-1", outcome=Outcome.FAILED),
+        operation(1.0, client="reader-1", outcome=Outcome.FAILED),
+        operation(1.0, client="typo3-page-1"),
+    ]
+    status = monitor(GrowingLoad([*writes(3), *writes(1, Outcome.INDETERMINATE), *others])).status()
+    assert (status.confirmed, status.failed, status.indeterminate) == (3, 0, 1)
 
 
 def test_status_during_fault_has_phases_and_new_writes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -197,9 +208,9 @@ def test_status_during_fault_has_phases_and_new_writes(monkeypatch: pytest.Monke
     assert status.since_s == pytest.approx(3)
     assert status.phases.sdown_s == pytest.approx(2.1)
     assert status.phases.promoted_s == pytest.approx(2.4)
-    assert (status.acknowledged, status.refused, status.phases.first_write_s) == (3, 2, None)
+    assert (status.confirmed, status.failed, status.phases.first_write_s) == (3, 2, None)
     status = round_.status()
-    assert status.acknowledged == 5
+    assert status.confirmed == 5
     assert status.phases.first_write_s == pytest.approx(3.3)
 
 
