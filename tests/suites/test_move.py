@@ -101,7 +101,7 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
 
 
 REFUSALS = {
-    "a replica": (("REPLICAOF", HOST, 1), f"is a replica; name its master, {HOST}:1"),
+    "a replica": (("REPLICAOF", HOST, 1), f"is a replica; use its master, {HOST}:1"),
     "no lag": (("CONFIG", "SET", "min-replicas-max-lag", 0), "its writes cannot be stopped"),
     "closed": (("CONFIG", "SET", "min-replicas-to-write", 9999), "closed by an earlier move"),
     "no rights": (
@@ -360,7 +360,7 @@ def test_source_with_tls_and_a_user_who_may_only_replicate(tmp_path):
         move.new_set(tmp_path / "move.toml", NETWORK, "[access]\ntls = true\n") as nodes,
     ):
         words = ("up", "--from", source.url.replace("//", "//mover@"), "--yes")
-        assert "name its CA with `--ca`" in nodes.inv(*words, **LOGIN).error
+        assert "pass its CA with `--ca`" in nodes.inv(*words, **LOGIN).error
         with writing(source) as writes:
             succeeded(nodes.inv(*words, "--ca", certificate, **LOGIN))
         assert nodes.missing(writes) == 0

@@ -53,7 +53,7 @@ def test_failover_passes_over_a_node_in_maintenance(fake):
 def test_the_other_nodes_have_to_take_writes(fake, take_out):
     take_out(fake, "redis3")
     fake.forget_events()
-    with pytest.raises(CheckFailed, match="without redis1 the set would take no writes"):
+    with pytest.raises(CheckFailed, match="without redis1 the set would reject writes"):
         begin(fake, "redis1")
     assert fake.events == []
 
@@ -108,7 +108,8 @@ def test_maintenance_does_not_begin_without_a_guard(fake):
 
 
 @pytest.mark.parametrize(
-    ("target", "message"), [("all", "redis3 must run"), ("redis3", "must run"), ("web", "web")]
+    ("target", "message"),
+    [("all", "redis3 must be running"), ("redis3", "must be running"), ("web", "web")],
 )
 def test_target_has_to_exist_and_run(fake, target, message):
     lose(fake, "redis3")

@@ -134,7 +134,7 @@ def test_no_rotation_in_the_middle_of_a_change_of_users(fake):
     fake.world.interrupt_at = 20
     with pytest.raises(KeyboardInterrupt):
         fake.provision()
-    with pytest.raises(NotApplicable, match="change of ACL users has not ended"):
+    with pytest.raises(NotApplicable, match="change of ACL users is unfinished"):
         rotate(fake)
 
 
