@@ -311,15 +311,15 @@ def live_lines(status: RoundStatus) -> dict[str, str]:
         phases = zip(vars(status.phases).values(), LIVE_PHASES, strict=True)
         reached = sorted((at_s, name) for at_s, name in phases if at_s is not None)
         for at_s, name in [(0.0, "fault"), *reached]:
-            lines[name] = f"+{at_s:.2f} s {name} ({write_counts(status)})"
+            lines[name] = f"+{at_s:.2f} s {name}"
     return lines | {status.stage: f"{status.stage} …"}
 
 
 def write_counts(status: RoundStatus) -> str:
-    """Return the numbers of writes so far."""
+    """Return the numbers of writes so far, in the words of the verdict and its tables."""
     return (
-        f"{status.acknowledged:,} writes acknowledged, {status.refused:,} refused, "
-        f"{status.unanswered:,} unanswered"
+        f"{status.confirmed:,} writes confirmed, {status.failed:,} failed, "
+        f"{status.indeterminate:,} indeterminate"
     )
 
 

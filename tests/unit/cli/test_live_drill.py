@@ -20,12 +20,11 @@ def test_status_before_fault_is_one_line() -> None:
     assert list(drill_tables.live_lines(BEFORE).values()) == ["waiting until every client writes …"]
 
 
-def test_phase_line_has_write_counts() -> None:
-    counts = "(1,000 writes acknowledged, 20 refused, 3 unanswered)"
+def test_phase_lines_repeat_no_counter() -> None:
     assert list(drill_tables.live_lines(DURING).values()) == [
-        f"+0.00 s fault {counts}",
-        f"+2.10 s s-down {counts}",
-        f"+2.20 s o-down {counts}",
+        "+0.00 s fault",
+        "+2.10 s s-down",
+        "+2.20 s o-down",
         "the fault is active …",
     ]
 
@@ -45,7 +44,7 @@ def test_live_view_fits_80_columns(status: RoundStatus) -> None:
     assert max(map(len, lines)) <= 80
     words = " ".join(lines).split()
     assert {"fault", "s-down", "o-down", "elected", "promoted", "visible", "first"} <= set(words)
-    assert f"{status.acknowledged:,} writes acknowledged" in lines[-1]
+    assert f"{status.confirmed:,} writes confirmed" in lines[-1]
 
 
 def test_pipe_gets_no_line_twice(capsys: pytest.CaptureFixture[str]) -> None:
@@ -59,6 +58,6 @@ def test_pipe_gets_no_line_twice(capsys: pytest.CaptureFixture[str]) -> None:
     lines = capsys.readouterr().err.splitlines()
     assert lines[0] == "kill master …"
     assert lines[-1] == "  redis1 -> redis2: valid"
-    heads = [line.partition(" (")[0].strip() for line in lines]
+    heads = [line.strip() for line in lines]
     assert len(heads) == len(set(heads))
     assert {"+0.00 s fault", "+3.30 s first write", "healing …"} <= set(heads)
