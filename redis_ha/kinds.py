@@ -182,7 +182,7 @@ class Kind(StrEnum):
         "a data disk is 95 % full, or too full for a rewrite or a full sync",
     )
     MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
-    UNDO_FILES = "undo_files", WARNING, "a node holds append-only files for an unfinished undo"
+    UNDO_FILES = "undo_files", WARNING, "a node keeps append-only files for an unfinished undo"
     CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate ends within 30 days"
     VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"
     CLOCK_DIFFERS = (

@@ -317,9 +317,9 @@ class Edits:
     saved: Count = 0
     """Edits that the backend acknowledged."""
     lost: Count = 0
-    """Acknowledged edits that their record does not have at the end, nor a later one."""
+    """Acknowledged edits that the database has lost, and that no later edit has replaced."""
     stale: tuple[str, ...] = ()
-    """Pages that did not show the text of their record 30 s after the last edit."""
+    """Pages that did not show the text in the database 30 s after the last edit."""
     unserved: tuple[str, ...] = ()
     """Pages that were not served then."""
 

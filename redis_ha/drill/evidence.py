@@ -151,7 +151,7 @@ class Evidence:
     events: tuple[Event, ...]
     """Events of the Sentinels and role changes of the nodes."""
     survivors: dict[str, Keys] = field(repr=False)
-    """Which keys of the history each node has at the end, without nodes that did not reply."""
+    """The logged keys that each node has at the end. Nodes that did not reply are omitted."""
     ping_s: float
     """90th percentile of the response time of the slowest Redis before the fault."""
     load_share: float
