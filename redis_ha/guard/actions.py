@@ -151,12 +151,12 @@ class Actions:
             if alarms:
                 raise
             # Without an alarm, the copy is more important than the old files.
-            self._system.log(f"cannot keep its data: {error}")
+            self._system.log(f"cannot save the current data before the sync: {error}")
             path = None
         self._kept_data = data
         if path:
-            warning = ": confirmed writes may be among them" if alarms else ""
-            self._system.log(f"keeps its data as {path}{warning}", "keeps")
+            warning = ": the files may contain confirmed writes" if alarms else ""
+            self._system.log(f"saved the current data as {path}{warning}", "keeps")
 
     def _drop_link(self, *_: object) -> None:
         self._own.connection.batch(DROP_MASTER)
@@ -196,7 +196,7 @@ class Actions:
             announcer.announce(leader.master, epoch, only=connections[leader])
         if not announcer.announce(master, epoch + 1 if leaders else epoch):
             self._ignored_until_s = self._system.monotonic() + IGNORED_S
-            self._system.log("the Sentinels ignore its announcement")
+            self._system.log("the Sentinels ignored the announcement")
 
     def _ask(self, action: Action, *_: object) -> None:
         command = ("SENTINEL", "FAILOVER", self._config.master_name)

@@ -64,7 +64,7 @@ class Election:
         # The reply to a request for epoch 0 has the epoch of the last vote, and changes nothing.
         replies = exchange(dict.fromkeys(self._announcer.senders, (self._request(0),)))
         if len(replies) < needed:
-            raise Declined("too few Sentinels know another one and allow IS-MASTER-DOWN-BY-ADDR")
+            raise Declined("too few Sentinels have found a peer and allow IS-MASTER-DOWN-BY-ADDR")
         self._voters = list(replies)
         self.epoch = 1 + max(epoch, *(int(vote[2]) for (vote,) in replies.values()))
 
@@ -77,7 +77,9 @@ class Election:
         replies = exchange(dict.fromkeys(self._voters, (self._request(self.epoch),)))
         votes = sum(vote[1:] == [self._id, str(self.epoch)] for (vote,) in replies.values())
         if votes < self._needed:
-            raise Declined(f"it has {votes} of {self._needed} votes in election {self.epoch}")
+            raise Declined(
+                f"the guard got {votes} of {self._needed} required votes in epoch {self.epoch}"
+            )
 
     def announce(self, master: str) -> None:
         """Tell the Sentinels the new master.
@@ -86,7 +88,7 @@ class Election:
             Declined: all of them ignore it.
         """
         if not self._announcer.announce(master, self.epoch):
-            raise Declined("the Sentinels ignore its announcement")
+            raise Declined("the Sentinels ignored the announcement")
 
     def _request(self, epoch: int) -> Command:
         config = self._config

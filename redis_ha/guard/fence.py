@@ -139,7 +139,7 @@ class Fence:
         self._redis.send(DROP_REPLICAS)
         self._links = {}
         checked(self._redis.receive(replies_due + 1, HANG_S))
-        self._system.log("stops taking writes: it is cut off", "stops")
+        self._system.log("stopped accepting writes: this master is cut off", "stops")
         if replies_due:  # that request has lost its replies
             self._redis.close()
 
@@ -155,7 +155,7 @@ class Fence:
             if place_of(client["addr"])[0].strip("[]") in late
         ]:
             self._request(*kills)
-            self._system.log(f"drops the silent replicas {', '.join(sorted(late))}")
+            self._system.log(f"dropped unresponsive replicas: {', '.join(sorted(late))}")
 
     # The decision
 

@@ -76,9 +76,9 @@ class Handover:
         """Replace a master that runs. It loses no acknowledged write."""
         own, system = self._own, self._system
         if not self._config.hands_over:
-            raise Declined("its configuration does not have `sentinel.handover`")
+            raise Declined("the guard's configuration does not enable `sentinel.handover`")
         if not (server := own.read()).is_master:
-            raise Declined("its Redis is no master")
+            raise Declined("the server is not a master")
         self._check_permission()
         with suppress(NotYet):  # later surveys do not wait for those that hang in this one
             heir.before_stop(self._look(TIMEOUT_S), server, wanted)
@@ -99,7 +99,7 @@ class Handover:
         if (disk.read(STAY) or "").strip() == self._own.info["run_id"] and disk.age_s(
             STAY
         ) < STAY_S:
-            raise Declined("a command of redis-ha has turned the hand-over off")
+            raise Declined("a redis-ha command has turned the hand-over off")
 
     def _look(self, extra_s: float = 0) -> View:
         self._viewed_s = self._system.monotonic()
@@ -179,7 +179,7 @@ class Handover:
 
     def _check_age(self) -> None:
         if self._system.monotonic() - self._viewed_s > 2 * self._answer_s:
-            raise Declined("the hand-over has taken too long")
+            raise Declined("the hand-over took too long")
 
     def _joined(self, master: str, replicas: int) -> str:
         """The old master may be the only replica so far. Its stop would stop the writes again."""

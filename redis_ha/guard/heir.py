@@ -29,17 +29,17 @@ def after_crash(view: View, history: str, master_s: float) -> str:
         Declined: a condition is not met.
     """
     if master_s < YOUNG_S:
-        raise Declined(f"it was master for less than {YOUNG_S:g} s")
+        raise Declined(f"the server was master for less than {YOUNG_S:g} s")
     if view.waited_s > view.down_after_s / 2:
-        raise Declined("its machine was too slow, and the Sentinels will notice the crash soon")
+        raise Declined("the guard reacted too late, and the Sentinels will notice the crash soon")
     _check_sentinels(view)
     replicas = _replicas(view, history)
     if len(replicas) < view.size - 1:
-        raise Declined("a replica does not answer, has no guard, or was not in sync")
+        raise Declined("a replica is unreachable, has no guard, or was not in sync")
     if len(replicas) <= view.min_replicas:
         raise Declined("a new master would have too few replicas")
     if any(replica.is_linked for replica in replicas):
-        raise NotYet("a replica still has its link")
+        raise NotYet("a replica is still connected to the old master")
     return _complete(view, replicas, max(map(_offset, replicas)))
 
 
@@ -53,7 +53,7 @@ def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
     replicas = _replicas(view, own.offsets[0][0] if own.offsets else "")
     backing = compare.enough(view.size, view.min_replicas) if view.min_replicas else 0
     if len(replicas) < max(view.min_replicas, backing - 1, 1):
-        raise Declined("too few replicas answer, have a guard, and are in sync")
+        raise Declined("too few replicas are reachable and in sync, with a running guard")
     return _complete(
         view, [replica for replica in replicas if wanted in ("", replica.address)], _offset(own)
     )
@@ -66,23 +66,23 @@ def votes_needed(view: View) -> int:
 
 def _check_sentinels(view: View) -> None:
     if not view.has_majority or len(view.sentinels) < max(2, votes_needed(view)):
-        raise Declined("too few Sentinels answer")
+        raise Declined("too few Sentinels are reachable")
     if any(
         (sentinel.master, sentinel.epoch) != (view.address, view.epoch)
         for sentinel in view.sentinels
     ):
         raise Declined("the Sentinels do not agree on this master")
     if any(sentinel.replaces or sentinel.is_down for sentinel in view.sentinels):
-        raise Declined("a failover is under way")
+        raise Declined("a failover is already in progress")
     if view.expects_restart:
-        raise Declined("the master restarts in place")
+        raise Declined("the master is being restarted in place")
 
 
 def _replicas(view: View, history: str) -> list[ServerView]:
     """Return those that have followed this master without a restart, and would join another one."""
     others = [server for server in view.servers if server.address != view.address]
     if any(server.is_master for server in others):
-        raise Declined("another server is master")
+        raise Declined("another server is already a master")
     return [
         server
         for server in others
@@ -97,13 +97,13 @@ def _complete(view: View, replicas: list[ServerView], offset: int) -> str:
     """Return the first one that may become master and has all data up to an offset."""
     eligible = [server for server in replicas if server.is_eligible]
     if not eligible:
-        raise Declined("no replica may become master")
+        raise Declined("no replica is eligible to become master")
     reachable = [server for server in eligible if view.failures(server.address) < view.veto]
     if not reachable:
-        raise NotYet("a quorum of Sentinels does not reach the next master")
+        raise NotYet("a quorum of Sentinels cannot reach the next master")
     complete = [server for server in reachable if _offset(server) >= offset]
     if not complete:
-        raise NotYet("no replica that may become master has all writes")
+        raise NotYet("no eligible replica has all writes")
     # An older version cannot load a full copy from a newer one.
     return min(complete, key=lambda heir: (heir.version, view.failures(heir.address))).address
 

@@ -70,7 +70,7 @@ class Guard:
         self._reporter = Reporter(self._own, system)
         self._priority = Priority(self._own, system.disk)
         self._actions = Actions(config, system, self._own, self._survey, self._reporter)
-        self.action = Action(Step.WAIT, target="it starts")
+        self.action = Action(Step.WAIT, target="the guard is starting")
         self._error = ""
         self._server: ServerView | None = None
         """The own server at the last look; None after its process has ended."""
@@ -95,7 +95,7 @@ class Guard:
             if self._server and not is_alive and self._own.has_ended():
                 self._after_crash(self._server)
             if str(error) != self._error:
-                self._system.log(f"cannot go on: {error}")
+                self._system.log(f"retrying after an error: {error}")
             self._error = str(error)
 
     def pause(self) -> None:
@@ -111,7 +111,7 @@ class Guard:
             server = self._own.read()
             if server.is_linked or (server.is_master and self.action.step is Step.LEAD):
                 self._own.release()
-                self._system.log("ends, and has released its server")
+                self._system.log("shutting down; released the server to Sentinel")
 
     def _after_crash(self, server: ServerView) -> None:
         self._server = None
@@ -120,9 +120,9 @@ class Guard:
             handover = Handover(self._config, self._system, self._own, self._survey)
             try:
                 master = handover.after_crash(self._new_role_s, self._looked_s)
-                self._system.log(f"hands over to {master}: Redis has ended", "hands")
+                self._system.log(f"handed over to {master}: Redis has exited", "hands")
             except (Declined, OSError) as reason:
-                self._system.log(f"leaves the failover to the Sentinels: {reason}", "leaves")
+                self._system.log(f"leaving the failover to the Sentinels: {reason}", "leaves")
         if is_recent:
             self._reporter.observe_end()
 
@@ -166,10 +166,10 @@ class Guard:
         self._saved_s = self._looked_s
         with suppress(OSError):
             for path in system.replaced.prune():
-                system.log(f"removes {path}", "removes")
+                system.log(f"deleted the replaced data at {path}", "removes")
         with suppress(OSError):
             if system.history.prune(self._own.settings):
-                system.log("releases the files of an undo: the disk is nearly full", "removes")
+                system.log("deleted the files of an undo: the disk is nearly full", "removes")
         with suppress(OSError):
             self._reporter.save()
 

@@ -36,7 +36,7 @@ def run(config: Config, system: System, must_end: Callable[[], bool]) -> None:
     fence = system.start_thread(Fence(config, system).run) if config.hands_over else None
     while not must_end():
         if fence is not None and not fence.is_alive():  # the supervisor starts a new guard
-            raise RuntimeError("the thread of the fence has failed")
+            raise RuntimeError("the fence thread has failed")
         guard.tick()
         guard.pause()
     guard.end()

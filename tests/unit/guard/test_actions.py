@@ -64,7 +64,7 @@ def test_limit_of_a_full_master_is_lifted_once_a_second(bench, fault):
 def test_mark_that_is_refused_for_another_reason_is_logged(bench):
     faults.fill_disk(master := bench.nodes[0])
     master.redis.changes += 1
-    bench.run_until(lambda: bench.sent(master, "^cannot go on: MISCONF"))
+    bench.run_until(lambda: bench.sent(master, "^retrying after an error: MISCONF"))
 
 
 def test_replica_lifts_no_limit_while_it_copies(start):

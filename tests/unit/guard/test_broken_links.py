@@ -100,7 +100,7 @@ def test_another_server_takes_over_if_the_successor_reaches_too_few(start):
     faults.crash(old)
     bench.world.is_idle = False
     assert bench.pause_s() < DOWN_AFTER_S + 5
-    assert bench.sent(stand_in, f"waits: {successor.address} takes over")
+    assert bench.sent(stand_in, f"waiting: {successor.address} is next in line")
 
 
 def test_another_server_takes_over_if_a_hand_over_freezes_after_the_votes(start):

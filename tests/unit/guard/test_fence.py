@@ -22,7 +22,7 @@ def test_master_that_is_cut_off_stops_when_a_sentinel_could_find_it_down(start, 
     bench.world.write()
     faults.cut_off(bench.nodes[0])
     assert 1.5 < stop_s(bench) < 2.05
-    assert len(bench.sent(bench.nodes[0], "^stops taking writes")) == 1
+    assert len(bench.sent(bench.nodes[0], "^stopped accepting writes")) == 1
 
 
 @pytest.mark.parametrize(
@@ -238,7 +238,7 @@ def test_guard_stops_no_master_whose_writes_need_no_replica(start):
     bench = start(hands_over=True, min_replicas=0)
     faults.cut_off(bench.nodes[0])
     bench.run(5)
-    assert not bench.sent(bench.nodes[0], "^stops taking writes|^drops the silent")
+    assert not bench.sent(bench.nodes[0], "^stopped accepting writes|^dropped unresponsive")
 
 
 def test_guard_ends_when_its_fence_has_failed(start, monkeypatch):

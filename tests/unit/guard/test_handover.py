@@ -18,8 +18,8 @@ def bench(start):
 
 def outcome(bench, node):
     """Return the line with which the hand-over ends."""
-    bench.run_until(lambda: bench.sent(node, "^(hands over|leaves)"))
-    return bench.sent(node, "^(hands over|leaves)")[0].text
+    bench.run_until(lambda: bench.sent(node, "^(hand-over:|handed over|leaving)"))
+    return bench.sent(node, "^(hand-over:|handed over|leaving)")[0].text
 
 
 def has_voted(bench):
@@ -29,12 +29,12 @@ def has_voted(bench):
 def test_it_needs_the_setting(start):
     bench = start()
     faults.hand_over(master := bench.nodes[0])
-    assert "does not have `sentinel.handover`" in outcome(bench, master)
+    assert "does not enable `sentinel.handover`" in outcome(bench, master)
 
 
 def test_replica_does_not_hand_over(bench):
     faults.hand_over(replica := bench.nodes[1])
-    assert "is no master" in outcome(bench, replica)
+    assert "is not a master" in outcome(bench, replica)
 
 
 @both_kinds
@@ -106,7 +106,7 @@ def test_old_survey_promotes_no_replica(bench, begin, command, votes):
     bench.before(old, "SENTINEL SENTINELS", lambda: hold_offsets(old))
     bench.before(old, command, stall_s=1.1)
     begin(old)
-    assert "has taken too long" in outcome(bench, old)
+    assert "took too long" in outcome(bench, old)
     assert has_voted(bench) is votes
     assert not bench.sent(old, f"elected; {PROMOTE}")
 
@@ -143,7 +143,7 @@ def test_guard_does_not_resume_the_master_meanwhile(bench):
     faults.hand_over(old)
     outcome(bench, old)
     assert bench.world.masters == [new]
-    assert not bench.sent(old, "resumes")
+    assert not bench.sent(old, "resuming")
 
 
 def test_clients_are_closed_before_the_pause_ends(bench):
@@ -174,7 +174,7 @@ def test_lost_election_promotes_no_replica(bench, begin):
 
     bench.before(old, VOTE, vote_for_another)
     begin(old)
-    assert "it has 1 of 2 votes" in outcome(bench, old)
+    assert "got 1 of 2 required votes" in outcome(bench, old)
 
 
 def test_election_follows_the_last_vote(bench):
@@ -197,5 +197,5 @@ def test_ignored_announcement_is_no_success_and_ends_the_claim(start):
     bench = start(hands_over=True, sentinels="ignore")
     old, new, _ = bench.nodes
     faults.crash(old)
-    assert "ignore its announcement" in outcome(bench, old)
+    assert "ignored the announcement" in outcome(bench, old)
     assert not any("elected" in stream.name for stream in new.redis.streams)

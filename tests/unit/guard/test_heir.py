@@ -48,12 +48,12 @@ def test_first_replica_with_all_data_takes_over(state, expected):
         (view(sentinels=SENTINELS[:1], sentinel_count=1), "too few Sentinels"),
         (view(sentinels=tuple(one._replace(quorum=3) for one in SENTINELS[:2])), "too few Sent"),
         (one_sentinel(master="b"), "do not agree"),
-        (one_sentinel(quorum=1, unreachable=("b", "c")), "does not reach the next master"),
+        (one_sentinel(quorum=1, unreachable=("b", "c")), "cannot reach the next master"),
         (one_sentinel(epoch=5), "do not agree"),
-        (one_sentinel(replaces="a"), "under way"),
-        (one_sentinel(is_down=True), "under way"),
+        (one_sentinel(replaces="a"), "in progress"),
+        (one_sentinel(is_down=True), "in progress"),
         (one_sentinel(expects_restart=True), "in place"),
-        (view(replica("b"), replica("c", is_master=True)), "another server is master"),
+        (view(replica("b"), replica("c", is_master=True)), "already a master"),
         (view(*(replica(name, report=Report(is_eligible=False)) for name in "bc")), "no replica"),
     ],
 )
@@ -77,7 +77,7 @@ def test_both_kinds_leave_an_unclear_state_to_sentinel(state, reason):
 )
 def test_crash_needs_every_replica_and_a_stop_only_one(others):
     state = view(replica("b"), *others)
-    with pytest.raises(Declined, match="a replica does not answer"):
+    with pytest.raises(Declined, match="a replica is unreachable"):
         heir.after_crash(state, HISTORY, MASTER_S)
     assert heir.before_stop(state, MASTER) == "b"
 
@@ -88,7 +88,7 @@ def test_crash_needs_every_replica_and_a_stop_only_one(others):
         (view(), 1, "master for less than"),
         (view(waited_s=1.1), MASTER_S, "will notice"),
         (view(min_replicas=2), MASTER_S, "too few replicas"),
-        (view(replica("b"), replica("c", is_linked=True)), MASTER_S, "still has its link"),
+        (view(replica("b"), replica("c", is_linked=True)), MASTER_S, "still connected"),
         (
             view(replica("b", 99), replica("c", report=Report(is_eligible=False))),
             MASTER_S,

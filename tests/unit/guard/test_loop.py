@@ -33,7 +33,7 @@ def report(node):
 )
 def test_old_decision_to_join_counts_only_for_the_same_master(bench, stall_s, fault, joins):
     master, replica, _ = bench.nodes
-    stalled = bench.before(replica, "^joins", lambda: fault(master), stall_s=stall_s)
+    stalled = bench.before(replica, "^joining", lambda: fault(master), stall_s=stall_s)
     restart(replica)
     bench.run_until(lambda: stalled)
     assert bool(bench.sent(replica, JOIN)) is joins
@@ -104,7 +104,7 @@ def test_only_the_end_of_a_working_master_begins_a_hand_over(
     for fault in faults_in_turn:
         fault(node)
         bench.run(1.5)
-    assert len(bench.sent(node, "^(hands over|leaves)")) == tries
+    assert len(bench.sent(node, "^(handed over|leaving)")) == tries
 
 
 @pytest.mark.parametrize(("unseen_s", "is_complete"), [(0, True), (2, False)])
@@ -268,7 +268,7 @@ def test_decision_waits_for_a_slow_server(bench):
         guard.tick()
         return guard.action.target
 
-    assert bench.in_place_of_guard(replica, decide) != "too few intact servers answer"
+    assert bench.in_place_of_guard(replica, decide) != "too few intact servers are reachable"
 
 
 def test_closed_connection_to_a_working_master_begins_no_hand_over(start):
@@ -276,8 +276,8 @@ def test_closed_connection_to_a_working_master_begins_no_hand_over(start):
     master = bench.nodes[0]
     bench.before(master, "INFO server", master.redis.drop_clients)
     bench.run(1.5)
-    assert bench.sent(master, "^cannot go on")
-    assert not bench.sent(master, "^(hands over|leaves)")
+    assert bench.sent(master, "^retrying after an error")
+    assert not bench.sent(master, "^(handed over|leaving)")
 
 
 def test_readers_of_a_replica_keep_their_connections_while_its_master_is_silent(bench):

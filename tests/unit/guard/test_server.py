@@ -206,4 +206,4 @@ def test_copy_needs_a_new_mark_although_no_client_writes(bench):
     bench.run(1)
     faults.boot(replica)
     bench.run(2)
-    assert bench.sent(master, "FUNCTION LOAD")[-1].at_s > bench.sent(replica, "^joins")[0].at_s
+    assert bench.sent(master, "FUNCTION LOAD")[-1].at_s > bench.sent(replica, "^joining")[0].at_s

@@ -107,7 +107,7 @@ def _guard(program):
 
 
 def _hand_over(program):
-    program.log(f"hands over: {main.try_handover(program.node.config, program)}")
+    program.log(f"hand-over: {main.try_handover(program.node.config, program)}")
     program.clock.after(0, program.kill)
 
 
