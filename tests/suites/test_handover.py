@@ -79,7 +79,7 @@ def test_guard_hands_over_after_a_crash(case: Case, time_limit: TimeLimit) -> No
             case.write()
             outage_s = now_s() - start_s
         *_, address, _ = listener.get_message(timeout=RETURNS_S)["data"].split()
-    assert decision == f"hands over to {address}: Redis has ended"
+    assert decision == f"handed over to {address}: Redis has exited"
     assert named(nodes) == {address}
     case.assert_nothing_lost()
     time_limit(outage_s, 1)
@@ -137,7 +137,7 @@ def test_stop_of_all_servers_keeps_the_master(case: Case, commands: str) -> None
     for command in commands.split():
         succeeded(case.nodes.run(command))
     assert case.nodes.master() == case.master
-    assert crash(case)[0].startswith("hands over")
+    assert crash(case)[0].startswith("handed over")
     case.assert_nothing_lost()
 
 

@@ -352,7 +352,7 @@ def _guard_event(node: str, line: str) -> SentinelEvent | None:
     if name is None:
         return None
     at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
-    return SentinelEvent(at, node, f"guard-{name}", detail, f"its guard {detail}")
+    return SentinelEvent(at, node, f"guard-{name}", detail, f"guard: {detail}")
 
 
 def event_text(event: str, detail: str, server_name: ServerName) -> str:

@@ -67,10 +67,10 @@ def test_votes_alone_are_no_handover():
 
 def test_declined_handover_has_its_reason_and_the_prediction_for_sentinel():
     injection = replace(INJECTION, hands_over=True)
-    evidence = failover_evidence(strike=injection, declined="too few Sentinels answer")
+    evidence = failover_evidence(strike=injection, declined="too few Sentinels are reachable")
     result = analyze(evidence, History(operations()))
     assert result.predicted_s == pytest.approx(predicted_s(), abs=0.1)
-    line = "the guard did not hand over: too few Sentinels answer"
+    line = "the guard did not hand over: too few Sentinels are reachable"
     assert line in drill_tables.drill_notes(drill(result))
     assert line in drill_tables.round_line(result)
     assert line in markdown.render([drill(result)])

@@ -26,7 +26,7 @@ def test_switchover_needs_no_failover_of_a_sentinel(fake):
 
 def test_guard_hands_over_when_its_redis_ends(fake):
     fake.machine("redis1").stop("redis")
-    assert "hands over to 192.0.2.12: Redis has ended" in fake.machine("redis1").guard_log
+    assert "handed over to 192.0.2.12: Redis has exited" in fake.machine("redis1").guard_log
     assert fake.restarts() == ["redis1", "promotes redis2"]
     assert fake.keys() == [KEYS] * 2
 

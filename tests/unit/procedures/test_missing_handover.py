@@ -45,10 +45,10 @@ def test_switchover_succeeds_if_the_guard_declines_after_the_promotion(fake, mon
 
     def promote_and_decline(*_):
         switchover.switch_over(by_sentinel, "redis3")
-        raise NotApplicable("the Sentinels ignore its announcement")
+        raise NotApplicable("the Sentinels ignored the announcement")
 
     monkeypatch.setattr(handover, "request", promote_and_decline)
     result = switchover.switch_over(by_sentinel.with_handover(is_on=True), "redis3")
     assert (result.old_master, result.new_master) == ("redis1", "redis3")
-    assert "ignore its announcement" in str(result)
+    assert "ignored the announcement" in str(result)
     assert fake.restarts() == ["promotes redis3"]

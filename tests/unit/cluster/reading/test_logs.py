@@ -190,7 +190,44 @@ def test_replaced_data_are_an_event(tmp_path: Path) -> None:
     log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {line}") for line in lines]
     (event,) = logs.read_events(builders.folders(tmp_path), log)
     assert (event.sentinel, event.event) == ("redis1", "guard-keeps")
-    assert event.says == f"its guard {lines[1]}"
+    assert event.says == f"guard: {lines[1]}"
+
+
+GUARD_EVENTS = [
+    (
+        "hands",
+        "hands over to 10.0.0.2: Redis has ended",
+        "handed over to 10.0.0.2: Redis has exited",
+    ),
+    (
+        "leaves",
+        "leaves the failover to the Sentinels: too few Sentinels answer",
+        "leaving the failover to the Sentinels: too few Sentinels are reachable",
+    ),
+    ("keeps", "keeps its data as /data/old", "saved the current data as /data/old"),
+    ("removes", "removes /data/old", "deleted the replaced data at /data/old"),
+    ("resumes", "resumes as master", "resuming as master"),
+    ("asks", "asks for a failover: a:26379", "requesting a failover from Sentinel: a:26379"),
+    (
+        "steps",
+        "steps down: it copies a former master",
+        "stepping down: another server has newer data",
+    ),
+]
+"""The name of an event, its words before 0.7.0, and its words since."""
+
+
+@pytest.mark.parametrize(("name", "old", "new"), GUARD_EVENTS)
+def test_one_log_may_have_the_words_of_old_and_new_guards(
+    tmp_path: Path, name: str, old: str, new: str
+) -> None:
+    no_events = ("is a replica", "running as a replica", "retrying after an error: timed out")
+    lines = (old, f"[{name}] {old}", *no_events, f"[{name}] {new}")
+    log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {line}") for line in lines]
+    events = logs.read_events(builders.folders(tmp_path), log)
+    assert [(event.event, event.detail, event.says) for event in events] == [
+        (f"guard-{name}", text, f"guard: {text}") for text in (old, old, new)
+    ]
 
 
 @pytest.mark.parametrize(
