@@ -2,7 +2,9 @@ import os
 
 import pytest
 
+from redis_ha import inventory
 from redis_ha.inventory.schema import InventoryKey, allowed_values, inventory_keys, keys_as_markdown
+from redis_ha.nodes import handover_switch
 from redis_ha.templates import PROJECT
 
 PAGE = PROJECT / "docs/reference/keys.md"
@@ -29,6 +31,12 @@ def test_row_of_a_key_has_default_and_allowed_values() -> None:
     assert rows["nodes.host"].default == "none"  # an address can take its place
     assert rows["nodes.memory_mb"].default == "none"
     assert rows["extends"].allowed == "a name, or a path that ends in `.toml`"
+
+
+def test_documented_default_lag_is_the_one_that_a_new_set_gets() -> None:
+    new_set = handover_switch.with_value(inventory.load("default"), is_on=True)
+    (row,) = (key for key in inventory_keys() if key.name == "redis.min_replicas_max_lag")
+    assert row.default == f"`{new_set.redis.min_replicas_max_lag}`"
 
 
 def test_bar_in_a_text_does_not_split_its_row() -> None:
