@@ -1,7 +1,7 @@
 """The parser of append-only files, for the repair, the history and the undo.
 
 A stored value may look like commands. So the parser never searches: it begins where a command is
-known to begin, and passes each argument by its length.
+known to begin, and skips each argument by its length.
 
 This module runs on nodes before each start of Redis: Python 3.9, and few imports.
 """
@@ -31,15 +31,15 @@ Words = list[bytes]
 
 
 class Damaged(ValueError):
-    """A file has bytes that are neither a command nor the beginning of one."""
+    """A file contains bytes that are neither a command nor the beginning of one."""
 
 
 class Entry:
     """A complete command in a file.
 
     Attributes:
-        database: the one that is selected before it.
-        transaction: the start of the last MULTI before it; None if an EXEC has followed that.
+        database: the database selected at that point.
+        transaction: the start of the last MULTI before it; None if an EXEC has closed it.
     """
 
     def __init__(
@@ -61,10 +61,10 @@ def mapped(path: str | os.PathLike[str]) -> Iterator[bytes | mmap.mmap]:
 
 
 def read_commands(file: IO[bytes] | mmap.mmap) -> Iterator[Words]:
-    """Yield the complete commands from the position of a file on, which may still grow.
+    """Yield the complete commands from the current position of a file, which may still grow.
 
     The position must be the beginning of a command. Afterwards it is the end of the command just
-    yielded, and finally that of the last complete one.
+    yielded, and finally the end of the last complete command.
 
     Raises:
         Damaged: something else follows.
@@ -111,7 +111,7 @@ def scan(
     r"""Yield the complete commands of a file that match a pattern, up to any damage.
 
     Args:
-        pattern: matches a command from behind its `*` to the end of an argument, in any letter
+        pattern: matches a command from after its `*` to the end of an argument, in any letter
             case. For example, `2\r\n\$3\r\nDEL` matches each DEL of one key.
         in_transactions: such a pattern for commands that are wanted only if a transaction has a
             given number of them, or a command of `pattern`. It may also yield some others.
@@ -119,7 +119,7 @@ def scan(
     """
     counted, least = in_transactions
     inner = f"{pattern}|{counted}" if counted else pattern
-    # Stopping before each MULTI gives the faster pattern a chance to pass that transaction.
+    # Stopping before each MULTI gives the faster pattern a chance to skip that transaction.
     rest = f"{inner}|{BEGINNING}" if counted else pattern
     inside, outside = (re.compile(rf"\*(?i:{one})\r".encode()) for one in (inner, pattern))
     released, transaction = position, None
@@ -156,7 +156,7 @@ def _transaction_at_end(match: re.Match[bytes]) -> int | None:
 
 @cache
 def _all_but(pattern: str, counted: str = "", least: int = 0) -> re.Pattern[bytes]:
-    """Return a pattern that passes other commands. A loop in Python would take ten times as long.
+    """Return a pattern that skips other commands. A loop in Python would take ten times as long.
 
     It stops before a long argument. It captures the last database that the commands select, and the
     last MULTI or EXEC. With `counted`, it enters a transaction only if that has fewer than `least`

@@ -25,13 +25,13 @@ MANIFEST_LIMIT = 1 << 20
 
 @dataclass(frozen=True)
 class AppendOnlyFiles:
-    """Append-only files that are all there.
+    """A complete set of append-only files.
 
     Args:
         path: the folder or the single file.
         files: the files that Redis loads, in order.
-        manifest: the lines that name them.
-        origin: the encrypted or packed file that they come from.
+        manifest: the manifest lines that list them.
+        origin: the encrypted or compressed file that they come from.
     """
 
     path: Path
@@ -54,7 +54,7 @@ def read(path: Path) -> AppendOnlyFiles | None:
         file for file in path.parent.glob("*.aof.manifest") if path.name in _names(file)
     ]:
         raise RedisHaError(
-            f"{path} is only a part of the data: name the folder {manifests[0].parent}"
+            f"{path} is only a part of the data: pass the directory {manifests[0].parent}"
         )
     with path.open("rb") as file:
         start = file.read(len(STARTS[1]))
@@ -64,7 +64,7 @@ def read(path: Path) -> AppendOnlyFiles | None:
 
 
 def _has_preamble(path: Path) -> bool:
-    """Say whether commands follow a snapshot, as in the file of Redis 6."""
+    """Return True if commands follow a snapshot, as in the file of Redis 6."""
     with mapped(path) as content:
         has_more = content[: len("REDIS")] in rdb.MAGIC and not rdb.is_snapshot(path)
         return has_more and bool(FIRST_COMMAND.search(content))
@@ -76,39 +76,39 @@ def _read_folder(folder: Path) -> AppendOnlyFiles:
     manifests = [*folder.glob("*.manifest")]
     if len(manifests) != 1:
         raise RedisHaError(
-            f"{folder} has {len(manifests) or 'no'} manifests of append-only files: name the "
-            f"folder {FOLDER}, or a file"
+            f"{folder} has {len(manifests) or 'no'} manifests of append-only files: pass the "
+            f"directory {FOLDER}, or a file"
         )
     names = _names(manifests[0])
     files = tuple(folder / name for name in names)
     if missing := [file.name for file in files if not file.is_file()]:
-        raise RedisHaError(f"{folder} lacks {', '.join(missing)}, which its manifest names")
+        raise RedisHaError(f"{folder} is missing {', '.join(missing)}, which its manifest lists")
     if not files:
-        raise RedisHaError(f"{manifests[0]} names no file")
+        raise RedisHaError(f"{manifests[0]} lists no files")
     return AppendOnlyFiles(folder, files, "".join(names.values()))
 
 
 def _names(manifest: Path) -> dict[str, str]:
-    """Return the files that a manifest names, each with its line.
+    """Return the files that a manifest lists, each with its line.
 
     Raises:
-        RedisHaError: it is no manifest.
+        RedisHaError: the file is not a manifest.
     """
     names: dict[str, str] = {}
     if manifest.stat().st_size > MANIFEST_LIMIT:
-        raise RedisHaError(f"{manifest} is no manifest of append-only files: it is over 1 MiB")
+        raise RedisHaError(f"{manifest} is not a valid manifest: it is over 1 MiB")
     for line in manifest.read_text(encoding="utf-8", errors="replace").splitlines():
         if not line.strip() or line.startswith("#"):
             continue
         entries = disk.parse_manifest(line)
         if not disk.ENTRY.match(line) or any("/" in name for name, _, _ in entries):
-            raise RedisHaError(f"{manifest} is no manifest of append-only files: `{line[:80]}`")
+            raise RedisHaError(f"{manifest} is not a valid manifest: `{line[:80]}`")
         names |= {name: f"{line}\n" for name, _, _ in entries}
     return names
 
 
 Run = Callable[[str, str], Result]
-"""Runs a checker on a file, which it gets by name."""
+"""Runs a checker, given the names of the program and the file."""
 
 
 def check(files: AppendOnlyFiles, run: Run) -> None:
@@ -126,13 +126,13 @@ def check(files: AppendOnlyFiles, run: Run) -> None:
 
 
 def _problem(result: Result) -> str:
-    """Return what is wrong with a file, and the way on."""
+    """Return what is wrong with a file, and how to fix it."""
     positions = dict(_positions(result.stdout))
     if "ok_up_to" not in positions:
         return f"is damaged: {last_line(result.stdout + result.stderr)}"
     return (
-        f"is damaged or not complete after {positions['ok_up_to']} of {positions['size']} bytes: "
-        f"`{CHECK} --fix` removes the rest; do that with a copy"
+        f"is damaged or incomplete after {positions['ok_up_to']} of {positions['size']} bytes: "
+        f"`{CHECK} --fix` removes the rest; run it on a copy"
     )
 
 

@@ -1,8 +1,8 @@
-"""Find the periods in which the marks do not have the real time.
+"""Find the periods in which the marks do not show the real time.
 
 This module runs on nodes: Python 3.9, standard library only.
 
-The time of a mark never falls. So while the master's clock is behind its last mark, each new mark
+Mark times never decrease. So while the master's clock is behind its last mark, each new mark
 is only a millisecond later than the one before it. If the clock had been ahead, earlier marks are
 wrong too. A step forward looks like a time without writes, so any such gap may have been the step.
 """
@@ -16,11 +16,11 @@ from itertools import groupby
 MARK_INTERVAL_MS = 90
 """Marks that follow writes are at least this far apart."""
 REACH = 10
-"""A clock is taken to be ahead for at most this many times as long as its error."""
+"""A clock is assumed to be ahead for at most this many times as long as its error."""
 NODES_DIFFER_S, MACHINES_DIFFER_S = 5, 60
-"""How far the clock of a master may be ahead of another node's, and of the operator's."""
+"""How far the clock of a master may be ahead of another node's, or the operator's."""
 Period = tuple[float, "float | None"]
-"""A start and an end in seconds since the epoch. Without an end it still lasts."""
+"""A start and an end in seconds since the epoch. The end is None if it is ongoing."""
 
 
 class Clock:
@@ -33,7 +33,7 @@ class Clock:
 
     @staticmethod
     def horizon_s(operator_s: float) -> float:
-        """Return the latest time that a true mark can have now."""
+        """Return the latest time that a correct mark can have now."""
         return min(time.time() + NODES_DIFFER_S, operator_s + MACHINES_DIFFER_S)
 
     def add(self, time_ms: int) -> None:
@@ -42,7 +42,7 @@ class Clock:
         self._last_ms = time_ms
 
     def skip(self, time_ms: int) -> None:
-        """Note a mark that claims no time of its own."""
+        """Record a mark that only repeats an earlier time."""
         self._last_ms = max(self._last_ms, time_ms)
 
     def uncertain(self, horizon_s: float) -> list[Period]:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 DELETIONS = ("DEL", "UNLINK")
 LARGE_KEYS = 99
-"""A command or a run with fewer different keys is not listed."""
+"""A command or a run with fewer distinct keys is not listed."""
 RUN_PAUSE_S = 3
 """The longest time between two commands of a run."""
 SAMPLE_KEYS = 1000
@@ -30,7 +30,7 @@ Sample = Sequence[bytes]
 
 
 class Command(NamedTuple):
-    """A command with its place in a chain.
+    """A command with its position in a chain.
 
     Args:
         keys: the number of its arguments.
@@ -83,7 +83,7 @@ class Rules(NamedTuple):
         transaction_keys: a transaction that deletes fewer keys is routine, and is ignored.
         batch: the text in the ids of batches.
         group: yields the run of each part, which is then its last one.
-        run_id: the text behind the id of a run, with the ids of its first and its last part.
+        run_id: the text that is hashed for a run's id, with the ids of its first and its last part.
         portion: the name of a portion of a run in the records of its undo, in the same form.
         resumes_at_marks: the runs after a pause do not depend on the commands before it.
     """
@@ -189,13 +189,13 @@ def runs(parts: Iterable[tuple[Part, Sample]]) -> Iterator[Run]:
 
 
 CURRENT = Rules(10, "transaction", runs, "commands {} {}", "{}_{}")
-"""The id of a run names both ends, so it does not select commands that continue the run later."""
+"""A run's id covers both ends, so it does not select commands that continue the run later."""
 
 
 def survey(
     growing: Iterable[Run], rules: Rules, ids: Collection[str]
 ) -> tuple[list[Deletion], list[Deletion]]:
-    """Return the deletions that are large enough, the oldest first, and those with some ids."""
+    """Return the deletions that are large enough, the oldest first, and those with these ids."""
     listed, selected = {}, []
     for run in growing:
         part = run.last

@@ -1,7 +1,7 @@
-"""Hold the files that an undo needs by hard links, so that no rewrite removes them.
+"""Hard-link the files that an undo needs, so that no rewrite removes them.
 
 This module runs on nodes: Python 3.9, standard library only. The held chains have a folder of their
-own. The guard continues them, also between two runs of the undo.
+own. The guard extends them, even between two runs of the undo.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from redis_ha.guard import disk
 from redis_ha.guard.history import UNDO_FOLDER, link
 
 IDS = "deletions"
-"""The file in that folder with the ids whose undo is not finished, with commas between."""
+"""The file in that folder with the comma-separated ids of unfinished undos."""
 ATTEMPTS = 3
-"""A rewrite may remove a file before it has its link."""
+"""A rewrite may remove a file before it is linked."""
 
 
 class Source:
     """The chain of a running undo.
 
     Args:
-        is_unbroken: says that the server has had no full copy since the undo began.
+        is_unbroken: returns True if the server has had no full sync since the undo began.
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class Source:
         """Return its files, and hold the new ones. A guard does the same, but may be slow.
 
         Raises:
-            OSError: a full copy may have left a gap in the present files.
+            OSError: a full sync may have left a gap in the current files.
         """
         files = history_files.files_of(*self._paths, self._chain)
         is_present = self._chain == history_files.PRESENT
@@ -57,7 +57,7 @@ class Source:
                 link(present, self._folder)
             return {**present, **history_files.files_of(*self._paths, self._chain)}
         if is_present:
-            raise OSError("the present files lack writes; a replica may have copied the master")
+            raise OSError("the current files are missing writes, possibly after a full sync")
         return files
 
     def _continues(self, present: Files) -> bool:
@@ -68,7 +68,7 @@ class Source:
 
 
 def hold(history: Path, manifest: Path) -> None:
-    """Hold the newest chain of the history, or else the present files."""
+    """Hold the newest chain of the history, or else the current files."""
     folder = history.with_name(UNDO_FOLDER)
     for chain in sorted(history.glob("*"))[-1:]:
         link(history_files.files_of(history, manifest, chain.name), _made(folder / chain.name))
@@ -77,7 +77,7 @@ def hold(history: Path, manifest: Path) -> None:
 
 
 def has_current_chain(history: Path, manifest: Path) -> bool:
-    """Say whether Redis still appends to a held chain."""
+    """Return True if Redis still appends to a held chain."""
     names = (chain.name for chain in history.with_name(UNDO_FOLDER).glob("[0-9]*"))
     chains = (history_files.files_of(history, manifest, name) for name in names)
     return any(history_files.is_current(files, manifest) for files in chains)
@@ -97,7 +97,7 @@ def main(
 ) -> bool:
     """Hold files for the undo of some deletions, or release them; return `has_current_chain`.
 
-    A repeated undo holds no further chain: one that began after a full copy is of no use to it.
+    A repeated undo holds no further chain: one that began after a full sync is of no use to it.
     """
     folder, paths = Path(history).with_name(UNDO_FOLDER), (Path(history), Path(manifest))
     before = {*filter(None, (disk.read(folder / IDS) or "").split(","))}

@@ -1,4 +1,4 @@
-"""The history that the nodes keep: how far it reaches, and what has deleted many keys."""
+"""The history that the nodes keep: the time that it covers, and its large deletions."""
 
 import math
 import re
@@ -25,7 +25,7 @@ from redis_ha.provision.files import DATA
 from redis_ha.text import last_line, printable, shorten
 
 OFF = (
-    "the history is off, so only the present append-only files are left, until Redis rewrites "
+    "the history is off, so only the current append-only files are left, until Redis rewrites "
     f"them; `backup.history_hours` and `{CMD} up` keep them"
 )
 KILLED = "the process was killed; the node may have run out of memory"
@@ -42,9 +42,9 @@ class Deletion:
     Args:
         end_s: the time of the last command of a run, None for a single command.
         database: None for all.
-        keys: how many it names, None for a flush.
+        keys: the number of keys in its commands, None for a flush.
         is_marked: a mark follows it. Until then its id is not final.
-        is_uncertain: a clock has stepped, so its time may be wrong.
+        is_uncertain: a clock jumped, so its time may be wrong.
         prefix: what its keys have in common, up to the last separator.
         ends: the ids of its first and its last command. A node may have only a part of a run.
         parts: the large commands of a run. Each can be undone alone.
@@ -84,7 +84,7 @@ class Deletion:
         return {"id": self.id, **when, **fields, "prefix": self.prefix, "parts": parts}
 
     def dated(self, periods: Sequence[Period]) -> "Deletion":
-        """Return it with the knowledge of the periods in which times may be wrong."""
+        """Return a copy that is flagged as uncertain if it falls into one of the periods."""
         parts = tuple(part.dated(periods) for part in self.parts)
         return replace(self, is_uncertain=bool(period_of(self.at_s, periods)), parts=parts)
 
@@ -92,7 +92,7 @@ class Deletion:
         place = "" if self.database is None else f" in database {self.database}"
         if self._end:
             return f"{self.command}{place} from {shown(self.at_s)} to {self._end}"
-        time_text = "" if self.is_uncertain else f" of {shown(self.at_s)}"
+        time_text = "" if self.is_uncertain else f" at {shown(self.at_s)}"
         return f"{self.command}{place}{time_text}"
 
 
@@ -103,7 +103,7 @@ class Chain:
     Args:
         is_current: its Redis still appends to it.
         uncertain: the periods in which its times may be wrong.
-        selected: the deletions with the ids that were asked for.
+        selected: the deletions with the ids that were requested.
     """
 
     name: str
@@ -120,12 +120,12 @@ class Chain:
         return time.time() if self.is_current else self.until_s
 
     def can_undo(self, ids: Collection[str]) -> bool:
-        """Say whether it has some selected deletions, and all writes since then."""
+        """Return True if it has these deletions, and all writes since then."""
         return self.is_current and {deletion.id for deletion in self.selected} >= {*ids}
 
 
 def is_kept(environment: Environment) -> bool:
-    """Say whether the nodes keep more than their present append-only files."""
+    """Return True if the nodes keep more than their current append-only files."""
     return bool(environment.topology.table(Backup).history_hours)
 
 
@@ -143,7 +143,7 @@ def require_files(environment: Environment) -> None:
 
 
 def read(environment: Environment, ids: Collection[str] = ()) -> list[Chain]:
-    """Return the chains of all nodes, with their deletions; it fails as `require_files` does."""
+    """Return the chains of all nodes, with their deletions; raises like `require_files`."""
     require_files(environment)
     found = for_each(
         environment.redis_nodes,
@@ -153,7 +153,7 @@ def read(environment: Environment, ids: Collection[str] = ()) -> list[Chain]:
 
 
 def read_available(environment: Environment) -> list[Chain] | None:
-    """Return the chains of the nodes that take commands, None if the inventory asks for none."""
+    """Return the chains of the reachable nodes, None if the history is off."""
     if not is_kept(environment):
         return None
     found = run_each(environment.redis_nodes, lambda node: read_on(environment, node))
@@ -168,7 +168,7 @@ def read_on(environment: Environment, node: Node, **request: object) -> list[Cha
 
 
 def paths_on(environment: Environment, node: Node) -> dict[str, str]:
-    """Return the folder with the chains of a node, and the manifest of its present files."""
+    """Return the folder with the chains of a node, and the manifest of its current files."""
     settings = {**stored_data.FILE_SETTINGS, **environment.topology.redis.directives}
     manifest = (
         f"{node.path(DATA)}/{settings[stored_data.FOLDER]}/{settings[stored_data.FILE]}.manifest"
@@ -186,7 +186,7 @@ def run_on(environment: Environment, node: Node, **request: object) -> str:
 
 
 def deletions(chains: Sequence[Chain]) -> list[Deletion]:
-    """Return each deletion once, the oldest first, and of a run the most that a node has."""
+    """Return each deletion once, the oldest first. For a run, take the node that has most of it."""
     listed = [deletion for chain in chains for deletion in chain.deletions]
     ends: set[str] = set()
     longest: set[str] = set()
@@ -200,7 +200,7 @@ def deletions(chains: Sequence[Chain]) -> list[Deletion]:
 
 
 def uncertain(chains: Iterable[Chain]) -> list[Period]:
-    """Return the periods in which a clock has stepped, so that times may be wrong."""
+    """Return the periods in which a clock jumped, so that times may be wrong."""
     return _joined(
         (start_s, end_s or (None if chain.is_current else max(start_s, chain.until_s)))
         for chain in chains
@@ -209,15 +209,15 @@ def uncertain(chains: Iterable[Chain]) -> list[Period]:
 
 
 def period_of(at_s: float, periods: Iterable[Period]) -> Period | None:
-    """Return the period that has a time after its start."""
+    """Return the period that contains a time, excluding its start and end."""
     return next((period for period in periods if period[0] < at_s < (period[1] or math.inf)), None)
 
 
 def doubt(period: Period) -> str:
-    """Return an uncertain period in words. Its printed times are outside it."""
+    """Describe an uncertain period. The printed times are just outside it."""
     start_s, end_s = period
     end = shown(end_s + 1) if end_s else "now"
-    return f"a clock has stepped, so the times from {shown(start_s)} to {end} are uncertain"
+    return f"a clock jumped, so the times from {shown(start_s)} to {end} are uncertain"
 
 
 def continued(chains: Iterable[Chain]) -> set[str]:
@@ -242,7 +242,7 @@ def _joined(periods: Iterable[Period]) -> list[Period]:
 
 
 def reach(chains: Iterable[Chain]) -> str:
-    """Return these periods in words. Their printed times are inside them."""
+    """Describe the periods that the chains cover. The printed times are just inside them."""
     periods = [
         f"from {shown(since_s + 1)} to {shown(until_s) if until_s else 'now'}"
         for since_s, until_s in ranges(chains)
@@ -264,7 +264,7 @@ def as_json(chains: Sequence[Chain]) -> dict[str, Any]:
 
 
 def reach_as_json(chains: Iterable[Chain]) -> list[dict[str, str | None]]:
-    """Return these periods for a record."""
+    """Return the periods that the chains cover, for a record."""
     return periods_as_json(ranges(chains))
 
 
@@ -274,7 +274,7 @@ def periods_as_json(periods: Iterable[Period]) -> list[dict[str, str | None]]:
 
 
 def shown(at_s: float) -> str:
-    """Return a time in the zone of this machine, as `parse_time` takes it."""
+    """Return a time in the local time zone, in a form that `parse_time` accepts."""
     return f"{datetime.fromtimestamp(at_s).astimezone():%Y-%m-%d %H:%M:%S %z}"
 
 
@@ -284,7 +284,7 @@ def iso(at_s: float) -> str:
 
 
 def parse_time(text: str, now: datetime) -> float:
-    """Return the time that a person means. Without a zone it is that of this machine.
+    """Parse a time as people type it. The default time zone is the local one.
 
     Raises:
         RedisHaError: the text cannot be parsed.

@@ -36,7 +36,7 @@ from redis_ha.guard.mark import Mark
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
 MANIFEST = f"file {BASE} seq 1 type b\nfile {COMMANDS} seq 1 type i\n"
 PRESENT = "present"
-"""The name of the chain that has only the files which Redis uses now."""
+"""The name of the chain that has only the files that Redis currently uses."""
 CHUNK = 1 << 24
 BORDER = re.compile(rb"\*1\r\n\$(?:5\r\n(MULTI)|4\r\nEXEC)\r\n")
 
@@ -61,7 +61,7 @@ def files_of(history: Path, manifest: Path, chain: str) -> Files:
 
     Args:
         history: the folder with the chains. An undo may hold more of their files beside it.
-        manifest: that of the present append-only files.
+        manifest: the manifest of the current append-only files.
     """
     if chain == PRESENT:
         files = present_files(manifest)
@@ -73,7 +73,7 @@ def files_of(history: Path, manifest: Path, chain: str) -> Files:
 
 
 def is_current(files: Files, manifest: Path) -> bool:
-    """Say whether Redis still appends to a chain."""
+    """Return True if Redis still appends to a chain."""
     present = present_files(manifest)
     with suppress(FileNotFoundError):  # a rewrite has just ended
         return bool(files and present) and files[max(files)].samefile(present[max(present)])
@@ -187,7 +187,7 @@ def _scan_after(files: Files, mark: Command | None) -> Iterator[tuple[str, aof.E
 
 
 def _gaps(files: Files) -> Gaps:
-    """Redis may just be writing the transaction at the end of the last file."""
+    """Return the unfinished transactions, except one that Redis may still be writing."""
     return {
         name: {
             transaction.start: transaction.end
@@ -219,8 +219,8 @@ def describe(
     """Return the fields of `history.Chain`.
 
     Args:
-        now_s: the latest time that a true mark can have; None reads no commands.
-        ids: those of the deletions to select.
+        now_s: the latest time that a correct mark can have; None reads no commands.
+        ids: the deletions to select.
     """
     chain = {
         "name": name,
@@ -271,7 +271,7 @@ def write_before(
         replacements: for some of these commands, others to write in their place.
 
     Raises:
-        OSError: the disk has no room.
+        OSError: there is not enough disk space.
     """
     last = command.file if command else min(files)
     first = min([last, *(replaced.file for replaced in replacements or ())])
@@ -311,7 +311,7 @@ def list_chains(
 ) -> list[dict[str, Any]]:
     """Describe the chains in a folder, and those that an undo holds.
 
-    Without that folder, the present files are one too.
+    Without that folder, the current files count as a chain too.
     """
     folders = history, history.with_name(UNDO_FOLDER)
     names = sorted({chain.name for folder in folders for chain in folder.glob("[0-9]*")})
@@ -341,7 +341,7 @@ def main(
 
     Args:
         now_s: the operator's time. With it, the chains have their deletions.
-        ids: those of the deletions that the chains should select.
+        ids: the deletions that the chains should select.
         until: the name of a chain, a time, and the folder for the data of that time.
     """
     temporary_server.die_first()

@@ -50,7 +50,7 @@ Deleting = tuple[Command, Sample]
 
 
 class MarkCommand(NamedTuple):
-    """A mark with its place in a chain."""
+    """A mark with its position in a chain."""
 
     text: str
     command: Command

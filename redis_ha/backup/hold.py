@@ -1,4 +1,4 @@
-"""Let the nodes hold the files of an undo until it is finished. `held_files` does the work."""
+"""Make the nodes hold the files of an undo until it is finished. `held_files` does the work."""
 
 import json
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -48,7 +48,7 @@ class Hold:
         self._release(node for node in self._environment.redis_nodes if node.name not in names)
 
     def finish(self, ids: Collection[str]) -> None:
-        """Note that the undo of some deletions is finished, also an earlier one."""
+        """Record that the undo of these deletions is finished, including any earlier attempt."""
         self._ids, self._earlier, self.is_needed = {*self._ids, *ids}, {}, False
 
     def end(self) -> None:
@@ -93,7 +93,7 @@ def _folder(node: Node) -> str:
 
 
 def _read_ids(environment: Environment) -> Mapping[str, str | RedisHaError | None]:
-    """Return the ids of each node's unfinished undos, with commas between, or its error."""
+    """Return the comma-separated ids of each node's unfinished undos, or its error."""
 
     def read(node: Node) -> str | None:
         path = f"{_folder(node)}/{IDS}"
@@ -134,7 +134,7 @@ def read_held(environment: Environment) -> list[HeldFiles]:
 
 
 def notes(environment: Environment) -> list[str]:
-    """Return the files that unfinished undos hold, in words."""
+    """Describe the files that unfinished undos hold."""
     held = read_held(environment)
     can_continue = any(files.can_continue for files in held)
     nodes: dict[str, list[str]] = {}
@@ -154,7 +154,7 @@ def notes(environment: Environment) -> list[str]:
 
 
 def warnings(environment: Environment, losing: Collection[str]) -> Iterator[str]:
-    """Yield a warning if only some nodes can finish an undo, and these are to lose that ability."""
+    """Yield a warning if all nodes that can finish an undo are about to lose that ability."""
     held = [files for files in read_held(environment) if files.can_continue]
     if held and all(files.node in losing for files in held):
         yield (

@@ -25,7 +25,7 @@ WANTED = "backup-wanted"
 
 
 def begin(environment: Environment, file: Source) -> None:
-    """Note that the set has to start with a backup."""
+    """Record that the set must start with a backup."""
     state.write_private(environment.folder / WANTED, str(source.name(file).absolute()))
 
 
@@ -46,14 +46,14 @@ def require_finished(environment: Environment) -> None:
     backup = shlex.quote(wanted.read_text(encoding="utf-8")) if wanted.exists() else "BACKUP"
     markers = shlex.join(str(path) for path in (wanted, placed) if path.exists())
     raise RedisHaError(
-        "an `up --from` has not finished, so the set may lack the data of its backup",
-        fix=f"`{CMD} up --from {backup}` finishes it; to go on without the backup, run "
+        "an `up --from` has not finished, so the set may not have the data of its backup",
+        fix=f"`{CMD} up --from {backup}` finishes it; to continue without the backup, run "
         f"`rm {markers}` and `{CMD} up`",
     )
 
 
 def require_new(environment: Environment, file: Source) -> None:
-    """Check that no node that takes commands has data, except from an interrupted run.
+    """Check that no reachable node has data, except from an interrupted run.
 
     Raises:
         RedisHaError: one has.
@@ -72,7 +72,7 @@ def require_new(environment: Environment, file: Source) -> None:
 def place(run: ScriptRun, file: Source) -> str | None:
     """Install the packages, and put the data on the first master; return its name.
 
-    That node is selected, so the guards admit no other master. After an interrupted run that has
+    That node is selected, so the guards accept no other master. After an interrupted run that has
     started servers, the guards decide as always, and the result is None.
 
     Raises:
@@ -102,7 +102,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
 
 
 def finish(environment: Environment) -> None:
-    """Note that the set is up. From now on its nodes count as having data."""
+    """Record that the set is up. From now on its nodes count as having data."""
     for name in (WANTED, PLACED):
         (environment.folder / name).unlink(missing_ok=True)
 

@@ -1,4 +1,4 @@
-"""The entry of `trial.run_module` on a node: call a module, and print its answer as JSON."""
+"""The entry point of `trial.run_module` on a node: call a module, and print its answer as JSON."""
 
 import json
 import signal

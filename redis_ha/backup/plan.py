@@ -46,7 +46,7 @@ class Plan:
         question: the consequence that the operator confirms.
         keys_now, keys_afterwards: None if no server can tell.
         groups: what an undo does with the deleted keys.
-        deletions: what an undo takes back.
+        deletions: what an undo reverts.
     """
 
     question: str

@@ -1,4 +1,4 @@
-"""Backups: a copy of all data, taken from a replica while the clients go on."""
+"""Backups: a copy of all data, taken from a replica without interrupting clients."""
 
 import time
 from contextlib import suppress
@@ -51,7 +51,7 @@ class BackupFile:
 
     Args:
         keys: the number of keys, None if no server has loaded it.
-        origin: the encrypted or packed file that it comes from.
+        origin: the encrypted or compressed file that it comes from.
     """
 
     path: Path
@@ -145,7 +145,7 @@ def run_after(environment: Environment, file: BackupFile) -> None:
 
 
 def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile, Counts]:
-    """Receive, judge and encrypt a backup. It gets its name at the end."""
+    """Receive, verify and encrypt a backup. It gets its name at the end."""
     recipient = environment.topology.table(Backup).recipient
     path = retention.new_path(folder, environment.topology.name)
     draft, encrypted = path.with_suffix(".part"), path.with_suffix(".part.age")
@@ -172,7 +172,7 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
     size = path.stat().st_size
     if not loaded.obstacle:
         return BackupFile(path, size, sum(loaded.counts.values())), loaded.counts
-    log(f"no server has loaded the backup: {printable(loaded.obstacle)}")
+    log(f"the backup could not be test-loaded: {printable(loaded.obstacle)}")
     return BackupFile(path, size, None), databases_in_use(source.info)
 
 
@@ -183,11 +183,11 @@ def _judge(environment: Environment, source: RedisState, path: Path) -> Trial:
         CheckFailed: it is damaged.
     """
     if not is_snapshot(path):
-        raise CheckFailed("has sent an incomplete snapshot", server=source.name)
+        raise CheckFailed("sent an incomplete snapshot", server=source.name)
     databases = int(source.settings.get("databases", ANY_DATABASES))
     loaded = trial.load_here(path, databases)
     if loaded.error and not _reads_here(source, loaded.error):
-        reason = f"the server of this machine cannot read it ({loaded.error})"
+        reason = f"the server on this machine cannot read it ({loaded.error})"
         loaded = Trial(obstacle=f"{reason}; install {source.server_version} here")
     if loaded.obstacle and environment.choice.name != EXISTING:
         node = environment.nodes[source.name]
@@ -197,12 +197,12 @@ def _judge(environment: Environment, source: RedisState, path: Path) -> Trial:
         except RedisHaError as error:
             loaded = Trial(obstacle=str(error))
     if loaded.error:
-        raise CheckFailed(f"has sent a damaged snapshot: {loaded.error}", server=source.name)
+        raise CheckFailed(f"sent a damaged snapshot: {loaded.error}", server=source.name)
     return loaded
 
 
 def _reads_here(source: RedisState, error: str) -> bool:
-    """Say whether the server of this machine reads all that a replica can write."""
+    """Return True if this machine's server can read everything that the replica can write."""
     with suppress(ProviderError):
         version = source.server_version
         return bool(version and find_server()[1].loads(version)) and "module" not in error.lower()
@@ -210,7 +210,7 @@ def _reads_here(source: RedisState, error: str) -> bool:
 
 
 def _source(environment: Environment) -> RedisState:
-    """Return the replica that lacks the least of its master's data."""
+    """Return the replica with the least replication lag."""
     snapshot = query.read_snapshot(environment)
     if problem := health.connectivity_problem(snapshot):
         raise CheckFailed(problem)
@@ -242,7 +242,7 @@ def _receive(environment: Environment, source: str, file: IO[bytes]) -> None:
             try:
                 _copy(stream, _announced_size(stream, source), file)
             except (TimeoutError, ConnectionError, EOFError):
-                raise Unreachable(f"{source}: the transfer of the backup has ended early") from None
+                raise Unreachable(f"{source}: the transfer of the backup was interrupted") from None
 
 
 def _announced_size(stream: IO[bytes], source: str) -> int:
@@ -251,7 +251,7 @@ def _announced_size(stream: IO[bytes], source: str) -> int:
         line = stream.readline()
     if not line.startswith(b"$"):
         reply = line.decode(errors="replace").strip("-\r\n") or "it closed the connection"
-        raise RedisHaError(f"{source} sends no backup: {reply}")
+        raise RedisHaError(f"{source} did not send a backup: {reply}")
     return int(line[1:])
 
 
@@ -265,7 +265,7 @@ def _copy(stream: IO[bytes], size: int, file: IO[bytes]) -> None:
 
 
 def is_snapshot(path: Path) -> bool:
-    """Say whether a file has the start and the end of a snapshot."""
+    """Return True if a file has the start and the end of a snapshot."""
     with path.open("rb") as file:
         start = file.read(max(map(len, MAGIC)))
         file.seek(max(0, path.stat().st_size - CHECKSUM_BYTES - 1))

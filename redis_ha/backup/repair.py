@@ -1,10 +1,10 @@
-"""Remove from the append-only files of a stopped Redis what a power cut has left unfinished.
+"""Remove writes that a power loss interrupted from the append-only files of a stopped Redis.
 
 A transaction is removed only after its file has been parsed from the first byte. A quick look at
-the end of a file can only decide that nothing is to be done.
+the end of a file can only decide that no repair is needed.
 
 If a file before the last one has lost its end, the later files are saved and emptied. Their marks
-would make the node look up to date, although it lacks the writes in between.
+would make the node look up to date, although the writes in between are missing.
 
 This module runs on nodes before each start of Redis: Python 3.9, and few imports.
 """
@@ -77,7 +77,7 @@ def repair(folder: str, name: str) -> Iterator[str]:
 
 
 def describe(path: str, gap: Transaction) -> str:
-    """Return a gap in words."""
+    """Describe a gap."""
     doubt = "" if gap.is_certain else ", and it is unclear where the later writes begin"
     return f"{path} has half a transaction at byte {gap.start}{doubt}"
 
@@ -122,7 +122,7 @@ def _remove_zeros(path: str, later: list[str]) -> Iterator[str]:
 
 
 def _ends_well(path: str) -> bool:
-    """Take a quick look: say whether the last command is complete, and in no transaction."""
+    """Return True if a quick look finds the last command complete and outside a transaction."""
     with mapped(path) as data, suppress(Damaged):
         if not isinstance(data, mmap.mmap):
             return True
@@ -139,7 +139,7 @@ def _ends_well(path: str) -> bool:
 
 
 def _may_be_in_value(data: mmap.mmap, position: int) -> bool:
-    """Say whether anything before a position reads as the length of a value that covers it."""
+    """Return True if anything before a position looks like the length of a value that covers it."""
     return any(
         length.end() + int(length[1]) + 2 > position
         for pattern, reach in ((LENGTH, SHORT), (LONG_LENGTH, WINDOW))
@@ -198,7 +198,7 @@ def _empty_later_files(torn: str, later: list[str]) -> Iterator[str]:
 
 
 def _remove(path: str, start: int, end: int, what: str) -> str:
-    """Remove a part of a file, and return that in words. Later commands keep their positions."""
+    """Remove a part of a file, and return a log line. Later commands keep their positions."""
     with open(path, "r+b") as file:
         file.seek(start)
         content = file.read(end - start)
@@ -262,7 +262,7 @@ def start(server: str, config: str, *options: str) -> int:
     names = (_unquoted(directives.get(key.encode(), name.encode())) for key, name in NAMES.items())
     if not mend(os.getcwd(), *names):
         os.execv(server, [server, config, *options])  # noqa: S606
-    return 1  # as Redis at damaged data: supervisord does not try again
+    return 1  # like Redis with damaged data: supervisord does not try again
 
 
 def gaps(*paths: str) -> int:

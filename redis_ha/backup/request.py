@@ -23,7 +23,7 @@ class RestoreRequest:
     """The options of `restore`, as they were typed.
 
     Raises:
-        RedisHaError: they name no form, or several, or an id is malformed.
+        RedisHaError: they select no form, or several, or an id is malformed.
     """
 
     file: str
@@ -34,11 +34,11 @@ class RestoreRequest:
     def __post_init__(self) -> None:
         forms = [form for form in (self.file, self.until, self.without) if form]
         if len(forms) > 1:
-            raise RedisHaError("name only one of a file, `--until` and `--without`")
+            raise RedisHaError("pass only one of a file, `--until` and `--without`")
         if not forms:
-            raise RedisHaError(f"name a backup: `{CMD} restore FILE`")
+            raise RedisHaError(f"specify a backup: `{CMD} restore FILE`")
         if self.without and not self.ids:
-            raise RedisHaError(f"`--without` names no id; `{CMD} history` lists them")
+            raise RedisHaError(f"`--without` needs an id; `{CMD} history` lists them")
         if malformed := [name for name in self.ids if not history.ID.fullmatch(name)]:
             raise RedisHaError(
                 f"the history has no `{printable(malformed[0])}`: an id has ten hexadecimal digits",

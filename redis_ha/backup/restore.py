@@ -1,4 +1,4 @@
-"""Replace the data of all nodes by those of a backup, or of another Redis."""
+"""Replace the data of all nodes with a backup, or with the data of another Redis."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -35,7 +35,7 @@ MIN_REPLICAS = "min-replicas-to-write"
 TOO_MANY = "100"
 """A master refuses all writes with it. A pause would also stop the messages of Sentinels."""
 Load = Callable[[], None]
-"""Lets the stopped Redis of the next master load the new data at its start."""
+"""Makes the stopped Redis of the next master load the new data at its start."""
 Saved = dict[str, set[str]]
 """For each node, the names of its old data in the data folder."""
 
@@ -44,7 +44,7 @@ Saved = dict[str, set[str]]
 def planned(
     environment: Environment, file: Source, log: Log, *, is_check: bool = False
 ) -> Iterator[Plan]:
-    """Copy data to the master's node, and do all that may be refused while clients get answers.
+    """Copy data to the master's node, and run all checks while the set still serves clients.
 
     Args:
         is_check: the plan will not be applied, so the data go to a temporary folder.
@@ -81,7 +81,7 @@ def require_loadable(environment: Environment, file: Source) -> None:
 def _require_installed(node: Node) -> None:
     if not node.run("ls", node.path(DATA), sudo=True, check=False).ok:
         raise RedisHaError(
-            "it has no Redis yet",
+            "Redis is not installed yet",
             node=node.name,
             fix=f"on new machines, `{CMD} up --from BACKUP` starts the set with the data",
         )
@@ -91,15 +91,15 @@ def replacing_steps(master: str, new_data: str) -> list[str]:
     """Return what `replace_data` will do."""
     return [
         "stop all servers, the Sentinels first: clients get no answer until the end",
-        "add `.replaced-DATE` to the names of the present data on all nodes",
+        "add `.replaced-DATE` to the names of the current data on all nodes",
         f"start {master} as master with {new_data}",
-        "start the replicas, which copy these data, and the Sentinels",
-        "if the set does not come up, put the present data back",
+        "start the replicas, which sync from it, and the Sentinels",
+        "if the set does not come up, put the current data back",
     ]
 
 
 def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -> Snapshot:
-    """Start all nodes with the data of a backup; it fails as `planned` and `replace_data` do."""
+    """Start all nodes with the data of a backup; raises like `planned` and `replace_data`."""
     with planned(environment, file, log) as checked:
         return checked.apply(on_step, log).snapshot
 
@@ -108,7 +108,7 @@ def loader(run: ScriptRun, master: Node, *, snapshot: str = "", manifest: str = 
     """Return the function that loads the data in the `FOLDER` of a node.
 
     Args:
-        snapshot, manifest: name the files, for the case that no trial has replaced them.
+        snapshot, manifest: identify the files, in case no trial has replaced them.
     """
     if trial.SNAPSHOT in master.run("ls", _folder(master), sudo=True).stdout.splitlines():
         snapshot = trial.SNAPSHOT
@@ -118,7 +118,7 @@ def loader(run: ScriptRun, master: Node, *, snapshot: str = "", manifest: str = 
 
 
 def backup_loader(run: ScriptRun, master: Node, file: Source) -> Load:
-    """Return that function for a backup."""
+    """Return the `loader` for a backup."""
     if isinstance(file, AppendOnlyFiles):
         return loader(run, master, manifest=file.manifest)
     return loader(run, master, snapshot=file.path.name)
@@ -131,7 +131,7 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
 
     Raises:
         CheckFailed: the set comes up with the new data, and is not healthy yet.
-        RedisHaError: the set has not come up with them, and has its old data again.
+        RedisHaError: the set did not come up with them, and has its old data again.
     """
     environment, log = run.environment, run.log
     team.require_agreement(environment, log)  # the run ends by applying the inventory
@@ -146,14 +146,16 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
             raise CheckFailed(
                 f"the set has the restored data, but: {error}", fix=f"`{CMD} up` continues"
             ) from None
-        log(f"the set does not come up, and gets its old data back: {error}")
+        log(f"the set did not come up; putting its old data back: {error}")
         outcome = _put_back(run, master, saved, before)
-        raise RedisHaError(f"the set has not come up with the data: {error}", fix=outcome) from None
+        raise RedisHaError(
+            f"the set did not come up with the restored data: {error}", fix=outcome
+        ) from None
 
 
 @contextmanager
 def refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
-    """Let a master refuse writes until the end of the block, or until it restarts."""
+    """Make a master reject writes until the end of the block, or until it restarts."""
 
     def change(value: str) -> None:
         with redis_client(environment, node) as client:
@@ -178,7 +180,7 @@ def _start_with(
 
     Args:
         saved: gets the names of the old data.
-        can_start: the present files name this master; otherwise `provision` starts the servers.
+        can_start: the configuration has this master; otherwise `provision` starts the servers.
     """
 
     def first(node: Node) -> bool:
@@ -212,7 +214,7 @@ def _save_data(run: ScriptRun, node: Node) -> set[str]:
 
 
 def _comes_up(environment: Environment, master: Node) -> bool:
-    """Say whether the new data stay after a failed step."""
+    """Return True if the new data should stay after a failed step."""
     needed = environment.topology.redis.min_replicas_to_write
     accept = partial(_is_under_way, master=master.name, needed=needed)
     with suppress(RedisHaError):
@@ -221,7 +223,7 @@ def _comes_up(environment: Environment, master: Node) -> bool:
 
 
 def _is_under_way(snapshot: Snapshot, master: str, needed: int) -> bool:
-    """Say whether a master may have confirmed writes, or large data are still loaded or copied.
+    """Return True if a master may have confirmed writes, or the data are still loading or syncing.
 
     Args:
         master: the node that loads them. A switchover or a failover may have replaced it since.
@@ -235,7 +237,7 @@ def _is_under_way(snapshot: Snapshot, master: str, needed: int) -> bool:
 
 
 def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> str:
-    """Start the set with its old data; return how that has ended.
+    """Start the set with its old data; return the outcome.
 
     Args:
         before: the state in which it stopped. Without a master, the guards compare the data.
@@ -277,7 +279,7 @@ def _master(environment: Environment, snapshot: Snapshot) -> Node:
 
 
 def all_follow(snapshot: Snapshot, master: Node) -> bool:
-    """Say whether all servers name this master. It may refuse writes."""
+    """Return True if all servers agree on this master. It may refuse writes."""
     others = (node for node in snapshot.nodes if node.name != master.name)
     return (
         snapshot.master == master.name
@@ -291,7 +293,7 @@ def _start_all(environment: Environment) -> None:
 
 
 def _start(node: Node, names: Iterable[str]) -> bool:
-    """Start servers with their present files; if that fails, `provision` finds the reason."""
+    """Start servers with their current files; if that fails, `provision` finds the reason."""
     try:
         for name in names:
             node.units.start(name)
@@ -312,9 +314,9 @@ def require_room(node: Node, size: int) -> None:
     if int(free) <= needed_mib:
         raise CheckFailed(
             f"{folder} has {free} MiB free, and needs more than {needed_mib} to keep "
-            "the present data",
+            "the current data",
             node=node.name,
-            fix="nothing was changed: make room, and repeat the command",
+            fix="nothing was changed: free disk space, and repeat the command",
         )
 
 

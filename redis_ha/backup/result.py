@@ -42,7 +42,7 @@ _FORMAT = TypeAdapter(BackupResult)
 
 
 def file_name(name: str) -> str:
-    """Return the name of an environment for the names of files. That of a master is any bytes."""
+    """Escape an environment's name for file names. A master name may contain any bytes."""
     safe = re.sub(r"^\.", "%2E", quote(name, safe="@:+=,", errors="surrogateescape"))
     if len(safe) > LONGEST_NAME:
         return f"{safe[:LONGEST_NAME]}-{crc32(safe.encode()):08x}"

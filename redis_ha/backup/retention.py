@@ -1,4 +1,4 @@
-"""The names of backups in their folder, and which of them stay."""
+"""The names of backups in their folder, and which of them are kept."""
 
 import time
 from collections.abc import Iterator, Sequence
@@ -14,13 +14,13 @@ from redis_ha.providers import Log
 STAMP = "%Y%m%d-%H%M%S"
 SUFFIX = ".rdb"
 ABANDONED_S = 86_400
-"""A temporary file that is older belongs to a killed command."""
+"""An older temporary file belongs to a killed command."""
 SUDDEN = 0.5
 """A database has had a sudden loss if less than this share of its keys is left."""
 
 
 def new_path(folder: Path, name: str) -> Path:
-    """Return the path of the next backup. It replaces none of the same second."""
+    """Return the path of the next backup. It never replaces one from the same second."""
     now = datetime.now(UTC)
     while [*folder.glob(f"{(stem := f'{file_name(name)}-{now:{STAMP}}')}.*")]:
         now += timedelta(seconds=1)
@@ -48,10 +48,10 @@ def abandoned(folder: Path, name: str) -> list[Path]:
 
 
 def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
-    """Note the sudden losses between two backups.
+    """Record the sudden losses between two backups.
 
     A loss takes the place of earlier ones in its database, unless those were much larger. So a
-    cache that is flushed every day keeps one file, and does not displace that of the sessions.
+    cache that is flushed every day keeps one file, and does not displace the sessions' backup.
     """
     had, has = result.counts.get(before, {}), result.counts[after]
     lost = [number for number, keys in had.items() if has.get(number, 0) < keys * SUDDEN]
@@ -74,7 +74,7 @@ def rotate(files: Sequence[Path], result: BackupResult, keep: int, log: Log) -> 
         if numbers := result.losses.get(path.name):
             kept.add(path.name)
             keys = ", ".join(f"{n} ({result.counts[path.name][n]:,} keys)" for n in numbers)
-            log(f"{path.name} stays: it is the last backup before a sudden loss in database {keys}")
+            log(f"{path.name} is kept: the last backup before a sudden loss in database {keys}")
         elif path.name not in kept:
             path.unlink(missing_ok=True)
     return replace(

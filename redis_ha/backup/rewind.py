@@ -1,4 +1,4 @@
-"""Replace all data by those of a time, which a node builds from its history."""
+"""Restore all data to a point in time. A node builds them from its history."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -20,7 +20,7 @@ from redis_ha.provision.scripts import OnStep, ScriptRun
 
 @contextmanager
 def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
-    """Build the data of a time. They do not leave the nodes.
+    """Build the data as of a point in time. They do not leave the nodes.
 
     Raises:
         RedisHaError: the time is outside the history or uncertain, or the data do not fit.
@@ -42,7 +42,7 @@ def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
 
 
 def fitting(chains: Sequence[Chain], at_s: float) -> list[Chain]:
-    """Return the chains that have the data of a time.
+    """Return the chains that cover a point in time.
 
     Raises:
         RedisHaError: there is none, or the time is uncertain.
@@ -50,7 +50,7 @@ def fitting(chains: Sequence[Chain], at_s: float) -> list[Chain]:
     if period := history.period_of(at_s, history.uncertain(chains)):
         raise RedisHaError(
             history.doubt(period),
-            fix=f"name a time outside this period, or undo a deletion of `{CMD} history`",
+            fix=f"choose a time outside this period, or undo a deletion from `{CMD} history`",
         )
     if not (found := [chain for chain in chains if chain.since_s <= at_s <= chain.end_s]):
         raise RedisHaError(f"no node has the data of {shown(at_s)}: {history.reach(chains)}")

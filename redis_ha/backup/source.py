@@ -1,4 +1,4 @@
-"""The data to restore: their file, and whether the Redis of a node can take them."""
+"""The data to restore: their file, and whether the Redis of a node can load them."""
 
 import re
 import shutil
@@ -47,7 +47,7 @@ PACKED = {
     b"\x5d\x00\x00": ("compressed with lzma", "unlzma"),
     b"\x1f\x9d": ("compressed with compress", "gzip -d"),
 }
-"""By their first bytes, the formats that the operator has to unpack, and the command for that."""
+"""The formats that the operator has to unpack, by their first bytes, each with its command."""
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
@@ -56,21 +56,21 @@ SETTINGS_THAT_HELP = {
     '`rdb-version-check = "relaxed"` in `redis.directives`',
     r"more (than \d+ )?databases": "raise `redis.databases`",
 }
-"""By a pattern for the error of a server."""
+"""Advice, keyed by a pattern for the server's error."""
 
 
 @contextmanager
 def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
-    """Find the data at a path. A file is decrypted and unpacked for the time of the block.
+    """Find the data at a path. A file is decrypted and unpacked for the duration of the block.
 
     Args:
         key: where the private key for an encrypted file is.
 
     Raises:
-        RedisHaError: they are no data of Redis, lack a file, or cannot be decrypted.
+        RedisHaError: they are not Redis data, a file is missing, or decryption fails.
     """
     if path.exists() and not path.is_file() and not path.is_dir():
-        raise RedisHaError(f"{path} is no file and no folder")
+        raise RedisHaError(f"{path} is neither a file nor a directory")
     with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
         plain, suffix = path, ".aof" if ".aof" in path.suffixes[-3:-1] else ""
         if plain.is_file() and encryption.is_encrypted(plain):
@@ -88,7 +88,7 @@ def _start(path: Path) -> bytes:
 
 
 def _unpacked(path: Path, target: Path, given: Path) -> Path:
-    """Return a file without compression. Other content than data of Redis is not unpacked."""
+    """Return the decompressed file. Only Redis data are decompressed in full."""
     if not (opener := input_files.decompressor(_start(path))):
         return path
     try:
@@ -115,21 +115,21 @@ def _refuse_archive(path: Path, given: Path) -> None:
         kind, program = found
         raise RedisHaError(
             f"{given} is {kind}",
-            fix=f"unpack it with `{program}`, then name its {append_only.FOLDER} or its snapshot",
+            fix=f"unpack it with `{program}`, then pass its {append_only.FOLDER} or its snapshot",
         )
 
 
 def _snapshot(path: Path, given: Path) -> BackupFile:
     if not _start(path).startswith(rdb.MAGIC):
         raise RedisHaError(
-            f"{given} is no snapshot of Redis (RDB) and no append-only file",
-            fix="name such a file, as it is or packed with gzip, bzip2 or xz",
+            f"{given} is neither a Redis snapshot (RDB) nor an append-only file",
+            fix="pass such a file, plain or compressed with gzip, bzip2 or xz",
         )
     with mapped(path) as content:
         if NEXT_SNAPSHOT.search(content):
             raise RedisHaError(
                 f"{given} has several snapshots, and a server would load only the first",
-                fix="name one of them; to join data, copy the keys into one Redis first",
+                fix="pass one of them; to combine data, copy the keys into one Redis first",
             )
     return BackupFile(path, path.stat().st_size, None)
 
@@ -150,7 +150,7 @@ def name(source: Source) -> Path:
 
 
 def notes(source: Source) -> Iterator[str]:
-    """Yield which files were chosen, and a warning if newer ones lie beside them."""
+    """Yield which files were chosen, and a warning if there are newer ones next to them."""
     written_s = max(path.stat().st_mtime for path in files_of(source))
     if not source.path.is_dir():
         yield f"the data are {name(source)}, written {shown(name(source).stat().st_mtime)}"
@@ -158,7 +158,7 @@ def notes(source: Source) -> Iterator[str]:
     yield f"the data are the append-only files in {source.path}, written {shown(written_s)}"
     for snapshot in sorted(source.path.parent.glob("*.rdb")):
         if (saved_s := snapshot.stat().st_mtime) > written_s + NEWER_S:
-            yield f"warning: {snapshot} is newer, from {shown(saved_s)}; name that file to take it"
+            yield f"warning: {snapshot} is newer, from {shown(saved_s)}; pass that file to use it"
 
 
 def upload(
@@ -187,7 +187,7 @@ def upload(
     databases = environment.topology.redis.databases
     loaded = trial.load_on(node, files, databases, manifest, config, saves=saves)
     if loaded.obstacle or (loaded.error and manifest and not _setting_for(loaded.error)):
-        _run_checker(node, source, folder)  # it names the position of a damage
+        _run_checker(node, source, folder)  # it reports where the damage is
     keys = judge(environment, node, loaded, log)
     if saves and manifest and not loaded.is_saved:
         log(f"warning: {UNSAVED}")
@@ -226,7 +226,7 @@ def _setting_for(error: str) -> str:
 def _too_large(loaded: trial.Trial, limit: int) -> Diagnosis:
     used = f"{'at least ' if loaded.obstacle else ''}{loaded.used_memory / MIB:,.1f} MiB"
     return Diagnosis(
-        f"the data take {used} of memory, and `maxmemory` is {limit / MIB:,.1f} MiB",
+        f"the data need {used} of memory, and `maxmemory` is {limit / MIB:,.1f} MiB",
         fix=f"{UNCHANGED}: raise `redis.maxmemory`{APPLY}",
     )
 

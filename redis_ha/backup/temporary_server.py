@@ -59,7 +59,7 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     """Return the options of a command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="+", type=Path, help="a snapshot, or append-only files")
-    parser.add_argument("--manifest", help="the lines that name the append-only files")
+    parser.add_argument("--manifest", help="the lines that list the append-only files")
     parser.add_argument("--server", required=True, help="the program")
     parser.add_argument("--databases", required=True, help="unless the configuration has a number")
     parser.add_argument("--config", type=Path, help="the configuration of the real server")
@@ -70,7 +70,7 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
 
 
 def spare_memory() -> float:
-    """Return the bytes that the server may take without harm to other programs."""
+    """Return the bytes that the server may take without harming other programs."""
     with suppress(OSError):
         if kib := re.search(r"MemAvailable: +(\d+)", Path("/proc/meminfo").read_text()):
             return int(kib[1]) * 1024 * MEMORY_SHARE
@@ -100,7 +100,7 @@ def start(
 ) -> subprocess.Popen[bytes]:
     """Start the server in a new folder, which becomes the current one.
 
-    It gets the files open, because their folder is private. For a snapshot it works beside that
+    It inherits the open files, because their folder is private. For a snapshot it works beside that
     folder, where the disk has room.
     """
     files = [stack.enter_context(path.open("rb")) for path in options.files]
@@ -153,7 +153,7 @@ def read_info(*commands: Command) -> Info:
     """Return INFO of the server, empty if it does not answer.
 
     Args:
-        commands: come first, and may fail.
+        commands: are sent first, and may fail.
     """
     with suppress(OSError), closing(connect(REPLY_S)) as client:
         for command in commands:
@@ -191,14 +191,14 @@ def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
 
 
 def load(options: argparse.Namespace, stack: ExitStack, *settings: str) -> dict[str, Any]:
-    """Start the server, and return what it makes of the data. It ends with the stack."""
+    """Start the server, and return what it makes of the data. Closing the stack stops it."""
     server = stack.enter_context(start(options, stack, settings))
     stack.callback(server.kill)
     return watch(server, options.memory)
 
 
 def without_expired(counts: dict[str, int]) -> dict[str, Any]:
-    """Let the server remove its expired keys; return the fields that this changes."""
+    """Make the server remove its expired keys; return the fields that this changes."""
     visits = (
         command
         for database in counts
@@ -212,7 +212,7 @@ def without_expired(counts: dict[str, int]) -> dict[str, Any]:
 
 
 def save(options: argparse.Namespace) -> bool:
-    """Replace the files by a snapshot of what the server has; say whether it could write one."""
+    """Replace the files with a snapshot of the server's data; return True on success."""
     read_info(["SAVE"])
     if Path(DUMP).is_symlink() or not Path(DUMP).exists():
         return False
@@ -223,7 +223,7 @@ def save(options: argparse.Namespace) -> bool:
 
 
 def die_first() -> None:
-    """Let a kernel without memory kill this process and its server, and not the real one."""
+    """Make the OOM killer choose this process and its server before the real server."""
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")
 

@@ -1,4 +1,4 @@
-"""Find the transactions of an append-only file that a power cut has interrupted.
+"""Find the transactions of an append-only file that a power loss has interrupted.
 
 If a file ends inside a command, most servers remove only that command, and append to the open
 transaction. The half transaction before these later writes is a gap. The next start applies it if

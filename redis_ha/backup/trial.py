@@ -1,4 +1,4 @@
-"""Judge data by loading them into a temporary server, on this machine or on a node."""
+"""Verify data by loading them into a temporary server, on this machine or on a node."""
 
 import json
 import shlex
@@ -31,10 +31,10 @@ NODE_MODULES = (
     *("backup/aof.py", "backup/transactions.py", "backup/temporary_server.py", "backup/merge/*.py"),
     *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )
-"""The files of `redis_ha` that `run_module` takes to nodes."""
+"""The files of `redis_ha` that `run_module` copies to nodes."""
 CHECK = "redis-check-rdb"
 SNAPSHOT = "trial.snapshot"
-"""The data as a temporary server has loaded them. The real one may read the files otherwise."""
+"""The data as a temporary server has loaded them. The real one may read the files differently."""
 Counts = dict[int, int]
 """The number of keys in each database that has any."""
 
@@ -45,8 +45,8 @@ class Trial:
 
     Args:
         error: why it refuses them.
-        obstacle: why it could not try, or not to the end. This says nothing about the data.
-        counts, expired: the keys whose time to live has not ended, and the number of the others.
+        obstacle: why it could not try, or could not finish. This says nothing about the data.
+        counts, expired: the keys that have not expired, and the number of the others.
         failures: the first command of append-only files that has failed, with its error.
         used_memory: the bytes that it has taken so far.
         maxmemory: the limit in the configuration of the node, 0 for none.
@@ -90,7 +90,7 @@ def load_on(
 
     Args:
         databases: their number, if the node has lost its configuration.
-        manifest: the lines that name append-only files; empty for a snapshot.
+        manifest: the lines that list append-only files; empty for a snapshot.
         config: a file of the node with other settings.
         saves: replace the files by the `SNAPSHOT` in their folder.
     """
@@ -101,7 +101,7 @@ def load_on(
 
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
-    """Return the options of `temporary_server` for a server like that of a node."""
+    """Return the options of `temporary_server` for a server like the node's own."""
     adopted = node.servers.adopted
     account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
     return (
@@ -115,7 +115,7 @@ def server_options(node: Node, databases: int, config: str = "") -> tuple[str, .
 def run_module(
     node: Node, module: str, request: Mapping[str, object], on_line: OnLine | None = None
 ) -> Result:
-    """Call `main` of one of the `NODE_MODULES` as root on a node. Ctrl-C ends it there too.
+    """Call `main` of one of the `NODE_MODULES` as root on a node. Ctrl-C stops it there too.
 
     Args:
         request: its argument. It travels in a private file, so it may have passwords.

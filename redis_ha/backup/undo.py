@@ -32,20 +32,20 @@ SAVED = (Outcome.MERGED, Outcome.REPLACED, Outcome.CONFLICT)
 """The results with such a value."""
 PROGRESS_S = 5
 MEANINGS = {
-    Outcome.BACK: "not written: comes back",
-    Outcome.MERGED: "added to or taken from: is merged; old value is saved",
-    Outcome.REPLACED: "replaced or deleted: stays; old value is saved",
-    Outcome.EXPIRED: "the old value has expired: stays as it is",
-    Outcome.CONFLICT: "in conflict: stays; old value is saved",
+    Outcome.BACK: "not written since: restored",
+    Outcome.MERGED: "modified since: merged; old value is saved",
+    Outcome.REPLACED: "replaced or deleted: left as is; old value is saved",
+    Outcome.EXPIRED: "old value has expired: left as is",
+    Outcome.CONFLICT: "in conflict: left as is; old value is saved",
     Outcome.EARLIER: "done by an earlier run",
 }
 WARNINGS = (
-    "the history lacks any removal that found nothing (DEL, HDEL, SREM, ZREM, LREM and others), so "
+    "Redis does not log a removal that found nothing (DEL, HDEL, SREM, ZREM, LREM and others), so "
     "sessions, cache entries and members that were removed since the deletion come back; "
     "to end such sessions, see docs/backup.md#sessions-and-caches-come-back",
     "jobs that ran during the deletion may run again; stop the workers of a queue first if a job "
     "must not run twice, or if keys of that queue are replaced or in conflict",
-    "an application whose counter began anew may have used an id again",
+    "an application whose counter started over may have reused an id",
 )
 CONTINUE = "repeat the command: it continues, and adds nothing twice"
 
@@ -60,7 +60,7 @@ class Report:
         left: for each prefix, how many keys other commands have deleted at about the same time.
         needed_bytes, free_bytes: the memory of the old keys, and what the master has left.
         error, is_full: why it has stopped early.
-        least_done: the keys that it was known to have done, if it has ended without its counts.
+        least_done: the keys that it was known to have done, if it exited without its counts.
     """
 
     counts: Mapping[Outcome, int] = field(default_factory=dict)
@@ -107,7 +107,7 @@ class Progress:
         self._log, self._files, self._logged_s, self.done = log, files, now_s(), 0
 
     def read(self, line: str) -> None:
-        """Note a line of its output."""
+        """Process a line of its output."""
         if line == "writing":
             self._files.is_needed = True
         elif line.startswith("done "):
@@ -177,7 +177,7 @@ class Undo:
         file = f"{self.deletions[0].id}-{time.strftime('%Y%m%d-%H%M%S')}.aof"
         path = self.node.path(f"{CONFLICTS}/{file}")
         report = self.run(log, path)
-        stopped = f"the undo has stopped after {report.done} keys"
+        stopped = f"the undo stopped after {report.done} keys"
         if report.is_full:
             raise CheckFailed(
                 f"{stopped}, because more would not fit into `maxmemory`",
@@ -224,7 +224,7 @@ def _plan(undo: Undo, log: Log) -> Plan:
     afterwards = {number: now.get(number, 0) + report.created.get(number, 0) for number in numbers}
     steps = (
         f"load the data from before {undo} into a temporary server on {undo.node.name}",
-        f"copy the deleted keys to the master {master.name}; no server stops, and clients go on",
+        f"copy the deleted keys to the master {master.name}; servers and clients keep running",
         f"save each old value that may not come back whole, in {CONFLICTS} on {undo.node.name}",
     )
     warnings = [*WARNINGS, *_warnings(environment, report), *_left(report)]
@@ -250,12 +250,12 @@ def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
 
 
 def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node) -> Chain:
-    """Return a chain with all writes since the deletions. That of the master has them first."""
+    """Return a chain with all writes since the deletions. Prefer the master's: it is first."""
     ids, first = {deletion.id for deletion in deletions}, deletions[0]
     if not (fitting := [chain for chain in chains if chain.can_undo(ids)]):
         until = "TIME" if first.is_uncertain else f"'{shown(first.at_s)}'"
         raise RedisHaError(
-            f"no node has all writes since the {first}: each has got other data since then",
+            f"no node has all writes since the {first}: each has had its data replaced",
             fix=f"`{CMD} restore --until {until}` drops the later writes",
         )
     return max(fitting, key=lambda chain: chain.node == master.name)
@@ -264,7 +264,7 @@ def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node)
 def _access(environment: Environment, master: Node) -> Access:
     options: Mapping[str, Any] = environment.client_options("redis")
     if options.get("may_be_plain"):
-        raise RedisHaError("a change of TLS is not finished", fix=f"`{CMD} up` ends it")
+        raise RedisHaError("a change of TLS is not finished", fix=f"`{CMD} up` finishes it")
     logins = [(options.get("user"), options["password"])]
     logins += [(other.user, other.password) for other in options.get("others", ())]
     return Access(

@@ -21,12 +21,12 @@ class KeyWrites:
 
     Attributes:
         kind: the type for which they only add and take, else `REPLACED` or `UNKNOWN`.
-        assigned: the members that were added or got a value.
+        assigned: the members that were added or set.
         removed: those that were removed by name.
         counted: the sum of the increments of each member.
         is_trimmed: members of a sorted set were removed without their names.
         pushed: the end of a list that got the first push, LEFT or RIGHT.
-        groups: the name and the id of each group that a stream without entries has got.
+        groups: the name and the id of each group created on a stream without entries.
     """
 
     def __init__(self, kind: bytes) -> None:
@@ -67,11 +67,11 @@ class Changes:
         return self._changes.get((database, key))
 
     def add(self, name: bytes, words: Words) -> None:
-        """Note a command. `words` are its arguments."""
+        """Record a command. `words` are its arguments."""
         EFFECTS.get(name, _unknown)(self, words)
 
     def forget(self, keys: Iterable[bytes]) -> None:
-        """Note that the deletion removes keys only now. Earlier writes are in their old values."""
+        """Drop the writes to keys that the deletion removes only now: the old values have them."""
         for key in keys:
             self._changes.pop((self.database, key), None)
 
@@ -82,11 +82,11 @@ class Changes:
                 self._changes[number, key] = REPLACEMENT
 
     def replace_databases(self, databases: Collection[int] | None = None) -> None:
-        """Note that some databases have other keys now; by default all."""
+        """Record that the contents of these databases were replaced; by default all."""
         self._replaced_databases.update(self._keys if databases is None else databases)
 
     def write(self, key: bytes, kind: bytes) -> KeyWrites:
-        """Note a write for a type; return the record for its details."""
+        """Record a write for a type; return the record for its details."""
         place = self.database, key
         change = self._changes.get(place)
         if change is REPLACEMENT or key not in self._keys.get(self.database, ()):
@@ -188,13 +188,13 @@ def _push(changes: Changes, key: bytes, end: bytes) -> None:
 
 
 def _lmove(changes: Changes, words: Words) -> None:
-    """RPOPLPUSH has no words for the ends."""
+    """RPOPLPUSH has no LEFT or RIGHT arguments."""
     changes.write(words[0], b"list")
     _push(changes, words[1], words[3] if words[2:] else b"LEFT")
 
 
 def _xgroup(changes: Changes, words: Words) -> None:
-    """A consumer that misses its group creates it again, and with it an empty stream."""
+    """A consumer that cannot find its group creates it again, and with it an empty stream."""
     action = words[0].upper()
     change = changes.write(words[1], b"stream" if action.startswith(b"CREATE") else UNKNOWN)
     if action == b"CREATE":

@@ -23,7 +23,7 @@ from .rules import Outcome
 from .saved_values import SavedValues
 
 LARGE = 1 << 18
-"""A key of more bytes goes in pieces, and a batch has about as many bytes."""
+"""A larger key is written in pieces. This is also the approximate size of a batch in bytes."""
 COPIES = 4
 """While it is written, a value is also in the buffers of the client and of the replication."""
 ATTEMPTS = 50
@@ -80,7 +80,7 @@ class Undo:
         return rules.outcome(key, self._changes.of(*place), position, self._master)
 
     def copy(self, keys: Sequence[OldKey]) -> Iterator[tuple[OldKey, Outcome]]:
-        """Write some keys, and save the old values that stay out; yield the result for each."""
+        """Write keys, save the old values that are not restored, and yield each key's result."""
         discarded: list[tuple[OldKey, Outcome]] = []
         size = 0
         for key, outcome in self._copy(keys):
@@ -129,7 +129,7 @@ class Undo:
         return self._finish(keys, COPIES * sum(key.size for key in keys))
 
     def _copy_large(self, key: OldKey, outcome: Outcome) -> Iterator[tuple[OldKey, Outcome]]:
-        """A key that no client has written appears at once, by a new name."""
+        """Copy a key in pieces. If no client has written it, a rename makes it appear at once."""
         room = COPIES * LARGE + key.size // 4  # its table may double
         if (self._database, key.name) not in self._writes.positions:
             self._master.require_room(key.size + room)
@@ -170,7 +170,7 @@ class Undo:
                 keys = [key for key, step in zip(keys, steps) if step.position != FINISHED]
 
     def _attempt(self, keys: list[OldKey], *, is_watched: bool) -> list[KeyChange] | None:
-        """Decide and write in one transaction; return None if a client was in between."""
+        """Decide and write in one transaction; return None if a client wrote in between."""
         self._writes.read(self._changes)  # less to read while the keys are watched
         self._save([key for key in keys if self._changes.of(self._database, key.name)], syncs=True)
         drafts = self._restore_drafts(keys)
@@ -215,7 +215,7 @@ class Undo:
         return KeyChange(outcome, commands, position)
 
     def _refill(self, key: OldKey, change: KeyWrites) -> KeyChange:
-        """Replace an empty stream by the old one. Groups that both have go on where they were."""
+        """Replace an empty stream by the old one. Groups in both keep their old position."""
         draft = self._draft_of(key)
         for group in change.groups:
             with suppress(Refused):
@@ -231,7 +231,7 @@ class Undo:
         return DRAFT + key.name if key.dump else self._draft
 
     def _restore_drafts(self, keys: Sequence[OldKey]) -> list[bytes]:
-        """Write the whole keys that may come back as drafts; return the names of these.
+        """Write the whole keys that may come back as drafts; return the drafts' names.
 
         RESTORE must not be in a transaction. When Redis 7.0 and Valkey load an append-only file,
         they skip the commands of a transaction that the user `default` may not run.

@@ -28,7 +28,7 @@ DELETING = (b"FLUSHDB", b"FLUSHALL", b"DEL", b"UNLINK")
 
 
 def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
-    """Return the commands that note how far a transaction brings some keys."""
+    """Return the commands that record how far a transaction brings some keys."""
     pairs = (word for pair in positions.items() for word in pair)
     return [("RPUSH", RECORD, deletion, *pairs), ("DEL", RECORD)]
 
@@ -37,9 +37,9 @@ class LaterWrites:
     """The writes since a deletion.
 
     Args:
-        list_files: returns the present files of the chain.
+        list_files: returns the current files of the chain.
         portion: its commands.
-        undone: the later ones that are undone too. They and their undo count as no writes.
+        undone: the later ones that are undone too. They and their undo do not count as writes.
 
     Attributes:
         positions: how far this undo has brought each key, also in an earlier run.
@@ -89,12 +89,12 @@ class LaterWrites:
         """Read all commands before a barrier.
 
         Raises:
-            TimeoutError: the history does not get it.
+            TimeoutError: it does not reach the history in time.
         """
         deadline_s = time.monotonic() + ARRIVES_S
         while barrier not in self.read(changes):
             if time.monotonic() > deadline_s:
-                raise TimeoutError("the history of this node lacks the last writes")
+                raise TimeoutError("the latest writes have not reached this node's history")
             time.sleep(INTERVAL_S)
             self._open_files()
 

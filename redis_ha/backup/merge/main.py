@@ -31,7 +31,7 @@ from .saved_values import SavedValues
 BATCH = 500
 EXAMPLES, LISTED_CONFLICTS = 3, 20
 INDEXES = (b"list", b"set", b"zset", b"stream")
-"""These types may name other keys, as a queue names its jobs. So they come back last."""
+"""These types may refer to other keys, as a queue does to its jobs. So they are restored last."""
 GC_THRESHOLDS = 10_000, 10, 1000
 """A full garbage collection visits the names of all keys. With Python's defaults it comes every few
 batches, so its time grows with the square of their number."""
@@ -46,7 +46,7 @@ class MergeRequest(NamedTuple):
 
     Args:
         history, manifest, chain: as for `history_files.files_of`.
-        ids: those of the deletions.
+        ids: the deletions to undo.
         folder: an empty one for the files of the temporary server.
         server: the options of `temporary_server`.
         master: the fields of `Access`.
@@ -137,7 +137,7 @@ class Run:
                 self._left[prefix.decode(errors="backslashreplace")] += len(names) - present
 
     def _is_unbroken(self) -> bool:
-        """Say that this node has had no full copy. That leaves a gap which only a guard notices."""
+        """Return True if this node has had no full sync, whose gap only a guard would notice."""
         info = self._master.info("stats", "replication")
         may_be_copy = self._request.is_on_replica and info["sync_full"] != self._copies
         return info["role"] == "master" and not may_be_copy
@@ -145,7 +145,7 @@ class Run:
     def _prepared(
         self, wanted: Sequence[Portion], found: Sequence[Portion]
     ) -> Generator[tuple[Portion, Undo, OldData, Names], None, None]:
-        """Yield portions with the keys that they have removed. Those of a run share a load."""
+        """Yield portions with the keys that they have removed. A run's portions share a load."""
         for _, run in groupby(wanted, lambda portion: portion.run):
             for group in _batches([*run]):
                 with ExitStack() as server:
@@ -199,7 +199,9 @@ class Run:
         loaded = temporary_server.load(options, stack, f"databases {max(spares) + 1}")
         if "counts" not in loaded:
             reason = loaded.get("error") or loaded["obstacle"]
-            raise OSError(f"no temporary server loads the data before the deletion: {reason}")
+            raise OSError(
+                f"a temporary server cannot load the data from before the deletion: {reason}"
+            )
         old = OldData(stack)
         if last.is_flush:
             databases = map(int, loaded["counts"]) if last.name == "FLUSHALL" else [last.database]
@@ -210,7 +212,7 @@ class Run:
             yield spares[spare], old, {last.database: names}
 
     def _handle_all(self, undo: Undo, old: OldData, keys: Names, *, delays: bool = False) -> Names:
-        """Preview or copy keys; with `delays`, return the `INDEXES` among them in place of that."""
+        """Preview or copy keys; with `delays`, return the `INDEXES` among them instead."""
         delayed = INDEXES if delays and self._request.conflicts else ()
         indexes: Names = {}
         for database, names in sorted(keys.items()):
@@ -247,13 +249,13 @@ class Run:
 
 
 def _print(line: str) -> None:
-    """Report the progress to `undo.Progress`. This also ends a run whose command is gone."""
+    """Report the progress to `undo.Progress`. This also stops the run if the command has exited."""
     sys.stdout.write(f"{line}\n")
     sys.stdout.flush()
 
 
 def _moves(files: Files, spares: Mapping[int, Portion]) -> dict[Command, bytes]:
-    """Return a replacement for each command. DEL removes a key that a batch names again."""
+    """Return a replacement for each command. DEL removes a key that a batch deletes again."""
     return {
         command: encode([*(("MOVE", key, spare) for key in keys), ("DEL", *keys)])
         for spare, portion in spares.items()
@@ -284,5 +286,5 @@ def main(**fields: Any) -> dict[str, Any]:
             return {**run.report(), "is_full": True}
         except OSError as error:
             return {**run.report(), "error": str(error)}
-        except Exception as error:  # the report says how far it has come
+        except Exception as error:  # the report says how far it got
             return {**run.report(), "error": f"{type(error).__name__}: {error}"}

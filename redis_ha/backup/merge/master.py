@@ -68,7 +68,7 @@ class Master(Client):
                 return
 
     def free_bytes(self) -> float:
-        """Return the memory that an undo may take. Also note how many replicas answer."""
+        """Return the memory that an undo may take. Also record how many replicas answer."""
         info = self.info("memory", "replication")
         self._in_sync = sum(bool(IN_SYNC.search(value)) for value in info.values())
         used = int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
@@ -99,5 +99,5 @@ class Master(Client):
         if confirmed < self._needed:
             confirmed = self.call("WAIT", self._needed, NEEDED_REPLICAS_MS)
         if confirmed < self._needed:
-            raise TimeoutError("too few replicas confirm the writes")
+            raise TimeoutError("too few replicas confirmed the writes")
         return replies

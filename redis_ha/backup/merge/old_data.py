@@ -44,7 +44,7 @@ class OldKey:
 
     Args:
         kind: its type; `none` if it has expired.
-        expires_ms: the end of its life in milliseconds since the epoch, 0 for none.
+        expires_ms: its expiry time in milliseconds since the epoch, 0 for none.
         size: the bytes of memory that it takes.
 
     Attributes:
@@ -86,7 +86,7 @@ class OldKey:
             vars(self).pop(name, None)
 
     def field_ends_ms(self, fields: Sequence[bytes]) -> dict[bytes, int]:
-        """Return the end of each field of a hash that has one; 1 if it has just expired."""
+        """Return the expiry time of each hash field that has one; 1 if it has just expired."""
         with suppress(Refused):  # older servers have no such fields
             ends = self._server.call("HPEXPIRETIME", self.name, "FIELDS", len(fields), *fields)
             return {field: max(1, end) for field, end in zip(fields, ends) if end != -1}
@@ -112,7 +112,7 @@ class OldData:
     def names(self, databases: Collection[int]) -> dict[int, set[bytes]]:
         """Return the keys of some databases, also those that have expired.
 
-        No command lists an expired key. But the server names each one when it removes it.
+        No command lists an expired key. But the server publishes an event when it removes one.
         """
         with closing(temporary_server.connect()) as events:
             events.call("PSUBSCRIBE", "__keyevent@*__:expired")
@@ -143,7 +143,7 @@ class OldData:
         ]
 
     def read_dumps(self, keys: Sequence[OldKey]) -> None:
-        """Give keys their `dump`, unless they have expired meanwhile."""
+        """Set the `dump` of keys, unless they have expired meanwhile."""
         for key, dump in zip(keys, self._server.pipeline([("DUMP", key.name) for key in keys])):
             key.dump = dump
             if dump is None:

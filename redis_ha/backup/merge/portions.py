@@ -1,4 +1,4 @@
-"""Divide deletions into the portions that name no key twice."""
+"""Divide deletions into portions that delete no key twice."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ Named = Iterator[tuple[str, Sequence[Part]]]
 
 
 class Portion(NamedTuple):
-    """Commands of a deletion that name no key twice, except within one batch.
+    """Commands of a deletion that delete no key twice, except within one batch.
 
     Args:
-        name: stands in the records of its undo.
-        names: those of all portions that share commands with it, such as a run and a part of it.
+        name: identifies it in the records of its undo.
+        names: of all portions that share commands with it, such as a run and one of its parts.
         run: the first command of its deletion. None if it only counts as undone, because an earlier
             undo has begun it.
     """
@@ -90,7 +90,7 @@ def _recorded(content: Content, rules: Rules, names: Iterable[str]) -> Named:
         if run.last.id in ends:
             longest[run.first.id] = run.deletion(rules)
     for whole in map(content.parts_of, longest.values()):
-        # The names of 0.5.0 have no beginning, which is that of their portion.
+        # The names of 0.5.0 omit the first command, so use the start of their portion.
         for parts in _without_repeats(content.files, whole) if rules is RELEASE_0_5 else [whole]:
             numbers = {part.id: number for number, part in enumerate(parts)}
             for name, ids in ranges.items():
@@ -111,7 +111,7 @@ def _without_overlaps(content: Content) -> Iterator[tuple[Rules, Sequence[Part]]
 
 
 def _without_repeats(files: Files, parts: Sequence[Part]) -> Iterator[Sequence[Part]]:
-    """A key that a run deletes twice may have had two values."""
+    """Split a run where it deletes a key again, because that key may have had two values."""
     first = 0
     named: set[bytes] = set()
     for number, part in enumerate(parts if parts[1:] else ()):

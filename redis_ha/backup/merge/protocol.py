@@ -1,4 +1,4 @@
-"""The Redis protocol with bytes: a client. `aof` reads the commands of files."""
+"""A binary-safe Redis client. `aof` parses the commands in files."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def outcome(
 
 
 def _agree(key: OldKey, change: KeyWrites, master: Client) -> bool:
-    """Say whether all counters were counters, no field has two values, and a stream is empty."""
+    """Return True if old counters are integers, no field has two values, and a stream is empty."""
     if key.kind == b"string":
         return bool(key.items and INTEGER.fullmatch(key.items[0].value))
     if key.kind == b"stream":
@@ -67,7 +67,7 @@ def _agree(key: OldKey, change: KeyWrites, master: Client) -> bool:
         return False
     try:
         present = _read_members(master, "HMGET", key, assigned)
-    except Refused:  # it has just got another type
+    except Refused:  # its type has just changed
         return False
     return present == [item.value for item in assigned]
 
@@ -75,7 +75,7 @@ def _agree(key: OldKey, change: KeyWrites, master: Client) -> bool:
 def _is_empty_stream(key: OldKey, master: Client) -> bool:
     try:
         return not master.call("XLEN", key.name)
-    except Refused:  # it has just got another type
+    except Refused:  # its type has just changed
         return False
 
 

@@ -71,21 +71,21 @@ def test_snapshot_is_no_append_only_file(tmp_path: Path) -> None:
 
 def test_one_of_several_files_is_refused(folder: Path) -> None:
     path = folder / "appendonlydir/appendonly.aof.3.base.aof"
-    assert "is only a part of the data: name the folder" in problem(path)
+    assert "is only a part of the data: pass the directory" in problem(path)
 
 
 def test_incomplete_files_are_refused(folder: Path) -> None:
     path = folder / "appendonlydir/appendonly.aof.3.incr.aof"
     path.write_bytes(SET + SET[:-4])
     text = problem(folder)
-    assert f"{path} is damaged or not complete after 27 of 50 bytes" in text
+    assert f"{path} is damaged or incomplete after 27 of 50 bytes" in text
     assert "`redis-check-aof --fix`" in text
     path.unlink()
-    assert problem(folder).endswith(f"lacks {path.name}, which its manifest names")
+    assert problem(folder).endswith(f"is missing {path.name}, which its manifest lists")
 
 
 def test_other_folders_and_manifests_are_refused(tmp_path: Path) -> None:
     assert "has no manifests of append-only files" in problem(tmp_path)
     for text in ("file ../../etc/passwd seq 1 type b", "file 'a seq 1 type b", "#" * (2 << 20)):
         (tmp_path / "a.manifest").write_text(text)
-        assert "is no manifest of append-only files" in problem(tmp_path)
+        assert "is not a valid manifest" in problem(tmp_path)

@@ -257,7 +257,7 @@ def test_history_and_plan_show_when_a_run_began_and_ended(data, capsys):
     run, flush = history.deletions(chains)
     began, ended = history.shown(110), history.shown(112).split()[1]
     assert str(run) == f"UNLINK in database 0 from {began} to {ended}"
-    assert str(flush) == f"FLUSHDB in database 0 of {history.shown(120)}"
+    assert str(flush) == f"FLUSHDB in database 0 at {history.shown(120)}"
     assert [run.as_json()[field] for field in ("time", "end")] == [*map(history.iso, (110, 112))]
     backup._show_history(chains)
     backup._show_plan(Plan("", (), None, {}, {}, deletions=[run, flush]))
@@ -432,7 +432,7 @@ def test_uncertain_time_is_named_and_refused(data):
     chains = TypeAdapter(list[history.Chain]).validate_python(data.chains)
     assert history.deletions(chains)[0].row[1] == "uncertain"
     assert rewind.fitting(chains, 111) == rewind.fitting(chains, 3800) == chains
-    with pytest.raises(RedisHaError, match=r"a clock has stepped, so the times from .* uncertain"):
+    with pytest.raises(RedisHaError, match=r"a clock jumped, so the times from .* uncertain"):
         rewind.fitting(chains, 200)
 
 

@@ -57,7 +57,7 @@ def test_new_data_stay_after_a_change_of_master() -> None:
 
 def test_empty_ids_are_dropped_and_one_has_to_remain():
     assert RestoreRequest("", "", f" {'a1' * 5},,{'B2' * 5}, ", Key()).ids == ["a1" * 5, "b2" * 5]
-    with pytest.raises(RedisHaError, match="names no id"):
+    with pytest.raises(RedisHaError, match="needs an id"):
         RestoreRequest("", "", " , ", Key())
 
 

@@ -49,9 +49,9 @@ def upload(tmp_path):
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (b"", "is no snapshot"),
-        (b"# a text", "is no snapshot"),
-        (gzip.compress(bytes(1 << 22)), "is no snapshot"),
+        (b"", "is neither a Redis snapshot"),
+        (b"# a text", "is neither a Redis snapshot"),
+        (gzip.compress(bytes(1 << 22)), "is neither a Redis snapshot"),
         (gzip.compress(EMPTY)[:-5], "cannot be unpacked"),
         (b"BZh and a text", "cannot be unpacked"),
         (EMPTY + EMPTY, "has several snapshots"),
@@ -68,7 +68,7 @@ def test_wrong_file_is_an_error_of_the_user(tmp_path, content, reason):
 
 def test_pipe_is_not_read(tmp_path):
     os.mkfifo(path := tmp_path / "pipe")
-    with pytest.raises(RedisHaError, match="is no file"):
+    with pytest.raises(RedisHaError, match="is neither a file"):
         source.opened(path, Key()).__enter__()
 
 
@@ -153,7 +153,7 @@ def test_server_touches_nothing_that_the_configuration_names(upload, write_snaps
         (lambda _: b"REDIS0009\x07\x01a\x81" + bytes(8) + b"\0\xff" + bytes(8), "loadmodule"),
         (lambda _: commands("SET a 1", "SELECT 20", "FLUSHDB"), "more databases than"),
         (lambda _: commands("JSON.SET a $ 1"), "JSON.SET.*loadmodule"),
-        (lambda _: commands("SET a b", "SET a b")[:-4], "not complete after 27 of 50 bytes"),
+        (lambda _: commands("SET a b", "SET a b")[:-4], "incomplete after 27 of 50 bytes"),
         (lambda write: write("SET a 1", "SETRANGE large 30000000 x"), "`maxmemory` is 20.0 MiB"),
     ],
     ids=["database", "checksum", "short", "format", "module", "flush", "command", "cut", "memory"],
@@ -192,7 +192,7 @@ def test_archive_is_refused_with_the_command_that_unpacks_it(tmp_path, name, kin
     (tmp_path / "data").mkdir()
     (tmp_path / "data/dump.rdb").write_bytes(EMPTY)
     path = Path(shutil.make_archive(str(tmp_path / name), kind, tmp_path / "data"))
-    with pytest.raises(RedisHaError, match=f"archive; unpack it with `{program}`, then name"):
+    with pytest.raises(RedisHaError, match=f"archive; unpack it with `{program}`, then pass"):
         source.opened(path, Key()).__enter__()
 
 
