@@ -6,9 +6,7 @@ EVICTS_ALL = (
     "when memory is full Redis evicts jobs, locks, sessions and the tag sets of TYPO3's caches: "
     "pages without a tag set stay outdated after an edit"
 )
-FILLS = (
-    "caches fill the memory, and then Redis refuses every write, also those of sessions and locks"
-)
+FILLS = "caches fill the memory, and then Redis refuses every write, including sessions and locks"
 POLICIES = {
     ("allkeys", True): (Severity.WRONG, "volatile-ttl", EVICTS_ALL),
     ("allkeys", False): (Severity.WRONG, "noeviction", EVICTS_ALL),
@@ -19,7 +17,7 @@ POLICIES = {
     ),
     ("noeviction", True): (Severity.RISKY, "volatile-ttl", FILLS),
 }
-"""By the first word of a policy and by `has_caches`: the severity, a better one, and the reason."""
+"""The severity, a better policy and the reason, keyed by a policy's prefix and `has_caches`."""
 WITHOUT_LIMIT = {Severity.WRONG: Severity.RISKY, Severity.RISKY: Severity.NOTE}
 """A policy has no effect until the server has a `maxmemory`."""
 

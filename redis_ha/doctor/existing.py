@@ -1,4 +1,4 @@
-"""Checks of existing servers: would a failover work now, and which settings are unwise."""
+"""Checks of existing servers: would a failover work now, and which settings are risky."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -23,7 +23,7 @@ RIGHTS: Mapping[str, str] = {
     "CONFIG GET": "persistence, passwords and `min-replicas-to-write` are not checked",
     "ACL LIST": "the users and the rights of Sentinel are not checked",
 }
-"""Commands that a user may lack, each with what the report then leaves out."""
+"""Commands that may be denied to a user, each with what the report then leaves out."""
 
 
 def doctor_report(environment: ExistingSet, snapshot: Snapshot) -> Iterator[Requirement]:
@@ -64,14 +64,14 @@ def examine_settings(environment: ExistingSet, snapshot: Snapshot) -> list[Findi
 
 
 def _by_config(node: RedisState) -> RedisSettings:
-    """Return the settings in CONFIG GET. ACL LIST also knows the passwords of users."""
+    """Return the settings in CONFIG GET. ACL LIST also shows which users have passwords."""
     config = Config({(name,): (tuple(text.split(" ")),) for name, text in node.settings.items()})
     settings = read_redis(node.name, config)
     return replace(settings, has_password=not acl.is_open(node.users)) if node.users else settings
 
 
 def _by_info(node: RedisState) -> RedisSettings:
-    """Return the few settings in INFO. Without CONFIG GET, passwords count as right."""
+    """Return the few settings in INFO. Without CONFIG GET, passwords are assumed to be correct."""
     return RedisSettings(
         node.name,
         priority=node.priority,

@@ -1,4 +1,4 @@
-"""Who reaches Redis, Sentinel and the console: by the rules of the nodes, and by an attempt."""
+"""Who can reach Redis, Sentinel and the console, by the firewall rules and by connecting."""
 
 import re
 from collections import defaultdict

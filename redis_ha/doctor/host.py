@@ -110,7 +110,7 @@ def _memory_check(topology: Inventory, factor: float) -> Requirement:
     needed, free = round(total * factor), available_mb(MEMORY.read_text(encoding="utf-8"))
     machines = f"{len(topology.nodes)} machines with {total} MB in total"
     detail = f"{free} MB free, {machines} need about {needed} MB"
-    mend = "less [vagrant] memory_mb, or fewer nodes"
+    mend = "a lower [vagrant] memory_mb, or fewer nodes"
     return Requirement("memory", free >= needed, detail, True, mend)
 
 

@@ -90,5 +90,5 @@ def _with_more_rights(users: dict[str, list[str]], ignored: Sequence[str] = ()) 
 
 
 def _selectors(rules: Sequence[str]) -> list[list[str]]:
-    """Return the rules of a user, and those of each of its selectors."""
+    """Return the rules of a user, followed by the rules of each selector."""
     return [part.removesuffix(")").split() for part in " ".join(rules).split(" (")]

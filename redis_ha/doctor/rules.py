@@ -24,7 +24,7 @@ ELECTION_S = 3
 TAIL_S = 60
 """Longest acceptable delay after a failed election. Sentinel retries after 2 × failover-timeout."""
 COPY_BYTES_PER_S = 50 * 2**20
-"""Speed of a full copy over a network of 1 Gbit/s, including loading."""
+"""Speed of a full sync over a network of 1 Gbit/s, including loading."""
 SPREAD_S = 1.0
 """A single recovery may exceed the predicted median by this time."""
 
@@ -36,7 +36,7 @@ def down_after(settings: Settings) -> Iterator[Finding]:
     now, better = settings.down_after_ms, _safe_down_after_ms(settings)
     if now <= SHORTEST_MS:
         severity = Severity.RISKY
-        why = f"one reply of the master that takes {now / 1000:g} s causes a failover"
+        why = f"a single reply from the master that takes {now / 1000:g} s causes a failover"
     elif now > LONGEST_MS:
         severity, better = Severity.NOTE, min(better, LONGEST_MS)
         why = f"when the master fails, writes fail for about {predicted_s(settings):.1f} s"
@@ -53,7 +53,7 @@ def _safe_down_after_ms(settings: Settings) -> int:
 
 
 def failover_timeout(settings: Settings) -> Iterator[Finding]:
-    """Compare the delay after a failed election with the time for elections and full copies."""
+    """Compare the delay after a failed election with the time for elections and full syncs."""
     if not settings.sentinels:
         return
     now_s = settings.failover_timeout_ms / 1000
@@ -62,7 +62,7 @@ def failover_timeout(settings: Settings) -> Iterator[Finding]:
     if now_s < ELECTION_S:
         why = f"an election and a promotion may take {ELECTION_S} s: Sentinel gives up before that"
     elif now_s < least_s:
-        why = f"full copies take about {copies_s} s in turn; after the timeout all start at once"
+        why = f"full syncs take about {copies_s} s in turn; after the timeout all start at once"
     elif 2 * now_s > max(TAIL_S, 2 * least_s):
         why = f"after a failed election there is no master for {2 * now_s:g} s, until the next one"
     else:
@@ -72,7 +72,7 @@ def failover_timeout(settings: Settings) -> Iterator[Finding]:
 
 
 def _copies_s(settings: Settings) -> int:
-    """Return the time for full copies to all replicas, `parallel-syncs` at a time."""
+    """Return the time for full syncs of all replicas, `parallel-syncs` at a time."""
     others = max(0, len(settings.redis) - 2)
     at_once = max(1, min(sentinel.parallel_syncs for sentinel in settings.sentinels))
     largest = max(redis.maxmemory for redis in settings.redis)
@@ -172,7 +172,7 @@ def guarantee(settings: Settings) -> Iterator[Finding]:
     """Check that guards can find all confirmed writes; servers of other tools have no guards."""
     if settings.redis and settings.min_replicas < (half := len(settings.redis) // 2):
         why = (
-            "the guards give no guarantee: the servers that take over may lack a write that fewer "
+            "the guards give no guarantee: the servers that take over may miss a write that fewer "
             "than half the nodes have confirmed"
         )
         now = str(settings.min_replicas)
@@ -240,11 +240,11 @@ def quorum(settings: Settings) -> Iterator[Finding]:
         why = f"there are only {count} Sentinels: they can never agree that the master is down"
     elif now > majority:
         why = (
-            f"failovers stop to work when more than {count - now} Sentinels are lost; with "
+            f"failovers stop working when more than {count - now} Sentinels are lost; with "
             f"{majority} they tolerate the loss of {count - majority}"
         )
     elif now == 1:
-        why = "a single Sentinel that does not reach the master can start a failover"
+        why = "a single Sentinel that cannot reach the master can start a failover"
     elif now < majority:
         why = (
             f"if {now} of {count} Sentinels lose their connection to the master, they replace it, "
@@ -360,7 +360,7 @@ def _with_one_advice(finding: Finding, findings: list[Finding]) -> Finding:
 def join_findings(findings_by_source: dict[str, list[Finding]]) -> list[Finding]:
     """Return the findings of several sources such as "inventory" and "nodes", the worst first.
 
-    Each finding appears once and names its sources.
+    Each finding appears once and lists its sources.
     """
     sources: dict[Finding, list[str]] = {}
     for source, findings in findings_by_source.items():

@@ -52,9 +52,9 @@ AUTOMATIC = {
         "upgrades Redis",
         f"add `excludepkgs = redis* valkey*` to [base] in /etc/dnf/automatic.conf, {_UPGRADE}",
     ),
-    "automatic reboot": ("restarts the machine", "turn it off, or give each node another time"),
+    "automatic reboot": ("restarts the machine", "turn it off, or give each node a different time"),
     "needrestart": (
-        "restarts Redis after upgrades of libraries",
+        "restarts Redis after library upgrades",
         "add `$nrconf{override_rc}{qr(^redis)} = 0;` to /etc/needrestart/conf.d/redis.conf",
     ),
     "scheduled restart": ("restarts Redis", _ROLLING),
@@ -126,7 +126,7 @@ def doctor_report(environment: Environment, snapshot: Snapshot | None) -> list[R
 
 
 def _tool_checks(provider: str) -> list[Requirement]:
-    """Return one check for each program. Of several uses, one that the provider needs counts."""
+    """Return one check for each program. If it has several uses, the provider's comes first."""
     checks: dict[str, Requirement] = {}
     for tool in examine_tools():
         if (provider == "hosts" and tool.name in NOT_FOR_HOSTS) or (

@@ -19,7 +19,7 @@ from redis_ha.text import MIB
 
 
 def passwords(settings: Settings) -> Iterator[Finding]:
-    """Check that every server requires a password, and knows that of Redis."""
+    """Check that every server requires a password, and has the master's password."""
     yield from check_each(settings.redis, _missing_password)
     yield from check_each(settings.sentinels, _missing_password)
     if any(redis.has_password for redis in settings.redis):
@@ -43,7 +43,7 @@ def _missing_password(process: ProcessSettings) -> Iterator[Finding]:
 def _missing_master_password(process: ProcessSettings) -> Iterator[Finding]:
     if not process.has_master_password:
         setting = "masterauth" if isinstance(process, RedisSettings) else "auth-pass"
-        better = "the value of requirepass of Redis"
+        better = "the same value as Redis's requirepass"
         yield Finding(setting, Severity.WRONG, "not set", better, "Redis requires a password")
 
 
@@ -118,7 +118,8 @@ def _data_findings(redis: RedisSettings) -> Iterator[Finding]:
         yield Finding("appendfsync", Severity.NOTE, "no", "everysec", why)
     elif redis.appendfsync == "always" and redis.rewrites_unsynced:
         why = (
-            "it suspends `appendfsync always` during rewrites and copies: a power cut loses writes"
+            "it suspends `appendfsync always` during rewrites and full syncs, so a power loss "
+            "loses writes"
         )
         yield Finding("no-appendfsync-on-rewrite", Severity.RISKY, "yes", "no", why)
     if not redis.is_read_only:
@@ -207,22 +208,22 @@ REPLICA_LIMITS = re.compile(r"(?:slave|replica) (\d+) (\d+)")
 
 
 def replication_buffers(node: RedisState) -> Iterator[Finding]:
-    """Check that a replica can resume, that a full copy can finish, and that keys have room."""
+    """Check that a replica can resume, that a full sync can finish, and that keys have room."""
 
     def finding(setting: str, size: int, better: str, why: str) -> Finding:
         return Finding(setting, Severity.RISKY, f"{size} bytes on {node.name}", better, why)
 
     backlog, memory = (int(node.info.get(name, 0)) for name in ("repl_backlog_size", "maxmemory"))
     if 0 < backlog < SMALL_BACKLOG and not 0 < memory < 32 * backlog:
-        why = "a short interruption or a failover costs a full copy of all data"
-        yield finding("repl-backlog-size", backlog, "the writes of a minute, 1mb at least", why)
+        why = "a short interruption or a failover causes a full sync"
+        yield finding("repl-backlog-size", backlog, "one minute of writes, at least 1mb", why)
     elif 0 < memory < 2 * backlog:
-        why = "the backlog counts for `maxmemory`: it evicts keys, or Redis refuses writes"
+        why = "the backlog counts towards `maxmemory`: it evicts keys, or Redis refuses writes"
         yield finding("repl-backlog-size", backlog, "an eighth of `maxmemory`", why)
     limits = REPLICA_LIMITS.search(node.settings.get("client-output-buffer-limit", ""))
     smallest = min(filter(None, map(int, limits.groups() if limits else ())), default=SMALL_BUFFER)
     if smallest < SMALL_BUFFER:
-        why = "the writes during a full copy exceed it, and the copy starts again for ever"
+        why = "the writes during a full sync exceed it, so the sync restarts forever"
         yield finding("client-output-buffer-limit", smallest, "replica 256mb 64mb 60", why)
 
 

@@ -65,7 +65,7 @@ def check_each(
 ) -> Iterator[Finding]:
     """Check each process; yield each finding once.
 
-    A finding names its nodes unless it applies to all processes.
+    A finding lists its nodes unless it applies to all processes.
     """
     nodes: dict[Finding, list[str]] = {}
     for process in processes:
@@ -155,7 +155,7 @@ class Config:
 
     @property
     def has_password(self) -> bool:
-        """Return whether clients need a password; Redis may save it as a rule of an ACL user."""
+        """Return True if clients need a password; Redis may save it as a rule of an ACL user."""
         rules = [word for words in self._settings.get(DEFAULT_USER, ()) for word in words]
         by_user = any(word[:1] in "#>" for word in rules if word)
         return by_user or bool(self.text("requirepass") or self.text("aclfile"))
@@ -226,7 +226,7 @@ def _read_sentinel(node: str, file: Config, master: str) -> SentinelSettings | N
 
 
 def hostnames(*addresses: Sequence[str]) -> tuple[str, ...]:
-    """Return the words that are no IP addresses."""
+    """Return the words that are not IP addresses."""
     return tuple(word for words in addresses for word in words if word and not _is_address(word))
 
 

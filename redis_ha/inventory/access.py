@@ -40,7 +40,7 @@ FolderPath = Annotated[
     str,
     TextPattern(
         r"^([^\x00-\x1f\x7f ][^\x00-\x1f\x7f]{0,250})?$",
-        "the path of a folder beside the inventory, or nothing",
+        "the path of a directory next to the inventory, or empty",
     ),
 ]
 CommandName = Annotated[
@@ -62,7 +62,7 @@ class ApplicationUser:
     read_only: bool = False
     """Whether it may only read."""
     commands: Annotated[tuple[CommandName, ...], *Unique] = ()
-    """More commands that it may use."""
+    """Additional commands that it may use."""
     database: int | None = None
     """Always refused, with the reason: Redis cannot limit a user to a database."""
 
@@ -81,7 +81,7 @@ class _SwitchOrList:
             switch = {"true": True, "false": False}.get(str(value).lower())
             if switch is None and not isinstance(value, list):
                 raise ValueError("takes `true`, `false` or a list of tables")
-            # Pydantic has converted the value, and would refuse it as no JSON.
+            # Pydantic has converted the value, and would reject it as not JSON.
             return tables.validate_json(json.dumps(value)) if switch is None else switch
 
         schema = handler(source)
@@ -102,18 +102,18 @@ class Access:
     """Who may reach the servers, and with which rights."""
 
     allow_from: Annotated[tuple[AnyNetwork, ...], *Unique] = ()
-    """Networks that may reach Redis, Sentinel and the console, besides the nodes and the machines
-    of the operators. Without this key nothing is closed. Not for local nodes."""
+    """Networks that may reach Redis, Sentinel and the console, besides the nodes and the
+    operators' machines. Without this key no port is closed. Does not apply to local nodes."""
     users: Annotated[tuple[ApplicationUser, ...], _SwitchOrList()] | None = None
-    """Whether every program logs in as an ACL user of its own; tables `[[access.users]]` add users
-    for applications. Without this key, a new set gets users, and any other keeps what it has."""
+    """Whether every program logs in as its own ACL user; `[[access.users]]` tables add users
+    for applications. Without this key, a new set gets users, and an existing one is unchanged."""
     tls: bool = False
-    """Whether Redis and Sentinel accept only connections with TLS. Local nodes need a server that
-    has TLS."""
+    """Whether Redis and Sentinel accept only TLS connections. Local nodes need a server built
+    with TLS."""
     certificates: FolderPath = ""
-    """A folder beside the inventory with your own certificates: `ca.crt`, and `NODE.crt` and
+    """A directory next to the inventory with your own certificates: `ca.crt`, and `NODE.crt` and
     `NODE.key` for each node; or `on-nodes` if something else puts them on the nodes. Without this
-    key redis-ha makes a CA and the certificates."""
+    key redis-ha creates a CA and the certificates."""
     default: bool = True
     """Whether clients may log in with a password alone. With users they have the rights of an
     application."""
@@ -125,13 +125,13 @@ class Access:
 
     @property
     def wants_users(self) -> bool | None:
-        """Say whether there should be users; None to keep what is there."""
+        """Return True if there should be users; None to keep what is there."""
         return self.users if isinstance(self.users, bool | None) else True
 
 
 OF_ALL_KEYS = frozenset({"flushdb", "flushall", "keys", "scan", "randomkey", "swapdb"})
 """Commands whose effect no key pattern limits."""
-OWN_REDIS = "give this application a Redis of its own: another inventory"
+OWN_REDIS = "give this application its own Redis, with another inventory"
 USER_DIRECTIVES = {
     "redis": ("masteruser",),
     "sentinel": ("sentinel auth-user", "sentinel sentinel-user"),
@@ -144,13 +144,13 @@ TLS_PREFIX = "tls-"
 
 
 def starts_with_users(topology: Any) -> bool:
-    """Say whether new nodes get users: yes, unless the inventory refuses them or has its own."""
+    """Return True if new nodes get users: unless the inventory turns them off or has its own."""
     has_logins = is_adopted(topology) or any(_own_logins(topology))
     return topology.table(Access).wants_users is not False and not has_logins
 
 
 def _own_logins(topology: Any) -> Iterator[str]:
-    """Yield the keys with which an inventory names the user of replicas or Sentinels."""
+    """Yield the keys with which an inventory sets the user of replicas or Sentinels."""
     for name, directives in USER_DIRECTIVES.items():
         for directive in {*directives} & {*getattr(topology, name).directives}:
             yield f"{name}.directives.{directive}"
@@ -187,10 +187,10 @@ def _tls_problems(topology: Any, access: Access) -> Iterator[Contradiction]:
 
 
 def _user_problems(key: str, user: ApplicationUser) -> Iterator[Contradiction]:
-    """Yield names of other users, and limits that Redis does not have."""
+    """Yield reserved user names, and restrictions that Redis cannot enforce."""
     if user.name in (*USERS, DEFAULT):
         yield Contradiction(
-            f"{key}.name", f"`{user.name}` is a user of redis-ha; take another name"
+            f"{key}.name", f"`{user.name}` is reserved for redis-ha; choose another name"
         )
     if user.database is not None:
         yield Contradiction(

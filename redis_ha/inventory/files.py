@@ -29,13 +29,13 @@ STATEMENT = re.compile(r"\s*[^\s\[\]#][^\[{]*$")
 NODE_HEADER = "each node begins with the line `[[nodes]]`"
 CAUSES = {
     r"\s*\[\s*nodes\s*\]": NODE_HEADER,
-    r"\s*```": "this line belongs to Markdown",
+    r"\s*```": "this line is Markdown, not TOML",
     r".*[“”„‟‘’‚‛«»]": "quotation marks are `\"` or `'`, not typographic ones",
     r".*[\u00a0\u2007\u202f\u200b]": "it contains a no-break space",
     r"\s*[\w.\"'-]+\s*:": "`=` separates a key from its value, not `:`",
     r"[^=]*=\s*(?i:yes|no|on|off|true|false)\s*(#|$)": "write `true` or `false`",
-    r"[^=]*=\s*0\d": "a number does not begin with 0",
-    r"[^=]*=[^#]*[,;]\s*(#|$)": "a line does not end with `,` or `;`",
+    r"[^=]*=\s*0\d": "a number must not begin with 0",
+    r"[^=]*=[^#]*[,;]\s*(#|$)": "a line must not end with `,` or `;`",
     r'[^=]*=\s*"[^"]*\\': "text with a backslash needs single quotes",
     r"[^=]*=\s*[^\s\"'\[{#]": "text needs quotation marks",
 }
@@ -182,7 +182,7 @@ def _read_base(sources: Sequence[Source]) -> Source:
 
 def _inventory_path(name: str, folder: Path) -> Path:
     if "\0" in name:
-        raise InventoryError(f"`{name}` is no name of a file")
+        raise InventoryError(f"`{name}` is not a valid file name")
     if _is_path(name):
         return folder / name
     paths = (file for file in _inventory_files() if file.stem == name)
@@ -213,7 +213,7 @@ def _read_source(path: Path) -> Source:
         ) from None
     except RecursionError:
         raise InventoryError(
-            f"{path}: not valid TOML: the nesting of lists or tables is too deep"
+            f"{path}: not valid TOML: lists or tables are nested too deeply"
         ) from None
     except ValueError as error:  # a number with too many digits for Python
         raise InventoryError(f"{path}: not valid TOML: {error}") from None
@@ -239,7 +239,7 @@ def _duplicate_directives(data: Document) -> Iterator[str]:
     for key, value in data.items():
         for name, count in Counter(name.lower() for name in _directives(value)).items():
             if count > 1:
-                yield f"{key}.{DIRECTIVES}.{name}: is there {count} times, also in capital letters"
+                yield f"{key}.{DIRECTIVES}.{name}: appears {count} times, ignoring case"
 
 
 FileProblem = tuple[Path, Problem]
@@ -259,7 +259,7 @@ class Layer:
     names: tuple[str, ...]
 
     def has(self, keys: Sequence[Any]) -> bool:
-        """Say whether the data have a value at this path of keys."""
+        """Return True if the data have a value at this path of keys."""
         value: Any = self.data
         for key in keys:
             if not isinstance(value, dict) or key not in value:
@@ -309,11 +309,11 @@ class Merged:
         return self.path, problem
 
     def has(self, key: str) -> bool:
-        """Say whether a file has a key; `nodes.host` means that of any node."""
+        """Return True if a file has a key; `nodes.host` stands for any node's `host`."""
         return key.startswith(NODES) or bool(self._layer_with(key.split(".")))
 
     def file_of(self, key: str) -> Path:
-        """Return the file that sets a key, by default that of the inventory itself."""
+        """Return the file that sets a key, by default the inventory's own file."""
         layer = self._layer_with(key.split("."))
         return layer.path if layer else self.path
 

@@ -16,9 +16,9 @@ def _check_address(text: str) -> str:
     try:
         address = ip_address(text)
     except ValueError:
-        raise ValueError("takes an address such as `10.0.0.11`; names belong to `login`") from None
+        raise ValueError("takes an address such as `10.0.0.11`; host names go in `login`") from None
     if address.is_loopback or address.is_unspecified or address.is_multicast or "%" in text:
-        raise ValueError("takes an address by which the other nodes reach this one")
+        raise ValueError("takes an address at which the other nodes can reach this one")
     return str(address)
 
 
@@ -38,7 +38,7 @@ _PLACE = (
 )
 LoginText = Annotated[
     str,
-    TextPattern(rf"^({_PLACE})?$", "`USER@HOST:PORT` or an alias; user and port may be missing"),
+    TextPattern(rf"^({_PLACE})?$", "`USER@HOST:PORT` or an alias; user and port are optional"),
 ]
 JumpText = Annotated[
     str,
@@ -89,7 +89,7 @@ which may be the password itself."""
 
 
 def read_source(text: str) -> tuple[str, str] | None:
-    """Return the kind and the value of a password's source; None if it is none."""
+    """Return the kind and the value of a password's source; None if it is not valid."""
     if text == PROMPT:
         return PROMPT, ""
     match = _SOURCE.fullmatch(text)
@@ -115,26 +115,26 @@ class Hosts:
     """The existing machines."""
 
     user: Annotated[str, TextPattern(r"^[^\s@:,]*$", "the name of a user")] = ""
-    """The user who logs in; by default that of `~/.ssh/config`, or your own name."""
+    """The SSH user; by default the one in `~/.ssh/config`, or your own user name."""
     port: Annotated[int, Field(ge=1, le=65535)] | None = None
-    """The port of SSH; by default that of `~/.ssh/config`, or 22."""
+    """The SSH port; by default the one in `~/.ssh/config`, or 22."""
     key: str = ""
-    """The file of the private key. Without it, the keys of the agent and in `~/.ssh` are tried."""
+    """The private key file. Without it, the keys in the agent and in `~/.ssh` are tried."""
     jump: JumpText = ""
-    """The hosts through which SSH goes, as for `ssh -J`."""
+    """The jump hosts, as for `ssh -J`."""
     password: PasswordSource = PROMPT
-    """The source of the password for SSH, for machines that accept no key."""
+    """The source of the SSH password, for machines that accept no key."""
     passphrase: PasswordSource = PROMPT
     """The source of the key's passphrase."""
     sudo_password: PasswordSource = PROMPT
-    """The source of the password for sudo, if sudo asks for one."""
+    """The source of the sudo password, if sudo asks for one."""
     allow: Annotated[tuple[DisturbingCommand, ...], *Unique] = ()
     """Commands that disturb clients or delete data, and are allowed here. Each also needs
     `--confirm` with the name of the environment."""
     packages: Annotated[str, TextPattern(r"^(/[^\x00-\x1f,]*)?$", "an absolute path")] = ""
-    """A folder on each machine with package files, which replaces its repositories."""
+    """A directory on each machine with package files, used instead of its repositories."""
     package_wait_s: Annotated[int, Field(ge=0, le=300)] = 120
-    """The longest wait for another package manager, in seconds."""
+    """How long to wait for another package manager to finish, in seconds."""
 
 
 PASSWORDS = ("password", "passphrase", "sudo_password")

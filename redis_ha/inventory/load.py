@@ -157,7 +157,7 @@ CONVERSIONS: Mapping[str, Callable[[Any], Any]] = {
 
 
 def _convert(plain: Any, error: ValidationError) -> bool:
-    """Convert values of another type in place; say whether there was one."""
+    """Convert values of another type in place; return True if there were any."""
     has_changed = False
     for item in error.errors():
         loc, convert = item["loc"], CONVERSIONS.get(item["type"])
@@ -179,7 +179,7 @@ def _valid_part(plain: Any, kind: Any, error: ValidationError) -> Any:
 
 
 def _remove_invalid(plain: Any, error: ValidationError) -> bool:
-    """Remove invalid and incomplete values; say whether there was one."""
+    """Remove invalid and incomplete values; return True if there were any."""
     places = {_existing_part(plain, item["loc"]) for item in error.errors()} - {()}
     for loc in sorted(places, reverse=True):  # from the end, so that indexes of lists stay valid
         del _value_at(plain, loc[:-1])[loc[-1]]

@@ -56,7 +56,7 @@ class Client:
     """How long your client retries a failed operation, in milliseconds. `doctor` compares this with
     the duration of a failover."""
     library: Literal["ioredis", "phpredis", "redis-py"] | None = None
-    """Its library, if it asks the Sentinels itself. `doctor` names the options that it needs when a
+    """Its library, if it asks the Sentinels itself. `doctor` lists the options that it needs when a
     master hangs or a machine is lost."""
     options: Annotated[tuple[ClientOption, ...], *Unique] = ()
     """The options that are set."""
@@ -69,15 +69,15 @@ class Backup:
     folder: Annotated[str, Field(min_length=1, max_length=1000)] = "backups"
     """The folder for backups, relative to the checkout or the project folder."""
     keep: Annotated[int, Field(ge=1, le=10_000)] = 7
-    """The number of backups to keep of this environment. The last one before a sudden loss of keys
-    stays in addition."""
+    """The number of backups to keep for this environment. The last one before a sudden loss of keys
+    is also kept."""
     recipient: Recipient | None = None
     """Encrypts the backups with the program `age` for the owner of this key."""
     after: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
     """A shell command that runs after each backup and gets its path as `$1`, such as
     `rclone copy "$1" remote:backups`."""
     history_hours: Annotated[int, Field(ge=0, le=8760)] = 0
-    """The hours for which nodes keep all writes, so that `restore` can undo a mistake. Deleted
+    """How many hours nodes keep all writes, so that `restore` can undo a mistake. Deleted
     data stay on their disks at least that long."""
 
 
@@ -88,8 +88,8 @@ class Monitor:
     precious: Annotated[tuple[Annotated[int, Field(ge=0, le=1023)], ...], *Unique] = ()
     """The numbers of the databases whose flush raises an alert, such as those with sessions."""
     backup_hours: Annotated[int, Field(ge=1, le=24)] | None = None
-    """The hours between two backups; a late one raises an alert. The timer of `monitor.services`
-    takes 24 without this key."""
+    """The hours between two backups; a late one raises an alert. Without this key, the timer of
+    `monitor.services` uses 24."""
 
 
 Kind = TypeVar("Kind")
@@ -226,7 +226,7 @@ def adoption_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
         **{f"sentinel.{key}": getattr(inventory.sentinel, key) for key in SCRIPT_NAMES},
     }
     for key in filter(keys.get, keys):
-        yield Contradiction(key, "not for adopted servers, which have this in their own files")
+        yield Contradiction(key, "not for adopted servers, which set this in their own files")
     for command in inventory.table(Hosts).allow:
         if command.startswith(("benchmark", "down --purge")):
             yield Contradiction("hosts.allow", f"`{command}` is not for adopted servers")

@@ -80,7 +80,7 @@ class Docker:
     """The network of the nodes. One wider than /24 is a pool: each checkout uses a /24 of it, or a
     wider part if its host numbers need that."""
     system: Literal["trixie", "bookworm"] = "trixie"
-    """The release of Debian: 13 or 12."""
+    """The Debian release: 13 or 12."""
 
 
 def docker_contradictions(topology: Any) -> Iterator[Contradiction]:
@@ -127,8 +127,8 @@ class Vagrant:
             "a URL, a file that ends in `.box`, or a name such as `bento/debian-13`",
         ),
     ] = ""
-    """Another box than the default one of the distribution: its file, the URL of that file or of a
-    catalogue, or the name of a box that Vagrant has. A path is relative to the checkout or the
+    """A box to use instead of the distribution's default: its file, the URL of that file or of a
+    catalogue, or the name of an installed box. A path is relative to the checkout or the
     project folder."""
     box_checksum: Annotated[
         str,
@@ -155,11 +155,11 @@ class Vagrant:
     memory_mb: Megabytes = 768
     """The memory of each machine in MB, unless its node has another value."""
     cpus: Annotated[int, Field(ge=1, le=64)] = 1
-    """The number of processors of each machine."""
+    """The number of CPUs per machine."""
 
     @property
     def has_url(self) -> bool:
-        """Say whether `box` is a URL."""
+        """Return True if `box` is a URL."""
         return "://" in self.box
 
 

@@ -48,7 +48,7 @@ TASKS = (
     "upgrade",
     "write-and-read",
 )
-"""Names of tasks: after `./inv shell` such a word starts the next task and names no node.
+"""Names of tasks: after `./inv shell` such a word starts the next task, so it cannot name a node.
 
 Tasks that are added later do not belong here, because existing inventories may have their names.
 The option `--node` accepts these."""
@@ -95,7 +95,7 @@ class NodeSpec:
     """One machine of the environment."""
 
     name: NodeName
-    """Its name and host name. Words of commands such as `master` are reserved."""
+    """Its name and host name. Words used in commands, such as `master`, are reserved."""
     host: Annotated[int, Field(ge=2, le=LAST_HOST)]
     """Its host number in the network of the provider: 11 is 10.213.7.11 in 10.213.7.0/24. A node
     with an `address` needs none."""

@@ -1,4 +1,4 @@
-"""Write test data like those of a TYPO3 site, for measurements of the memory."""
+"""Write test data that resemble a TYPO3 site's, for memory measurements."""
 
 import random
 import re
@@ -37,7 +37,7 @@ CACHES = (
     ("rootline", 1, 2, 1200, 0.3, 30 * DAY_S),
     ("hash", 3, 1, 800, 1.0, DAY_S),
 )
-"""The cache entries of a page, similar to those of TYPO3 13.4 with compression."""
+"""The cache entries of a page, modelled on TYPO3 13.4 with compression."""
 VISITORS = 3
 """Frontend sessions per page."""
 PAGES_PER_EDITOR = 50
@@ -175,7 +175,7 @@ def _write_page(pipeline: Any, page: int, rng: random.Random) -> None:
 
 
 def _tag(rng: random.Random, page: int) -> str:
-    """Return the tag of a record, or for one in ten that of a template."""
+    """Return a record's tag, or one time in ten a template's."""
     if rng.random() < 0.1:  # noqa: PLR2004 - one in ten
         return f"template_{int(rng.paretovariate(1)) % 100}"
     return f"tt_content_{page * 10 + rng.randrange(10)}"

@@ -128,7 +128,7 @@ def naming_for(database: int, named: Iterable[NamedPattern] = ()) -> Naming:
         prefix = (match[match.lastindex + 1] or "") if match and match.lastindex else ""
         name = next((name for pattern, name in own if pattern.match(key)), "")
         if not name and kind.use == CACHE:
-            name = prefix.rstrip("-_:.")  # it names the cache
+            name = prefix.rstrip("-_:.")  # the prefix is the cache's name
         name = name or kind.name or general_name(key)
         if (name, kind.kind, prefix) not in purposes and len(purposes) >= MAX_PURPOSES:
             name, kind, prefix = OTHERS, _UNKNOWN, ""
@@ -142,7 +142,7 @@ def naming_for(database: int, named: Iterable[NamedPattern] = ()) -> Naming:
 
 
 def as_text(name: str) -> str:
-    r"""Return a name from a server for a record. It is any bytes; invalid ones become `\xff`."""
+    r"""Return a name from a server for a record. Bytes that are not UTF-8 become `\xff`."""
     return name.encode(errors="surrogateescape").decode(errors="backslashreplace")
 
 

@@ -183,7 +183,7 @@ def recommend(memory: Memory) -> Recommendation:
     if server.policy == "noeviction":
         options = [for_data]
     elif server.evicted and server.maxmemory and not scripts:
-        why = f"{server.evicted:,} keys were evicted: caches need half as much again"
+        why = f"{server.evicted:,} keys were evicted: caches need 50% more"
         options = [for_fixed, Recommendation(int(server.maxmemory * 1.5), why)]
     largest = max(options, key=lambda option: option.maxmemory)
     if server.maxmemory >= largest.maxmemory:
@@ -225,5 +225,5 @@ def mib(size: float) -> str:
 
 
 def with_unit(size: int) -> str:
-    """Return a size as inventories have it."""
+    """Return a size as it is written in inventories."""
     return f"{size // MIB}mb"

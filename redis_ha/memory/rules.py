@@ -46,7 +46,7 @@ def _limit_finding(memory: Memory) -> Iterator[Finding]:
 
 
 def _not_keys_findings(memory: Memory) -> Iterator[Finding]:
-    """Check what counts for `maxmemory` besides keys: Redis evicts keys to make room for it."""
+    """Check what counts towards `maxmemory` besides keys: Redis evicts keys to make room for it."""
     server = memory.server
     if server.excess_scripts:
         is_full = server.maxmemory and memory.fixed >= TOO_FIXED * server.maxmemory
@@ -55,12 +55,12 @@ def _not_keys_findings(memory: Memory) -> Iterator[Finding]:
             Severity.WRONG if is_full else Severity.RISKY,
             f"{server.script_count:,} cached scripts take {mib(server.scripts)}",
             "`SCRIPT FLUSH` on the master, and scripts that get their values as arguments",
-            "Redis keeps each different text of EVAL, and evicts keys or refuses writes for it",
+            "Redis caches each distinct EVAL script, and evicts keys or refuses writes to keep it",
         )
     if server.maxmemory and server.clients > NOT_KEYS * server.maxmemory:
         now = f"they take {mib(server.clients)} of {mib(server.maxmemory)}"
         better = "fewer connections or smaller replies; `CLIENT LIST` has their sizes in `tot-mem`"
-        why = "they count for `maxmemory`, and Redis evicts keys or refuses writes for them"
+        why = "they count towards `maxmemory`, so Redis evicts keys or refuses writes"
         yield Finding("buffers of clients", Severity.RISKY, now, better, why)
 
 
@@ -130,7 +130,7 @@ def _session_finding(memory: Memory) -> Iterator[Finding]:
 
 
 def _policy_finding(memory: Memory) -> Iterator[Finding]:
-    """Check the policy. Only TYPO3's caches are known by their keys, and need their tag sets."""
+    """Check the policy. Only TYPO3's caches are recognizable, and they need their tag sets."""
     server, has_caches = memory.server, bool(_total_size(memory, CACHE))
     yield from policy_findings(server.policy, server.maxmemory, has_caches=has_caches or None)
 

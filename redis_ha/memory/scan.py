@@ -87,7 +87,7 @@ class Sample:
 
     @property
     def is_precise(self) -> bool:
-        """Say whether no more keys need to be measured."""
+        """Return True if no more keys need to be measured."""
         if self.measured < (MIN_INDEX_SAMPLE if self.purpose.is_index else MIN_SAMPLE):
             return False
         return CONFIDENCE * self.deviation / sqrt(self.measured) <= PRECISION

@@ -232,13 +232,13 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         one_redis(2, has_master_password=False),
         "masterauth",
         WRONG,
-        "the value of requirepass of Redis",
+        "the same value as Redis's requirepass",
     ),
     "Sentinel without auth-pass": (
         one_sentinel(has_master_password=False),
         "auth-pass",
         WRONG,
-        "the value of requirepass of Redis",
+        "the same value as Redis's requirepass",
     ),
     "different Redis settings": (
         one_redis(3, maxmemory=128 << 20),

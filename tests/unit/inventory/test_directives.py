@@ -55,7 +55,7 @@ def test_directives_ignore_the_case(tmp_path: Path) -> None:
 
 
 def test_duplicate_directive_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(InventoryError, match=r"redis\.directives\.timeout: is there 2 times"):
+    with pytest.raises(InventoryError, match=r"redis\.directives\.timeout: appears 2 times"):
         planned(tmp_path, "redis", {"timeout": 1, "Timeout": 2})
 
 

@@ -64,8 +64,8 @@ REFUSED = {
     ),
     "same address": ("192.0.2.12", "192.0.2.11", "nodes.address: `192.0.2.11` is used 2 times"),
     "both families": ("192.0.2.12", "fd00::12", "nodes.address: takes either IPv4 or IPv6"),
-    "a name": ("192.0.2.12", "redis2", "names belong to `login`"),
-    "loopback": ("192.0.2.12", "127.0.0.1", "by which the other nodes reach this one"),
+    "a name": ("192.0.2.12", "redis2", "host names go in `login`"),
+    "loopback": ("192.0.2.12", "127.0.0.1", "at which the other nodes can reach this one"),
     "an option of ssh": ("ops@redis2.example.com:2222", "-oProxyCommand=x", "nodes[1].login: "),
     "one without address": ('address = "192.0.2.12"', "host = 12", "redis2 has none"),
 }

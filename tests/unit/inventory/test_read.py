@@ -356,12 +356,12 @@ def test_invalid_encoding_is_reported_with_its_line(tmp_path: Path) -> None:
 
 
 CAUSES = {
-    "```toml": "this line belongs to Markdown",
+    "```toml": "this line is Markdown, not TOML",
     "maxmemory = 256mb": "text needs quotation marks",
     "maxmemory = “256mb”": "not typographic ones",
     "port: 6379": "`=` separates a key from its value, not `:`",
-    "port = 06379": "a number does not begin with 0",
-    "port = 6379,": "a line does not end with `,` or `;`",
+    "port = 06379": "a number must not begin with 0",
+    "port = 6379,": "a line must not end with `,` or `;`",
     "port = 6379\u00a0": "it contains a no-break space",
     "x = Yes": "write `true` or `false`",
     'x = "C:\\users"': "text with a backslash needs single quotes",
