@@ -122,7 +122,7 @@ def test_check_and_failures_before_the_first_write_hold_no_files(nodes, undo):
     config.write_text(f"{text}\nloadmodule missing.so\n")
     failed = nodes.inv(*undo, "--check")
     config.write_text(text)
-    assert ("no temporary server loads" in failed.error, held(nodes)) == (True, [])
+    assert ("server cannot load" in failed.error, held(nodes)) == (True, [])
     leave_room(nodes, 500_000)
     assert "stopped after 0 keys" in nodes.inv(*undo, "--yes").error
     assert held(nodes) == []

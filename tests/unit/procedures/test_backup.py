@@ -78,7 +78,7 @@ def test_backup_from_before_a_flush_stays(fake, tmp_path, has_result):
     fake.redis("redis2").keys.clear()
     empty = [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(2)]
     assert retention.backups(tmp_path, "default") == [good, empty[-1]]
-    assert fake.lines[-1].startswith(f"{good.name} stays")
+    assert fake.lines[-1].startswith(f"{good.name} is kept")
 
 
 def test_backup_stays_in_its_folder_whatever_the_name_of_the_master(fake, tmp_path):
@@ -125,7 +125,7 @@ def test_node_judges_what_this_machine_cannot_read(fake, tmp_path, refused_here)
     assert rdb.take(fake.environment, tmp_path).keys == 1
     fake.machine("redis2").is_reachable = False
     assert rdb.take(fake.environment, tmp_path, fake.log).keys is None
-    assert "no server has loaded the backup" in fake.lines[-1]
+    assert "the backup could not be test-loaded" in fake.lines[-1]
     assert len(retention.backups(tmp_path, "default")) == 2
 
 
@@ -134,7 +134,7 @@ def test_damaged_backup_replaces_no_file(fake, tmp_path, refused_here, monkeypat
     good = rdb.take(fake.environment, tmp_path).path
     refused_here("Wrong RDB checksum")
     monkeypatch.setattr(trial, "load_on", trial.load_here)
-    with pytest.raises(CheckFailed, match="redis2 has sent a damaged snapshot"):
+    with pytest.raises(CheckFailed, match="redis2 sent a damaged snapshot"):
         rdb.take(fake.environment, tmp_path)
     assert [*tmp_path.glob("default-*")] == [good]
 
