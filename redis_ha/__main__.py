@@ -25,7 +25,7 @@ def main() -> None:
     try:
         Path.cwd()
     except OSError:
-        sys.stderr.write("redis-ha: the current folder was deleted; change to an existing one\n")
+        sys.stderr.write("redis-ha: the current directory was deleted; change to an existing one\n")
         sys.exit(2)
     if variables := _open_streams() | _encoding_variables():
         os.execve(sys.executable, sys.orig_argv, {**os.environ, **variables})  # noqa: S606

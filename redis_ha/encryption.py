@@ -45,8 +45,8 @@ class Key:
     def __post_init__(self) -> None:
         if PRIVATE.search(self.file) or PRIVATE.search(self.command):
             raise RedisHaError(
-                "the private key itself must not be an argument, which other users can see: name "
-                "its file with `--key`, or a command that prints it with `--key-command`"
+                "do not pass the private key itself as an argument, where other users can see it: "
+                "use `--key FILE`, or `--key-command` with a command that prints it"
             )
 
     def __bool__(self) -> bool:
@@ -63,7 +63,7 @@ class Key:
             result = proc.run(*command, check=False, shares_input=True, may_prompt=True)
             if not result.ok or not result.stdout.strip():
                 reason = last_line(result.stderr)
-                raise RedisHaError(f"`--key-command` prints no key: {reason}")
+                raise RedisHaError(f"`--key-command` printed no key: {reason}")
             return result.stdout
         try:
             return input_files.read_text(Path(self.file).expanduser(), input_files.KEY)
@@ -108,8 +108,8 @@ def decrypt(source: Path, target: Path, key: Key) -> None:
     """
     if not key:
         raise RedisHaError(
-            f"{source} is encrypted: name the file with the private key with `--key FILE`, or a "
-            "command that prints it with `--key-command COMMAND`"
+            f"{source} is encrypted: pass the private key with `--key FILE`, or a command that "
+            "prints it with `--key-command COMMAND`"
         )
     require_program()
     _run(source, target, "--decrypt", "--identity", "-", key=key.read())
@@ -133,5 +133,5 @@ def _run(source: Path, target: Path, *options: str, key: str = "") -> None:
     if result.returncode:
         target.unlink()
         lines = result.stderr.decode(errors="replace").splitlines()
-        reason = lines[0].removeprefix("age: error: ") if lines else "it ended early"
+        reason = lines[0].removeprefix("age: error: ") if lines else "it exited without a message"
         raise RedisHaError(f"`age` cannot {options[0].strip('-')} {source}: {reason}")

@@ -161,7 +161,7 @@ class CommandFailed(RedisHaError):
     def __init__(self, where: str, argv: tuple[str, ...], status: int, output: str) -> None:
         self.where, self.argv, self.status, self.output = where, argv, status, output
         tail = " | ".join(line.strip() for line in output.strip().splitlines()[-3:])
-        problem = f"`{' '.join(argv)}` ended with status {status}: {tail or 'no output'}"
+        problem = f"`{' '.join(argv)}` exited with status {status}: {tail or 'no output'}"
         super().__init__(problem, node=where)
 
 

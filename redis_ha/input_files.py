@@ -86,14 +86,14 @@ def read_bytes(path: Path, kind: FileKind, *, unpack: bool = False) -> bytes:
     Raises:
         Unreadable: it is missing, damaged, too large, or not private although it has to be.
     """
-    too_large = TooLarge(path, f"too large: {kind.name} has at most {kind.size}")
+    too_large = TooLarge(path, f"too large: {kind.name} must not exceed {kind.size}")
     try:
         with path.open("rb") as file:
             facts = os.fstat(file.fileno())
             if facts.st_size > kind.limit:
                 raise too_large
             if kind.is_private and stat.S_IMODE(facts.st_mode) & 0o077:
-                raise Unreadable(path, f"others can read it; `chmod 600 {path}`")
+                raise Unreadable(path, f"others can read it; run `chmod 600 {path}`")
             opener = decompressor(file.peek()) if unpack else None
             content: bytes = (opener(file) if opener else file).read(kind.limit + 1)
     except DAMAGE as error:
@@ -117,7 +117,7 @@ def read_text(path: Path, kind: FileKind) -> str:
         return _decode(content)
     except UnicodeDecodeError as error:
         line = content[: error.start].count(b"\n") + 1
-        reason = f"line {line} is not in UTF-8; save the file in this encoding"
+        reason = f"line {line} is not valid UTF-8; save the file as UTF-8"
         raise Unreadable(path, reason) from None
 
 

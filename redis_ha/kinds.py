@@ -51,55 +51,63 @@ class Kind(StrEnum):
 
     DOWN = "down", SERVICE, "a Redis or a Sentinel does not answer"
     UNREACHABLE = "unreachable", SERVICE, "this machine cannot connect to the servers"
-    UNTRUSTED = "untrusted", SERVICE, "a certificate is refused"
-    PASSWORD = "password", SERVICE, "a server refuses the password"
-    OTHER_PASSWORD = "other_password", SERVICE, "a replica of an existing set has another password"
-    OWN_RIGHTS = "own_rights", SERVICE, "a server denies a command of redis-ha"
+    UNTRUSTED = "untrusted", SERVICE, "a certificate is rejected"
+    PASSWORD = "password", SERVICE, "a server rejects the password"
+    OTHER_PASSWORD = (
+        "other_password",
+        SERVICE,
+        "a replica of an existing set has a different password",
+    )
+    OWN_RIGHTS = "own_rights", SERVICE, "a server denies a command that redis-ha needs"
     CERTIFICATE = "certificate", SERVICE, "a server has an expired certificate"
     TLS = "tls", SERVICE, "a server speaks TLS, and redis-ha does not"
     PROTECTED_MODE = "protected_mode", SERVICE, "a server accepts only local connections"
     MAXCLIENTS = "maxclients", SERVICE, "a server accepts no new connections"
     BUSY = "busy", SERVICE, "a script or function blocks a Redis"
-    LOADING = "loading", SERVICE, "a Redis loads its data"
+    LOADING = "loading", SERVICE, "a Redis is loading its data"
     MEMORY = "memory", SERVICE, "the master is full, and can evict nothing"
-    DISK = "disk", SERVICE, "a Redis cannot save, and refuses writes"
-    DISK_FULL = "disk_full", SERVICE, "a write or a full sync fails, and the data disk lacks space"
+    DISK = "disk", SERVICE, "a Redis cannot save, and rejects writes"
+    DISK_FULL = (
+        "disk_full",
+        SERVICE,
+        "a write or a full sync fails, and the data disk is low on space",
+    )
     DAMAGED_FILES = (
         "damaged_files",
         SERVICE,
         "the append-only files of a running Redis are missing or incomplete",
     )
     FEW_REPLICAS = "few_replicas", SERVICE, "too few replicas are in sync for a write"
-    WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for the full copy to a replica"
+    WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for a replica's full sync"
     MIN_REPLICAS = (
         "min_replicas",
         SERVICE,
         "`min-replicas-to-write` is above the number of replicas",
     )
-    READ_ONLY = "read_only", SERVICE, "a replica has got a write"
+    READ_ONLY = "read_only", SERVICE, "a client sent a write to a replica"
     REFUSAL = "refusal", SERVICE, "a server replies with another error"
     MASTERS = "masters", SERVICE, "there is no master, or more than one"
     WAITING = "waiting", SERVICE, "the guards cannot tell which node has the newest data"
     MOVE = "move", SERVICE, "a move from another server is unfinished", SSH
     HELD = "held", SERVICE, "a Redis waits until its guard admits it"
-    OTHER_MASTER = "other_master", SERVICE, "a replica or a Sentinel has another master"
+    OTHER_MASTER = "other_master", SERVICE, "a replica or a Sentinel follows a different master"
     LINK = "link", SERVICE, "a replica has no link to the master"
     LAG = "lag", SERVICE, "a replica is not in sync"
     REPLACED_DATA = (
         "replaced_data",
         SERVICE,
-        "a copy has replaced data that may have confirmed writes",
+        "a full sync replaced data that may have held confirmed writes",
     )
     VERSION = "version", SERVICE, "a server is older than redis-ha supports"
-    START = "start", SERVICE, "why a Redis or a Sentinel does not run", SSH
-    COPY = "copy", SERVICE, "why the full copy to a replica fails, by the logs", SSH
+    START = "start", SERVICE, "why a Redis or a Sentinel is not running", SSH
+    COPY = "copy", SERVICE, "why a replica's full sync fails, according to the logs", SSH
     PROCESS_DOWN = (
         "process_down",
         SERVICE,
-        "a guard, or another service that the set needs, does not run",
+        "a guard, or another service that the set needs, is not running",
         SSH,
     )
-    PROCESS = "process", SERVICE, "such a service runs, and does not work", SSH
+    PROCESS = "process", SERVICE, "such a service is running but does not work", SSH
     PROXY_FULL = "proxy_full", SERVICE, "a proxy has reached `proxy.max_connections`"
 
     UNGUARDED = "unguarded", FAILOVER, "a guard hangs, or is not connected to its Redis"
@@ -108,21 +116,25 @@ class Kind(StrEnum):
         FAILOVER,
         "a Sentinel has stopped its checks, because its clock was set back",
     )
-    PROTECTED = "protected", FAILOVER, "protected mode refuses a Sentinel", SECRETS
-    SENTINEL_LOGIN = "sentinel_login", FAILOVER, "a server refuses the password of a Sentinel"
-    SENTINEL_RIGHTS = "sentinel_rights", FAILOVER, "a server denies a command of the Sentinels"
+    PROTECTED = "protected", FAILOVER, "protected mode rejects a Sentinel", SECRETS
+    SENTINEL_LOGIN = "sentinel_login", FAILOVER, "a server rejects a Sentinel's password"
+    SENTINEL_RIGHTS = (
+        "sentinel_rights",
+        FAILOVER,
+        "a server denies a command that the Sentinels need",
+    )
     USER_RIGHTS = "user_rights", FAILOVER, "a server denies such a command to a user of your own"
-    MISSING_COMMAND = "missing_command", FAILOVER, "a command of the Sentinels is renamed"
+    MISSING_COMMAND = "missing_command", FAILOVER, "a command that the Sentinels need is renamed"
     SENTINEL_SETTING = (
         "sentinel_setting",
         FAILOVER,
-        "a Sentinel has another quorum or other times than the inventory",
+        "a Sentinel's quorum or timeouts differ from the inventory",
     )
     SAME_MYID = "same_myid", FAILOVER, "two Sentinels have the same ID"
     STALE_REPLICAS = (
         "stale_replicas",
         FAILOVER,
-        "a Sentinel has noticed the loss of the master too late",
+        "a Sentinel noticed the loss of the master too late",
     )
     UNEXPECTED_SERVER = (
         "unexpected_server",
@@ -143,13 +155,13 @@ class Kind(StrEnum):
     STANDBY_SETTING = (
         "standby_setting",
         FAILOVER,
-        "a setting of a replica would stop its writes as master",
+        "a setting would make a replica reject writes once it is master",
         SECRETS,
     )
     SERVER_RIGHTS = (
         "server_rights",
         FAILOVER,
-        "a server denies a command of replicas or other Sentinels",
+        "a server denies a command that replicas or other Sentinels need",
         SSH,
     )
     UNWRITABLE = "unwritable", FAILOVER, "a server cannot write its configuration file", SSH
@@ -159,7 +171,7 @@ class Kind(StrEnum):
     NO_QUORUM = "no_quorum", FAILOVER_FOR_NOW, "a Sentinel sees no quorum"
     UNKNOWN_SERVERS = "unknown_servers", FAILOVER_FOR_NOW, "a Sentinel does not know all servers"
     RECONNECTING = "reconnecting", FAILOVER_FOR_NOW, "a Sentinel has not reconnected after a start"
-    NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel does not reach a server that answers"
+    NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel cannot reach a server that is up"
 
     LAYOUT = "layout", WARNING, "the inventory never allows a failover"
     MAINTENANCE = "maintenance", WARNING, "a node is in maintenance, or the failover is paused"
@@ -168,7 +180,7 @@ class Kind(StrEnum):
     RENAMED_COMMAND = (
         "renamed_command",
         WARNING,
-        "an existing set has renamed a command of the Sentinels",
+        "an existing set has renamed a command that the Sentinels need",
     )
     OLD_VOTES = "old_votes", WARNING, "a Sentinel of Valkey has kept the votes of the last failover"
     SERVER_ERROR = (
@@ -183,46 +195,46 @@ class Kind(StrEnum):
     )
     MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
     UNDO_FILES = "undo_files", WARNING, "a node keeps append-only files for an unfinished undo"
-    CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate ends within 30 days"
+    CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate expires within 30 days"
     VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"
     CLOCK_DIFFERS = (
         "clock_differs",
         WARNING,
-        "the clock of a replica differs from that of the master",
+        "a replica's clock differs from the master's",
     )
     USER_DIFFERS = "user_differs", WARNING, "an ACL user exists only on some nodes"
     RULES_DIFFER = (
         "rules_differ",
         WARNING,
-        "an ACL user has another password or other rights on a replica",
+        "an ACL user has a different password or different permissions on a replica",
         SECRETS,
     )
     SETTING_DIFFERS = (
         "setting_differs",
         WARNING,
-        "a replica has another setting than the master",
+        "a setting differs between a replica and the master",
         SECRETS,
     )
     CHANGED = "changed", WARNING, "a running server differs from the inventory", SSH
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
-    CUT_FILES = "cut_files", WARNING, "the repair before a start has saved removed writes", SSH
+    CUT_FILES = "cut_files", WARNING, "a repair at startup removed writes, and saved them", SSH
     TEMPORARY_FILES = "temporary_files", WARNING, "a killed Redis has left temporary files", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
-    RELEASE = "release", WARNING, "the nodes have another release of redis-ha", SSH
+    RELEASE = "release", WARNING, "the nodes run a different release of redis-ha", SSH
     BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"
     BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed (only `monitor`)"
     BACKUP_NOT_LOADED = (
         "backup_not_loaded",
         WARNING,
-        "no server has loaded the last backup (only `monitor`)",
+        "the last backup was not verified by loading it (only `monitor`)",
     )
     BACKUP_NOT_COPIED = "backup_not_copied", WARNING, "`backup.after` has failed (only `monitor`)"
 
     NO_MASTER = "no_master", OBSTACLE, "no master answers, so there is none to replace"
     NO_MAJORITY = "no_majority", OBSTACLE, "too few Sentinels would remain to elect a leader"
     NO_PROMOTION = "no_promotion", OBSTACLE, "a candidate refuses the commands of a promotion"
-    NO_WRITES = "no_writes", OBSTACLE, "a candidate would take no writes as master"
+    NO_WRITES = "no_writes", OBSTACLE, "a candidate would reject writes as master"
     NO_FOLLOWER = "no_follower", OBSTACLE, "the other replicas could not follow a candidate"
 
 

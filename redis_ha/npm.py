@@ -57,5 +57,5 @@ def install(folder: Path, name: str) -> None:
     except CommandFailed as error:
         lines = [NPM_ERROR.sub("", line, count=1).strip() for line in error.output.splitlines()]
         reasons = (line for line in lines if line and not line.lower().startswith(NPM_DETAILS))
-        reason = next(reasons, "it gives no reason")
+        reason = next(reasons, "no reason given")
         raise ProviderError(f"npm cannot install {name}: {reason}") from None

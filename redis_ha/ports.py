@@ -154,9 +154,9 @@ def require_direct_access(environment: Environment) -> None:
     for route in try_routes(environment, own):
         if route.result is not Reachability.OPEN:
             raise RedisHaError(
-                f"a drill connects to {route.endpoint} without SSH, which is {route.result}: "
-                f"if `{CMD} status` is healthy, let this machine through `access.allow_from` and "
-                "other firewalls"
+                f"a drill needs a direct connection to {route.endpoint}, which is {route.result}: "
+                f"if `{CMD} status` is healthy, allow this machine in `access.allow_from` and "
+                "any other firewall"
             )
 
 

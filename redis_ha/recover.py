@@ -81,8 +81,8 @@ class UnfinishedChange:
         change = self.change
         text = KINDS[change.kind].text.format(detail=change.detail)
         command = f" by `{change.command}`" if change.command else ""
-        origin = ", perhaps from another machine" if command and not self.path else ""
-        return printable(f"{change.node}: {text}; left{command} of {change.since}{origin}")
+        origin = ", possibly from another machine" if command and not self.path else ""
+        return printable(f"{change.node}: {text}; left{command} at {change.since}{origin}")
 
 
 def _is_stopped(place: Place) -> bool:
@@ -135,7 +135,7 @@ def _restore_setting(setting: str, place: Place) -> None:
 KINDS: Mapping[str, UnfinishedKind] = {
     "power": UnfinishedKind("its power was cut", _is_silent, _restore_power, True),
     "cut": UnfinishedKind(
-        "packets from and to {detail} are dropped",
+        "packets to and from {detail} are dropped",
         lambda place: network.is_cut(place.node),
         lambda place: network.heal(place.node),
         brings_back=True,
@@ -148,12 +148,12 @@ KINDS: Mapping[str, UnfinishedKind] = {
     ),
     KEPT_DOWN: UnfinishedKind("{detail} was killed and is kept down", _is_stopped, _start, True),
     "disk": UnfinishedKind(
-        "a small file system is mounted over its append-only folder",
+        "a small file system is mounted over its append-only directory",
         lambda place: disk.is_mounted(place.node),
         lambda place: disk.heal(place.environment, place.node),
     ),
     "restart": UnfinishedKind(
-        "{detail} was stopped for a restart and does not run", _is_stopped, _start, True
+        "{detail} was stopped for a restart and is not running", _is_stopped, _start, True
     ),
     "switchover": UnfinishedKind(
         f"writes may be paused for {PAUSE_S:g} s: a switchover to {{detail}} was interrupted",
@@ -166,12 +166,12 @@ KINDS: Mapping[str, UnfinishedKind] = {
         partial(_restore_setting, PRIORITY),
     ),
     "min-replicas": UnfinishedKind(
-        "has `min-replicas-to-write` {detail} of an interrupted drill or restore",
+        "has `min-replicas-to-write` {detail} from an interrupted drill or restore",
         partial(_setting_differs, MIN_REPLICAS),
         partial(_restore_setting, MIN_REPLICAS),
     ),
     restart.REBOOT_KIND: UnfinishedKind(
-        "its Sentinels wait for a crashed master that loads its data",
+        "its Sentinels wait for a crashed master that is loading its data",
         lambda place: restart.reboot_period_changed(place.environment, place.node),
         lambda place: restart.restore_period(place.environment, place.node),
     ),
@@ -181,15 +181,15 @@ KINDS: Mapping[str, UnfinishedKind] = {
         lambda place: loading.heal(place.environment, place.node),
     ),
     loading.DATA_KIND: UnfinishedKind(
-        "the master has data of the drill `crash`",
+        "the master still has data from the `crash` drill",
         lambda place: loading.has_data(place.environment),
         lambda place: loading.remove_data(place.environment),
     ),
     "setting": UnfinishedKind(
-        "{detail} has a value of a drill, not of the inventory", lambda _: True, None
+        "{detail} still has a drill's value instead of the inventory's", lambda _: True, None
     ),
     "upload": UnfinishedKind(
-        "has the upload folder {detail}",
+        "has the upload directory {detail}",
         lambda place: place.node.run("test", "-e", place.detail, check=False).ok,
         lambda place: place.node.run("rm", "-rf", place.detail, sudo=True),
     ),
@@ -345,7 +345,7 @@ def _restart_stalled_sentinels(environment: Environment, log: Log) -> Snapshot:
             process = next(server for server in node.servers if server.port == sentinel.port)
             persist.persist(environment, node, log)
             node.units.restart(process.name)
-            log(f"Sentinel {sentinel.name} is restarted, because its clock was set back")
+            log(f"Sentinel {sentinel.name} was restarted because its clock was set back")
     return snapshot
 
 

@@ -214,7 +214,7 @@ def prepare_rotation(folder: Path, names: Iterable[str]) -> dict[str, str]:
         variable = _variable(name)
         if os.environ.get(variable):
             raise RedisHaError(
-                f"{variable} sets this password: save it as `{name}` in {folder / FILE}, and "
+                f"{variable} overrides this password: save it as `{name}` in {folder / FILE}, and "
                 "unset the variable"
             )
         prepared[name] = saved.setdefault(f"{NEXT}{name}", generate_password())

@@ -148,7 +148,7 @@ def prepare_secret(path: Path) -> None:
         command = ("git", "--literal-pathspecs", "ls-files", "--", path.name)
         if subprocess.run(command, cwd=path.parent, capture_output=True, check=False).stdout:
             raise RedisHaError(
-                f"git tracks {path}, which has passwords",
+                f"git tracks {path}, which contains passwords",
                 fix=f"`git rm --cached` it, and replace them with `{CMD} secrets.rotate`",
             )
     name = re.sub(r"[][*?\\ ]", r"\\\g<0>", path.name)
@@ -169,7 +169,7 @@ def exclusive(path: Path) -> Iterator[None]:
             yield
     except Timeout:
         raise RedisHaError(
-            f"another command is changing this environment ({path}); wait until it has ended"
+            f"another command is changing this environment ({path}); wait for it to finish"
         ) from None
 
 

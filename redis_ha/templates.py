@@ -39,7 +39,7 @@ def extra_folder() -> Path | None:
         return None
     path = Path(name)
     if not path.is_dir():
-        raise RedisHaError(f"{EXTRA_ROLES}: no such folder: {path}")
+        raise RedisHaError(f"{EXTRA_ROLES}: no such directory: {path}")
     return path.resolve()
 
 

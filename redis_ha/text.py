@@ -51,7 +51,7 @@ def unknown_name(kind: str, word: str, known: Iterable[str]) -> str:
         kind: a noun for the names, such as `fault`.
     """
     names = list(known)
-    return f"no {kind} `{word}`{did_you_mean(word, names)}; there are {', '.join(names)}"
+    return f"unknown {kind} `{word}`{did_you_mean(word, names)}; choose from {', '.join(names)}"
 
 
 LONGEST = 80
@@ -139,7 +139,7 @@ def validation_problems(
         loc = (*inside, *item["loc"])
         if item["type"] == "unexpected_keyword_argument":
             keys = keys_beside(loc)
-            yield Problem(loc, f"unknown key{hint(loc, keys)}; allowed are {', '.join(keys)}")
+            yield Problem(loc, f"unknown key{hint(loc, keys)}; valid keys are {', '.join(keys)}")
         else:
             yield Problem(loc, _message(item))
 

@@ -70,7 +70,7 @@ class TextPattern:
 def _check_unique(values: tuple[Kind, ...]) -> tuple[Kind, ...]:
     duplicates = [str(value) for value, count in Counter(values).items() if count > 1]
     if duplicates:
-        raise ValueError(f"names {', '.join(duplicates)} more than once")
+        raise ValueError(f"lists {', '.join(duplicates)} more than once")
     return values
 
 
@@ -135,7 +135,7 @@ Size = Annotated[
     str,
     TextPattern(
         r"^(0|[1-9][0-9]{6,12}[bB]?|[1-9]([0-9]{3,9}[kK]|[0-9]{0,6}[mM]|[0-9]{0,3}[gG])[bB]?)$",
-        "a size as Redis takes it, from `1mb` to `9999gb`, or `0` for no limit",
+        "a size in Redis's notation, from `1mb` to `9999gb`, or `0` for no limit",
     ),
     AfterValidator(_plain_size),
     BeforeValidator(_whole_size),
@@ -254,4 +254,4 @@ def duplicates(key: str, values: Iterable[Any]) -> Iterator[Contradiction]:
     """Yield an error for each value that occurs more than once."""
     for value, count in Counter(values).items():
         if count > 1:
-            yield Contradiction(key, f"`{value}` is used {count} times, each needs its own")
+            yield Contradiction(key, f"`{value}` is used {count} times, but must be unique")

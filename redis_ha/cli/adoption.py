@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
 
 SSH_CONFIG = "as in ~/.ssh/config"
-NO_TLS = "such a set cannot be adopted: `backup --sentinels` and `restore` move its data"
+NO_TLS = "such a set cannot be adopted: move its data with `backup --sentinels` and `restore`"
 NEXT_STEPS = {
     "diff": "show what `provision` would add",
     "provision": "add it; no server restarts",
@@ -33,13 +33,13 @@ NEXT_STEPS = {
         **SERVERS,
         "sentinels": replace(
             SERVERS["sentinels"],
-            text="one Sentinel of the set or several, separated by commas",
+            text="one or more Sentinels of the set, separated by commas",
             default="none, name one",
         ),
         "write": Option("the new inventory", default="none, name one", value="FILE"),
-        "ssh_user": Option("who logs in to the machines", default=SSH_CONFIG, value="NAME"),
+        "ssh_user": Option("the SSH user", default=SSH_CONFIG, value="NAME"),
         "ssh_key": Option("the private key", default=SSH_CONFIG, value="FILE"),
-        "jump": Option("the hosts through which SSH goes", default=SSH_CONFIG, value="HOST"),
+        "jump": Option("the SSH jump hosts", default=SSH_CONFIG, value="HOST"),
         "sudo_password": Option(
             "the source of the password for sudo: env:NAME, file:PATH or command:COMMAND",
             default="a prompt",
@@ -60,9 +60,9 @@ def adopt(
     jump: str = "",
     sudo_password: str = "",
 ) -> None:
-    """Write the inventory of a set that runs already.
+    """Write the inventory of a set that is already running.
 
-    Takes a checked backup first, and changes nothing on the machines.
+    Takes a verified backup first, and changes nothing on the machines.
     Paths, units, users, passwords, limits and persistence stay as they are.
     """
     from redis_ha.cli import existing
@@ -71,11 +71,11 @@ def adopt(
     path = Path(write).expanduser()
     if not sentinels or path.suffix != ".toml":
         raise RedisHaError(
-            "name a Sentinel and a new file: "
+            "specify a Sentinel and a new file: "
             f"`{CMD} adopt --sentinels 10.0.0.1:26379 --write inventories/NAME.toml`"
         )
     if path.exists():
-        raise RedisHaError(f"{path} exists: name a new file")
+        raise RedisHaError(f"{path} already exists: choose a new file name")
     servers = dict.fromkeys(SERVERS, "") | {"sentinels": sentinels, "master": master}
     servers |= {"user": user, "sentinel_user": sentinel_user, "password_file": password_file}
     hosts = {"user": ssh_user, "key": ssh_key, "jump": jump, "sudo_password": sudo_password}
@@ -102,7 +102,7 @@ def leave(
     """Remove redis-ha from machines; Redis keeps running.
 
     Removes the guard, the history, scripts and drop-ins. No server restarts,
-    and the set still fails over. It names what stays, and what cannot be undone.
+    and the set still fails over. Lists what remains and what cannot be undone.
     """
     from redis_ha import recover
     from redis_ha.provision import uninstall
@@ -124,6 +124,6 @@ def leave(
             uninstall.leave(environment, note, opens_ports=open_ports, is_check=False)
         verdict(f"Redis and Sentinel of {name} run without redis-ha", good=True)
     else:
-        raise RedisHaError(f"{question}; nothing was changed; `{CMD} leave --yes` does not ask")
+        raise RedisHaError(f"{question}; nothing was changed; confirm with `{CMD} leave --yes`")
     for line in (*irreversible, *remaining):
         say(line)

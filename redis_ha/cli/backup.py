@@ -37,7 +37,7 @@ PARTS_SHOWN = 3
 @server_task(
     TaskGroup.RECOVER,
     help={
-        "to": Option("the folder for the file", default="`backup.folder`", value="FOLDER"),
+        "to": Option("the directory for the file", default="`backup.folder`", value="FOLDER"),
         "json": "print path, size and number of keys as JSON",
     },
     user="backup",
@@ -45,7 +45,7 @@ PARTS_SHOWN = 3
 def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     """Save all data of a replica to a file.
 
-    Clients go on, and a temporary server loads the file.
+    Clients are not interrupted. A temporary server loads the file to verify it.
     The oldest files beyond `backup.keep` are deleted, except for the last one
     before a sudden loss of keys. Exit status 1 if `backup.after` fails.
     """
@@ -66,25 +66,25 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     TaskGroup.RECOVER,
     help={
         "file": Option(
-            "a backup, or data of another Redis: a snapshot (RDB), the folder `appendonlydir`, or "
-            "an append-only file of Redis 6; a file may be packed with gzip, bzip2 or xz",
+            "a backup, or data from another Redis: a snapshot (RDB), an `appendonlydir`, or a "
+            "Redis 6 append-only file; files may be compressed with gzip, bzip2 or xz",
             default="none, name one",
             value="FILE",
         ),
         "until": Option(
-            "instead of a file, the data of a time in the history: `14:05`, `2026-03-01 14:05 "
-            "+0100`, `10 minutes ago`",
+            "instead of a file, restore this point in time from the history: `14:05`, "
+            "`2026-03-01 14:05 +0100`, `10 minutes ago`",
             default="none",
             value="TIME",
         ),
         "without": Option(
-            "instead of a file, undo these deletions of `history`, with commas between",
+            "instead of a file, undo these deletions listed by `history`, separated by commas",
             default="none",
             value="ID",
         ),
         **KEY_OPTIONS,
         "check": "load the data into a temporary server and show the steps, without changes",
-        "yes": "do not ask for confirmation; also enough on production servers",
+        "yes": "do not ask for confirmation; also sufficient on production servers",
         "confirm": CONFIRM,
     },
     words=("file",),
@@ -101,13 +101,13 @@ def restore(
     yes: bool = False,
     confirm: str = "",
 ) -> None:
-    """Replace all data by a backup, or undo a mistake.
+    """Replace all data with a backup, or undo a mistake.
 
-    It shows what it will do, and asks, unless you give --yes.
+    Shows the plan and asks for confirmation, unless you pass --yes.
     On production servers it never asks. It needs either --confirm and
     `restore` in `hosts.allow`, or only --yes, which prints a warning.
-    Replaced data stay on the nodes, and come back if the set does not come up.
-    With --without no server stops: the deleted keys join the present ones.
+    The old data stay on the nodes, and are put back if the set fails to start.
+    With --without no server stops: the deleted keys are merged back in.
     """
     from redis_ha.backup.request import RestoreRequest
     from redis_ha.encryption import Key
@@ -143,7 +143,7 @@ def _preview(environment: Environment, request: RestoreRequest) -> None:
 def _restore(environment: Environment, request: RestoreRequest, confirm: Confirm) -> None:
     with _shown_plan(environment, request, is_check=False) as plan:
         if not confirm(plan.question):
-            raise RedisHaError("nothing was changed; with `--yes` the command does not ask")
+            raise RedisHaError("nothing was changed; add `--yes` to skip the confirmation")
         with output.Steps() as steps:
             done = plan.apply(steps.add, progress)
     verdict(done.verdict, good=True)
@@ -180,7 +180,7 @@ def _show_history(chains: Sequence[Chain]) -> None:
     deletions, continued = kept.deletions(chains), kept.continued(chains)
     say(f"{kept.reach(chains)}{'' if deletions else ', and has no flush and no large deletion'}")
     for period in kept.uncertain(chains):
-        say(f"{kept.doubt(period)}; `--until` refuses them")
+        say(f"{kept.doubt(period)}; `--until` rejects them")
     rows = [
         row
         for deletion in deletions
@@ -205,7 +205,7 @@ def _show_plan(plan: Plan) -> None:
         output.show(output.table("", DELETION_COLUMNS, (one.row for one in plan.deletions)))
     if plan.groups:
         rows = ((group.meaning, group.count, ", ".join(group.examples)) for group in plan.groups)
-        output.show(output.table("", ("the key since the deletion", ">keys", "examples"), rows))
+        output.show(output.table("", ("since the deletion", ">keys", "examples"), rows))
     output.show(output.table("", (">database", ">keys now", ">keys afterwards"), plan.databases))
     for number, step in enumerate(plan.steps, 1):
         note(f"{number}. {step}")

@@ -20,7 +20,7 @@ NO_TLS = (
 
 @environment_task(TaskGroup.INSPECT, help={"json": "print the certificates as JSON"})
 def certificates(environment: Environment, json: bool = False) -> None:
-    """Show which certificate each server has, and until when.
+    """Show each server's certificate and when it expires.
 
     Each is read from a new connection, which verifies it.
     Exit status 1 if a server has none that clients accept.
@@ -35,7 +35,7 @@ def certificates(environment: Environment, json: bool = False) -> None:
     if json:
         print_json([certificate.as_json() for certificate in served])
     else:
-        columns = ("server", "certificate of", "CA", "until", ">days")
+        columns = ("server", "subject", "CA", "expires", ">days")
         rows = (
             (
                 *(entry.server, entry.subject or "-", entry.issuer or "-"),
@@ -57,9 +57,9 @@ def certificates(environment: Environment, json: bool = False) -> None:
 def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None:
     """Replace all certificates under load.
 
-    Connections to Redis stay. The Sentinels restart one after the other.
+    Connections to Redis stay open. The Sentinels restart one at a time.
     With --ca all nodes first trust the old and the new CA. Clients that redis-ha
-    does not configure need the new one as well: exit status 1 names them.
+    does not configure need the new one as well: exit status 1 lists them.
     """
     from redis_ha.inventory.access import ON_NODES, Access
     from redis_ha.monitor import credentials
@@ -71,7 +71,7 @@ def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None
     own = environment.topology.table(Access).certificates
     if own and (ca or own != ON_NODES):
         raise NotApplicable(
-            f"the certificates are yours: replace them in {own}, then `{CMD} provision`"
+            f"you supply the certificates: replace them in {own}, then run `{CMD} provision`"
         )
     with environment.changing(), output.Steps() as steps:
         if ca:

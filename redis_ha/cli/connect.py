@@ -55,7 +55,7 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     from redis_ha.operations.connect import printed_form
 
     if library := LANGUAGES.get(form.lower()):
-        raise RedisHaError(f"no form `{form}` (did you mean `{library}`?)")
+        raise RedisHaError(f"unknown form `{form}` (did you mean `{library}`?)")
     if form and form not in FORMS:
         raise RedisHaError(
             unknown_name("form", form, FORMS),

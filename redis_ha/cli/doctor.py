@@ -52,7 +52,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
             show(settings_table(findings))
         hidden = (*run.FOR_TESTS, "vagrant")
         others = [item for item in requirements if not item.needed and item.name not in hidden]
-        show(requirements_table("For other providers and single commands", others))
+        show(requirements_table("For other providers and individual commands", others))
     if problems:
         raise CheckFailed(problems)
 

@@ -136,7 +136,7 @@ def _explore(environment: Environment, url: str, requests_per_s: int | None) -> 
             "N",
             options.whole(0, 1000),
         ),
-        "no_handover": "leave the failover to the Sentinels, despite `sentinel.handover`",
+        "no_handover": "leave the failover to the Sentinels, even with `sentinel.handover`",
         **LOAD_OPTIONS,
         "json": Option("also write the record to this file (- for stdout)", None, "none", "FILE"),
         "confirm": CONFIRM,
@@ -345,12 +345,12 @@ def _show_result(
 
 @environment_task(TaskGroup.TEST, help={**JSON, "confirm": CONFIRM})
 def benchmark(environment: Environment, json: bool = False, confirm: str = "") -> None:
-    """Compare the master's throughput with default settings."""
+    """Compare the master's throughput with a default Redis."""
     from redis_ha.operations import benchmark as benchmark_module
 
     require_permission(environment, "benchmark", confirm)
     environment = require_servers(environment)
-    with output.spinner("redis-benchmark, on one server after the other") as log:
+    with output.spinner("redis-benchmark, one server at a time") as log:
         result = benchmark_module.run_benchmark(
             environment,
             lambda run: log(
@@ -391,7 +391,7 @@ def sentinel(environment: Environment, json: bool = False) -> None:
     environment = require_servers(environment)
     result = checks.check_sentinels(environment)
     failed = [f"{check.sentinel} {check.check}" for check in result.checks if not check.ok]
-    problem = f"the Sentinels do not agree: {', '.join(failed) or 'there is none'}"
+    problem = f"the Sentinels do not agree: {', '.join(failed) or 'there are none'}"
     _show_result(
         "sentinel",
         environment,

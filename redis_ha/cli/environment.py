@@ -42,7 +42,7 @@ INVENTORY_HEADER = f"""\
 def init(production: bool = False) -> None:
     """Write an inventory with comments, ready to edit.
 
-    The file is inventories/default.toml. Without it `up` uses the same settings.
+    The file is inventories/default.toml. Without it, `up` uses the defaults.
     With --production it is inventories/production.toml.
     """
     from redis_ha import state
@@ -73,14 +73,14 @@ def init(production: bool = False) -> None:
         "downgrade": output.DOWNGRADE_HELP,
         "verbose": "also show the tables of `status`",
         "data_from": Option(
-            "the node whose data all others copy, if the newest data cannot be determined",
+            "the node whose data all others should copy, if the newest data cannot be determined",
             options.REDIS_NODES,
             "the newest",
             "NODE",
         ),
         "from_": Option(
-            "on new nodes: start with these data, any file or folder that `restore` takes, or "
-            "move in from a running server, redis://[USER@]HOST[:PORT]",
+            "on new nodes: start from a file or directory that `restore` accepts, or move in "
+            "from a running server, redis://[USER@]HOST[:PORT]",
             default="no data",
             value="SOURCE",
         ),
@@ -188,8 +188,8 @@ CONNECT_STEPS = (
     ("connect redis-py", "print a program that writes through a failover"),
 )
 NEXT_STEPS = (
-    ("failover", "kill the master under load and see what it costs"),
-    ("status --watch", "watch who is master"),
+    ("failover", "kill the master under load and measure the impact"),
+    ("status --watch", "watch which node is master"),
 )
 NEXT_STEPS_ON_MACHINES = (
     ("doctor", "check the settings of the servers"),
@@ -260,7 +260,7 @@ def down(
     TaskGroup.RECOVER,
     help={
         "json": STATUS_JSON,
-        "acknowledge": "accept that replaced data may have confirmed writes; `status` names them",
+        "acknowledge": "accept that replaced data may have held confirmed writes; see `status`",
     },
 )
 def heal(environment: Environment, json: bool = False, acknowledge: bool = False) -> None:
@@ -411,14 +411,14 @@ def _run_on_node(words: Sequence[str], has_input: bool, node: Node) -> Result:
 def run(environment: Environment, node: str = "") -> None:
     """Run a command on the nodes: `run -- uptime`.
 
-    With --node the command reads the standard input of this task, unless a loop
-    of a shell reads it: `while read NAME; do … done`.
+    With --node, standard input is passed to the command, except inside a shell
+    loop that reads it: `while read NAME; do … done`.
     """
     from redis_ha.concurrency import run_each
 
     words = parser.remainder()
     if not words:
-        raise RedisHaError("no command; write it after `--`, for example: run -- uptime")
+        raise RedisHaError("no command given; put it after `--`, for example: run -- uptime")
     nodes = [environment.node(node)] if node else list(environment.nodes.values())
     environment.require_up(*(target.name for target in nodes))
     failed = []

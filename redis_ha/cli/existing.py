@@ -57,7 +57,7 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
         except existing.PasswordNeeded as error:
             if file and not sys.stdin.isatty():
                 line = ROLES.index(error.role) + 1
-                problem = f"asks for a password: write it in line {line} of {file}"
+                problem = f"asks for a password: put it on line {line} of {file}"
                 raise RedisHaError(problem, server=error.diagnosis.server) from None
             passwords[error.role] = ask_password(error.diagnosis.server, users[error.role])
         except WrongPassword:
@@ -72,7 +72,7 @@ def ask_password(server: str, user: str, variables: str = VARIABLES) -> str:
     Raises:
         RedisHaError: there is no terminal, or no answer.
     """
-    prompt = f"Password of {user or 'default'} on {server}: "
+    prompt = f"Password for {user or 'default'} on {server}: "
     if sys.stdin.isatty() and (password := getpass.getpass(prompt)):
         return password
     raise RedisHaError(

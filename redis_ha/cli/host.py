@@ -23,7 +23,7 @@ def _run_script(name: str, *command: str) -> None:
         proc.run("bash", *command, on_line=note, timeout_s=900)
     except CommandFailed as error:
         sys.stderr.write(error.output)
-        raise RedisHaError(f"{name} is not available; see the line above") from None
+        raise RedisHaError(f"{name} is not available; see the output above") from None
 
 
 @task(TaskGroup.MACHINES)
@@ -70,7 +70,7 @@ def install_vagrant() -> None:
 def box() -> None:
     """Build the Vagrant box for libvirt and VirtualBox (root).
 
-    Uses the packages of the distribution, and no registry of boxes.
+    Uses the packages of the distribution, and needs no box registry.
     """
     from redis_ha.providers import vagrant_box
 

@@ -40,8 +40,8 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
     help={
         "lines": LINES,
         "verbose": "show every event",
-        "follow": "show every event, and continue with new ones until Ctrl-C",
-        "json": "print every event as a record; with --follow one line for each",
+        "follow": "show every event, and follow new ones until Ctrl-C",
+        "json": "print every event as a record; with --follow one per line",
     },
 )
 def events(
@@ -53,9 +53,9 @@ def events(
 ) -> None:
     """Show each change of master with its cause.
 
-    --verbose explains all events of the Sentinels and the guards, and names the
-    commands that have blocked a Redis for half a second or more.
-    With --sentinels: the last failover, and the servers that they do not reach.
+    --verbose explains all Sentinel and guard events, and lists the commands
+    that blocked a Redis for half a second or more.
+    With --sentinels: the last failover, and the servers they cannot reach.
     """
     read = _published_events if existing_set(environment) else partial(_logged_events, lines=lines)
     names, recent, new = read(environment, follow=follow)
@@ -117,7 +117,7 @@ def _logged_events(environment: Environment, *, follow: bool, lines: int) -> Eve
 
 OPTIONS: Options = {
     "lines": LINES,
-    "follow": "continue with new lines until Ctrl-C",
+    "follow": "follow new lines until Ctrl-C",
     "tmux": "open a tmux pane for each log",
 }
 STYLES = ("cyan", "magenta", "yellow", "green", "blue", "red")
@@ -163,12 +163,12 @@ def _running_sources(environment: Environment, role: str) -> list[LogSource]:
         environment.require_up(*names)
     for name in names:
         if name not in running:
-            note(f"{name} does not run: its logs are not shown")
+            note(f"{name} is not running: its logs are not shown")
     return [source for source in sources if source.node.name in running]
 
 
 def _report_missing(source: str, error: RedisHaError) -> None:
-    note(f"no log of {source}: {error}")
+    note(f"cannot read the log of {source}: {error}")
 
 
 @environment_task(TaskGroup.INSPECT, help={"json": "print the records instead"})

@@ -21,16 +21,16 @@ TARGETS = Choices(lambda inventory: (*options.REDIS_NODES.names(inventory), "all
     TaskGroup.CHANGE,
     help={
         "node": Option("the node; `all` pauses automatic failover", TARGETS, "none"),
-        "state": Option("whether it begins or ends", Choices(lambda _: STATES), "none"),
+        "state": Option("begin or end maintenance", Choices(lambda _: STATES), "none"),
     },
     words=("node", "state"),
 )
 def maintenance(environment: Environment, node: str = "", state: str = "") -> None:
     """Prepare a node for a stop, or pause automatic failover.
 
-    `on` checks that the other nodes take writes without this one.
-    It moves the master away, and no failover promotes the node, also
-    after a reboot. `off` waits until the node is in sync.
+    `on` checks that the other nodes can accept writes without this one, and
+    moves the master away. No failover promotes the node, even after a reboot.
+    `off` waits until the node is in sync.
     """
     from redis_ha.cluster.changing import reachable
     from redis_ha.operations.maintenance import begin, end
@@ -40,7 +40,7 @@ def maintenance(environment: Environment, node: str = "", state: str = "") -> No
         node = next((word for word in words if word not in STATES), "NODE")
         state = next((word for word in words if word in STATES), "on")
         raise RedisHaError(
-            f"name a node or `all`, then `on` or `off`: `{CMD} maintenance {node} {state}`"
+            f"specify a node or `all`, then `on` or `off`: `{CMD} maintenance {node} {state}`"
         )
     environment = reachable.without_dead_nodes(environment, output.note)
     with environment.changing(), output.spinner(f"maintenance {state}"):

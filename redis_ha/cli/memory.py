@@ -42,8 +42,7 @@ KEY_LENGTH = 44
         ),
         "every": "measure every key instead of a sample: exact, but slower",
         "fill": Option(
-            "write test data of this size, such as 100mb, like those of a TYPO3 site; 0 removes "
-            "them",
+            "write TYPO3-like test data of this size, such as 100mb; 0 removes them",
             None,
             "no data are made",
             "SIZE",
@@ -211,12 +210,12 @@ def _limit_rows(memory: Memory) -> Iterator[tuple[str, float | None, str]]:
     share = f"{memory.fixed / max(server.counted, 1):.0%} of the used memory"
     yield "not evictable", memory.fixed, share
     yield "keys without TTL", memory.without_ttl_size, ""
-    yield "besides keys", memory.overhead, "of which:"
+    yield "overhead", memory.overhead, "of which:"
     yield "- replication backlog", server.backlog, ""
     yield "- scripts and functions", server.scripts, f"{server.script_count:,} cached scripts"
-    yield "- buffers of clients", server.clients, ""
+    yield "- client buffers", server.clients, ""
     rest = memory.overhead - server.backlog - server.scripts - server.clients
-    yield "- the rest", max(0, rest), "the server itself, and its tables of keys"
+    yield "- the rest", max(0, rest), "the server itself and its key tables"
     yield "RSS", server.resident, f"fragmentation {server.fragmentation:.2f}"
     yield "copied by the last fork", server.copied, "copy-on-write of pages written meanwhile"
     copyable = ""

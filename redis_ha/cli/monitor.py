@@ -39,7 +39,9 @@ SOURCES = {
         value="NUMBERS",
     ),
     "backups": Option(
-        "a folder that gets a backup at least once a day", default="`backup.folder`", value="FOLDER"
+        "a directory that receives a backup at least once a day",
+        default="`backup.folder`",
+        value="FOLDER",
     ),
     **CREDENTIALS,
     **SERVERS,
@@ -68,8 +70,8 @@ def serve(
 ) -> None:
     """Serve metrics for Prometheus, without SSH.
 
-    They say whether a failover would work, and have the findings of `status` that
-    need no SSH.
+    The metrics show whether a failover would work, and include the findings
+    of `status` that need no SSH.
     Exit status with --once: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
     """
     from redis_ha.monitor.exporter import Exporter, serving
@@ -143,11 +145,11 @@ def _address(text: str) -> tuple[str, int]:
     return match[1] or match[2], int(whole(1, 65535).required("--listen: the port", match[3]))
 
 
-@task(TaskGroup.INSPECT, help={"to": Option("the folder for the files", value="FOLDER")})
+@task(TaskGroup.INSPECT, help={"to": Option("the directory for the files", value="FOLDER")})
 def rules(to: str = "monitoring") -> None:
     """Write alert rules and a dashboard.
 
-    They are for Prometheus and Grafana, and fit every set.
+    They are for Prometheus and Grafana, and work with any set.
     """
     from redis_ha.monitor import services
 
@@ -158,10 +160,12 @@ def rules(to: str = "monitoring") -> None:
 @environment_task(
     TaskGroup.INSPECT,
     help={
-        "to": Option("the folder for the files", value="FOLDER"),
+        "to": Option("the directory for the files", value="FOLDER"),
         "listen": LISTEN,
         "account": Option("the system user that runs the services", default="you", value="NAME"),
-        "program": Option("redis-ha on their machine", default="this program", value="PATH"),
+        "program": Option(
+            "the path of redis-ha on that machine", default="this program", value="PATH"
+        ),
     },
 )
 def services(
@@ -173,7 +177,7 @@ def services(
 ) -> None:
     """Write systemd units for `monitor` and `backup`.
 
-    They run on any machine that has redis-ha and reaches the servers.
+    They run on any machine that has redis-ha and can reach the servers.
     Their credentials file has only the users `monitor` and `backup`.
     """
     from redis_ha.monitor.services import Machine, write_services
@@ -184,8 +188,8 @@ def services(
     )
     commands = write_services(environment, machine, Path(to).expanduser(), note)
     if not environment.accounts.has_users:
-        note("this set has no ACL users: the credentials have its password, with all rights")
-    note("on the machine that is to run them:")
+        note("this set has no ACL users: the credentials contain its password, with full access")
+    note("run these commands on the machine that will host the services:")
     for command in commands:
         say(command)
 

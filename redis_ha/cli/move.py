@@ -31,7 +31,7 @@ def move(
     """Move in from a server, unless that is already done; return the operator's next steps."""
     environment, address = run.environment, SourceAddress.parse(url)
     if run.request.data_from:
-        raise RedisHaError("name only one of `--from` and `--data-from`")
+        raise RedisHaError("use only one of `--from` and `--data-from`")
     if ca and not address.has_tls:
         raise RedisHaError(
             "--ca is only for a source with TLS, whose address begins with rediss://"
@@ -44,7 +44,7 @@ def move(
         raise RedisHaError(f"`--from` is for new nodes, and these have the data of {record.url}")
     if not (yes or record.is_promoted or sys.stdin.isatty()):
         raise RedisHaError(
-            "a move asks before it stops the writes on the source, and there is no terminal",
+            "a move must ask before it stops writes on the source, but there is no terminal",
             fix="add `--yes` to switch as soon as the nodes have the data",
         )
     if record.phase is not Phase.DONE:
@@ -111,7 +111,7 @@ def _next_steps(record: MoveRecord, has_variable: bool) -> list[str]:
         "writes again.",
     ]
     if has_variable:
-        steps.append(f"Unset {VARIABLE}: other commands take it as the password of the set.")
+        steps.append(f"Unset {VARIABLE}: other commands would use it as the set's password.")
     return [
         "\nTo finish the move:",
         *(f"{number}. {step}" for number, step in enumerate(steps, 1)),

@@ -166,7 +166,7 @@ The variables INVOKE_PROVIDER and INVOKE_INVENTORY change their defaults.
 
 SERVERS: Mapping[str, Option] = {
     "sentinels": Option(
-        "inspect an existing set instead: one of its Sentinels or several, separated by commas",
+        "inspect an existing set instead: one or more of its Sentinels, separated by commas",
         default="the nodes of the inventory",
         value="ADDRESS[:PORT]",
     ),
@@ -175,17 +175,17 @@ SERVERS: Mapping[str, Option] = {
         default="the only one",
         value="NAME",
     ),
-    "user": Option("the ACL user of Redis there", default="default", value="NAME"),
-    "sentinel_user": Option("the ACL user of Sentinel there", default="default", value="NAME"),
+    "user": Option("the ACL user for its Redis servers", default="default", value="NAME"),
+    "sentinel_user": Option("the ACL user for its Sentinels", default="default", value="NAME"),
     "password_file": Option(
-        "a file that only you can read: the password of Redis, and in the second line that of "
-        "Sentinel",
+        "a file that only you can read, with the Redis password on the first line and the "
+        "Sentinel password on the second",
         default="REDIS_HA_REDIS_PASSWORD and REDIS_HA_SENTINEL_PASSWORD, or a prompt",
         value="FILE",
     ),
     "tls": Option("connect with TLS", is_switch=True),
     "ca": Option(
-        "the CA of their certificates; includes --tls",
+        "the CA of their certificates; implies --tls",
         default="the CAs of this system",
         value="FILE",
     ),
@@ -195,7 +195,9 @@ SERVERS: Mapping[str, Option] = {
 """The options for existing servers."""
 CREDENTIALS = {
     "credentials": Option(
-        "a file of `monitor.services`, instead of the inventory", default="none", value="FILE"
+        "a file written by `monitor.services`, instead of the inventory",
+        default="none",
+        value="FILE",
     )
 }
 

@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from redis_ha.provision.scripts import StepResult
     from redis_ha.secrets import Secrets
 
-DOWNGRADE_HELP = "change nodes that a newer release of redis-ha has installed"
+DOWNGRADE_HELP = "change nodes that were provisioned by a newer release of redis-ha"
 EVICT_HELP = "apply a `redis.maxmemory` below the memory in use: Redis evicts keys"
-IN_PLACE_HELP = "restart the master where it is, without a switchover"
+IN_PLACE_HELP = "restart the master in place, without a switchover"
 YES_HELP = "do not ask for confirmation of changes that affect users, such as ended sessions"
 
 

@@ -49,7 +49,7 @@ def first_node(
     environment.require_up(node.name)
     if not all(node.units.is_active(process) for process in processes):
         raise CheckFailed(
-            f"{node.name}: the {service} does not run; `{CMD} provision.{role}` starts it"
+            f"{node.name}: the {service} is not running; `{CMD} provision.{role}` starts it"
         )
     return node
 
@@ -67,7 +67,7 @@ def show_page(url: str, login: str = "", tunnel_to: Node | None = None) -> None:
         say(login)
     _open_browser(address)
     if port:
-        note(f"port {port} leads to this page; Ctrl-C ends that")
+        note(f"port {port} forwards to this page; press Ctrl-C to stop")
         source = f"TCP-LISTEN:{port},fork,reuseaddr"
         target = f"TCP:{page.netloc}" if page.port else f"TCP:{page.netloc}:80"
         with suppress(KeyboardInterrupt):

@@ -12,7 +12,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
 from redis_ha.text import did_you_mean, unknown_name
 
-ALL = f"`{CMD}` shows all"
+ALL = f"`{CMD}` lists all tasks"
 INVENTORY = "--inventory"
 GLOBAL_OPTIONS = ("--help", "--list", "--print-completion-script", "--version")
 """The useful ones among Invoke's own options."""
@@ -150,13 +150,13 @@ class Line:
             ):
                 hint = " (did you mean `provision --check`?)"
             raise RedisHaError(
-                f"`{self.name}` has no option `{name}`{hint}; `{CMD} help {self.name}` shows all"
+                f"`{self.name}` has no option `{name}`{hint}; see `{CMD} help {self.name}`"
             )
         is_task_option = any(
             name == flag.name for task in self.tasks.values() for flag in task.flags
         )
-        hint = "; write it after the task" if is_task_option else did_you_mean(name, GLOBAL_OPTIONS)
-        raise RedisHaError(f"no option `{name}` before a task{hint}; {ALL}")
+        hint = "; put it after the task" if is_task_option else did_you_mean(name, GLOBAL_OPTIONS)
+        raise RedisHaError(f"unknown global option `{name}`{hint}; {ALL}")
 
     def _add_word(self, word: str) -> None:
         full_name = f"{self.family}.{word}"
@@ -176,22 +176,24 @@ class Line:
             self.task, self.family = None, word
         elif self.family and not self.task:
             hint, names = did_you_mean(word, self.members), ", ".join(self.members)
-            raise RedisHaError(f"no `{self.family} {word}`{hint}; there are {names}")
+            raise RedisHaError(f"unknown task `{self.family} {word}`{hint}; choose from {names}")
         else:
             raise RedisHaError(self._unknown_word(word))
 
     def _unknown_word(self, word: str) -> str:
         if self.name in TAKE_COMMANDS:
-            return f"`{word}` is no task; a command goes after `--`: `{CMD} {self.name} -- COMMAND`"
+            return (
+                f"unknown task `{word}`; put a command after `--`: `{CMD} {self.name} -- COMMAND`"
+            )
         if INVENTORY in self._flags and _is_inventory(word):
-            return f"no task `{word}` (did you mean `{self.name} {INVENTORY} {word}`?); {ALL}"
+            return f"unknown task `{word}` (did you mean `{self.name} {INVENTORY} {word}`?); {ALL}"
         if word in OTHER_TOOLS:
-            return f"no task `{word}` (did you mean `{OTHER_TOOLS[word]}`?); {ALL}"
+            return f"unknown task `{word}` (did you mean `{OTHER_TOOLS[word]}`?); {ALL}"
         hint = did_you_mean(word, first_words(self.tasks))
         if self.task and self.task.words and not hint:
             values = " and ".join(f"one {flag.value}" for flag in self.task.words)
-            return f"`{self.name}` takes {values}, and `{word}` is no task; {ALL}"
-        return f"no task `{word}`{hint}; {ALL}"
+            return f"`{self.name}` takes {values}, and `{word}` is not a task; {ALL}"
+        return f"unknown task `{word}`{hint}; {ALL}"
 
     def _is_choice(self, word: str) -> bool:
         """Say whether a task name directly after a task is a value for it: `drill switchover`."""
@@ -233,7 +235,7 @@ def script(shell: str) -> str:
     """
     scripts = {path.suffix.removeprefix("."): path for path in sorted(SCRIPTS.iterdir())}
     if shell not in scripts:
-        raise RedisHaError(unknown_name("completion for the shell", shell, scripts))
+        raise RedisHaError(unknown_name("shell", shell, scripts))
     return scripts[shell].read_text(encoding="utf-8")
 
 

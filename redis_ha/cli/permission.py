@@ -66,7 +66,7 @@ def restore_confirmation(environment: Environment, confirm: str, *, yes: bool) -
         return output.confirm(yes=yes)
     if yes and not confirm:
         output.note(
-            "warning: `--yes` replaces the data of production servers without a permission; add "
+            "warning: `--yes` replaces the data of production servers without permission; add "
             f"`restore` to `hosts.allow`, and use `--confirm {environment.topology.name}`"
         )
     else:

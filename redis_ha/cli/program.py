@@ -84,8 +84,8 @@ ROLE_FAMILIES = {
 OF_CHECKOUT = ("test", "ci")
 EVERY_TASK = "all"
 FOOTER = (
-    f"`{CMD} help TASK` explains a task, `{CMD} help {EVERY_TASK}` lists each in a line.",
-    f"Completion with Tab: source <({CMD} --print-completion-script bash)",
+    f"`{CMD} help TASK` explains a task, `{CMD} help {EVERY_TASK}` lists every task.",
+    f"Tab completion: source <({CMD} --print-completion-script bash)",
 )
 GAP = "  "
 
@@ -313,9 +313,9 @@ class CommandLine(Program):
     def _check_list_options(self) -> None:
         family, name = self.args.list.value, self.args["list-format"].value
         if isinstance(family, str) and family not in self.collection.collections:
-            raise RedisHaError(unknown_name("family of tasks", family, self.collection.collections))
+            raise RedisHaError(unknown_name("task family", family, self.collection.collections))
         if name not in LIST_FORMATS:
-            raise RedisHaError(unknown_name("format of lists", name, LIST_FORMATS))
+            raise RedisHaError(unknown_name("list format", name, LIST_FORMATS))
 
 
 def _print_lines(lines: Iterable[str]) -> None:

@@ -75,7 +75,7 @@ def provision(
     selected = _selected_roles(environment, role)
     lines = list(change.lines)
     if change.renamed and (save or plan or not check):
-        raise NotApplicable(f"{'; '.join(lines)}: `{CMD} up` does that")
+        raise NotApplicable(f"{'; '.join(lines)}: run `{CMD} up` to apply this")
     steps = output.Steps(listed=check, verbose=verbose)
     make_plan = partial(saved_plan.make, environment, selected, in_place=in_place)
     with (
@@ -129,10 +129,10 @@ def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> Save
     from redis_ha.operations.saved_plan import SavedPlan
 
     if save and not check:
-        raise RedisHaError("--save writes the plan of a check: add --check")
+        raise RedisHaError("--save only works with --check")
     approved = SavedPlan.read(Path(plan).expanduser()) if plan else None
     if approved and in_place and not approved.in_place:
-        raise RedisHaError(f"{plan} was saved without --in-place: leave it out")
+        raise RedisHaError(f"{plan} was saved without --in-place: omit that option")
     return approved
 
 
@@ -180,8 +180,8 @@ def _writing(steps: output.Steps, json: str) -> Iterator[None]:
     help={
         "node": Option("only this node's files", options.NODES, "those of every node"),
         "to": Option(
-            "write the files of all machines to this new folder instead, with the steps of an "
-            "installation by hand; no machine is contacted",
+            "write the files for all machines to this new directory instead, with instructions for "
+            "a manual installation; no machine is contacted",
             default="none",
             value="FOLDER",
         ),
@@ -194,7 +194,7 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
         from redis_ha.operations import export
 
         export.export(environment, Path(to).expanduser())
-        say(f"{to}/{export.PAGE} has the steps")
+        say(f"{to}/{export.PAGE} has the instructions")
         return
     from redis_ha.cluster.reading import query
     from redis_ha.provision import current_master, files
@@ -215,7 +215,7 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
     TaskGroup.INSPECT,
     help={
         "json": "print the record instead",
-        "verbose": "show every file, and how it differs from that of the vendor",
+        "verbose": "show every file, and how it differs from the vendor's version",
     },
 )
 def diff(environment: Environment, json: bool = False, verbose: bool = False) -> None:

@@ -30,7 +30,7 @@ NAMED_DRILLS = 3
     TaskGroup.TEST,
     help={
         "folder": Option(
-            "a folder with records and evidence of drills, or a single record",
+            "a directory with records and evidence of drills, or a single record",
             None,
             "none: it has to be named",
         ),
@@ -46,7 +46,7 @@ def judge(folder: str = "", json: bool = False) -> None:
     from redis_ha.report import compare
 
     if not folder:
-        raise RedisHaError(f"name a folder: `{CMD} judge reports`")
+        raise RedisHaError(f"specify a directory: `{CMD} judge reports`")
     series = compare.read_series(Path(folder))
     result = _series_result(series)
     if json:
@@ -139,12 +139,12 @@ def _fault_name(recheck: Recheck) -> str:
     TaskGroup.TEST,
     help={
         "from_": Option(
-            "a folder with records of drills, or a single record",
+            "a directory with drill records, or a single record",
             None,
             "the newest row of drills, else reports/failover-*.json",
             "PATH",
         ),
-        "output": Option("the folder for the report", None, "where the records are", "FOLDER"),
+        "output": Option("the directory for the report", None, "where the records are", "FOLDER"),
     },
     words=("from_",),
 )
@@ -165,7 +165,7 @@ def write_report(from_: str = "", output: str = "") -> None:
 @task(
     TaskGroup.TEST,
     help={
-        "from_": Option("a record, or a folder with records", None, "those of `report`", "PATH"),
+        "from_": Option("a record, or a directory with records", None, "those of `report`", "PATH"),
         "round_": Option("the round", None, "the one with the median time", "N", whole(1, 1000)),
         "output": Option("the picture", None, "beside the record", "FILE"),
     },
@@ -184,8 +184,8 @@ def draw_timeline(from_: str = "", round_: int | None = None, output: str = "") 
 @task(
     TaskGroup.TEST,
     help={
-        "before": Option("a folder or a record", None, "none: it has to be named"),
-        "after": Option("a later folder or record", None, "none: it has to be named"),
+        "before": Option("a directory or a record", None, "none: it has to be named"),
+        "after": Option("a later directory or record", None, "none: it has to be named"),
         "json": "print the record instead of a table",
     },
     words=("before", "after"),
@@ -198,7 +198,9 @@ def compare_reports(before: str = "", after: str = "", json: bool = False) -> No
     from redis_ha.report import compare, load
 
     if not (before and after):
-        raise RedisHaError(f"name two folders or records: `{CMD} report.compare BEFORE AFTER`")
+        raise RedisHaError(
+            f"specify two directories or records: `{CMD} report.compare BEFORE AFTER`"
+        )
     comparison = compare.compare_runs(load.read_drills(Path(before)), load.read_drills(Path(after)))
     if not comparison.pairs:
         raise RedisHaError(f"{before} and {after} have no drill in common")

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     TaskGroup.CHANGE,
     help={
         "only": Option("the ACL user whose password changes", None, "all users", "USER"),
-        "finish": "remove the old passwords of a begun rotation, even if clients still use them",
+        "finish": "remove the old passwords of a pending rotation, even if clients still use them",
         "revoke": "after a leak: replace all valid passwords at once, and lock their clients out",
     },
 )
@@ -60,9 +60,9 @@ def _show_rotation(result: Rotation) -> None:
         raise CheckFailed(
             f"clients may still use old passwords ({clients}), so these stay valid",
             fix=f"give the clients the new ones from `{CMD} connect env`, then run `{CMD} "
-            "secrets.rotate` again to remove the old ones. That run makes a request fail for each "
-            "client that still has an old one. Add --finish if these clients are idle or send a "
-            "wrong password",
+            "secrets.rotate` again to remove the old ones. That run causes one failed request for "
+            "each client that still uses an old one. Add --finish if these clients are idle or "
+            "send a wrong password",
         )
     if result.created:
         say(f"`{CMD} connect env` prints the new login for your applications")
@@ -90,7 +90,7 @@ def export(environment: Environment, file: str = "", recipient: str = "") -> Non
     from redis_ha.operations import secrets_export
 
     if not file or not recipient:
-        raise RedisHaError(f"name a file and a key: `{CMD} secrets.export FILE --recipient KEY`")
+        raise RedisHaError(f"specify a file and a key: `{CMD} secrets.export FILE --recipient KEY`")
     with environment.changing(only_here=True):
         names = secrets_export.export(environment, Path(file).expanduser(), recipient)
     say(f"{file}: {', '.join(names)}; your colleague runs `{CMD} secrets.import`")
@@ -99,22 +99,24 @@ def export(environment: Environment, file: str = "", recipient: str = "") -> Non
 @environment_task(
     TaskGroup.CHANGE,
     help={
-        "file": Option("a file of `secrets.export`", default="none, name one", value="FILE"),
+        "file": Option(
+            "a file written by `secrets.export`", default="none, name one", value="FILE"
+        ),
         "key": Option("the file with your private key", default="none", value="FILE"),
         "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
     },
     words=("file",),
 )
 def import_(environment: Environment, file: str = "", key: str = "", key_command: str = "") -> None:
-    """Use an environment of a colleague.
+    """Import a colleague's passwords and keys.
 
-    Neither a later state nor the passwords of other nodes are overwritten.
+    Never overwrites a newer state, or the passwords of other nodes.
     """
     from redis_ha.encryption import Key
     from redis_ha.operations import secrets_export
 
     if not file:
-        raise RedisHaError(f"name a file: `{CMD} secrets.import FILE --key FILE`")
+        raise RedisHaError(f"specify a file: `{CMD} secrets.import FILE --key FILE`")
     with environment.changing(only_here=True):
         names = secrets_export.take_over(
             environment, Path(file).expanduser(), Key(key, key_command)
@@ -124,10 +126,10 @@ def import_(environment: Environment, file: str = "", key: str = "", key_command
 
 @environment_task(TaskGroup.RECOVER)
 def recover(environment: Environment) -> None:
-    """Replace a lost state folder, from the servers.
+    """Rebuild a lost state folder from the servers.
 
     Clients keep their passwords and their CA. With ACL users the servers
-    restart one after the other: writers wait until the master is back.
+    restart one at a time: writers wait until the master is back.
     Applies the inventory.
     """
     from redis_ha.monitor import credentials
@@ -149,7 +151,7 @@ def recover(environment: Environment) -> None:
     if lost.has_lost_ca:
         say(
             "not recovered: the key of the CA. The certificates stay valid; before a renewal or a "
-            f"new node, `{CMD} certificates.renew --ca` changes to a new CA"
+            f"new node, `{CMD} certificates.renew --ca` switches to a new CA"
         )
 
 

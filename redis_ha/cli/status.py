@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations.status import EnvironmentStatus
 
-STOPPED = f"not every node runs: `{CMD} up` starts them"
+STOPPED = f"some nodes are not running: `{CMD} up` starts them"
 LOST_MACHINE = "start each machine that does not answer, or replace it: docs/machines.md"
 
 
@@ -49,7 +49,7 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
     if watch:
         if existing_set(environment):
-            raise RedisHaError(f"--watch: not for existing sets; `{CMD} events --follow` is")
+            raise RedisHaError(f"--watch: not for existing sets; use `{CMD} events --follow`")
         watch_status(environment, json=json)
         return
     current = read_status(environment)
@@ -175,7 +175,7 @@ def explain_two_masters(snapshot: Snapshot) -> Iterator[str]:
         return
     for server in snapshot.masters:
         if server.name != current:
-            writes = "it takes no writes" if server.refusal else f"writes to {server.name} are lost"
+            writes = "it rejects writes" if server.refusal else f"writes to {server.name} are lost"
             yield (
                 f"{server.name} is back and still acts as master. The Sentinels follow {current} "
                 f"and make {server.name} its replica after 8 s; until then {writes}."
@@ -211,7 +211,7 @@ def _sentinel_changes(old: SentinelState, new: SentinelState) -> Iterator[str]:
             else _without_name(new.refusal) or "does not answer"
         )
     elif old.master != new.master:
-        yield f"names {new.master} as master, before {old.master}"
+        yield f"now reports {new.master} as master instead of {old.master}"
     elif old.is_in_tilt != new.is_in_tilt:
         yield "is in TILT" if new.is_in_tilt else "is no longer in TILT"
     elif old.quorum_ok != new.quorum_ok:
@@ -227,7 +227,7 @@ OTHER_ROWS = 4
 
 def watch_status(environment: Environment, *, json: bool) -> None:
     """Show the status every second until Ctrl-C."""
-    output.note("every second; Ctrl-C ends this")
+    output.note("refreshing every second; press Ctrl-C to stop")
     with suppress(KeyboardInterrupt):
         if json:
             for at, current in _statuses(environment, has_history=True):
@@ -273,7 +273,7 @@ def lines_between(last: EnvironmentStatus, current: EnvironmentStatus) -> list[s
     return [
         *changes,
         *(
-            f"ended: {warning.statement}"
+            f"resolved: {warning.statement}"
             for warning in last.found.warnings
             if _subject(warning) not in new
         ),

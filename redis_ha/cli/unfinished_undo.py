@@ -32,7 +32,9 @@ def confirm(
     for warning in hold.warnings(environment, environment.nodes if losing is None else losing):
         output.note(f"warning: {warning}")
         if not output.confirm(yes=yes or not sys.stdin.isatty())("this endangers the undo"):
-            raise ConfirmationNeeded("stopped for the undo; repeat the command when it is finished")
+            raise ConfirmationNeeded(
+                "stopped to protect the undo; repeat the command once the undo is finished"
+            )
 
 
 def confirming(environment: Environment, *, yes: bool) -> AbstractContextManager[None]:

@@ -64,7 +64,7 @@ def read_step(path: Path, steps: type[Kind]) -> Kind:
         return first
     except ValueError:
         raise RedisHaError(
-            f"{path}: damaged; write `{second}` into it, then `{CMD} provision`"
+            f"{path}: damaged; write `{second}` into it, then run `{CMD} provision`"
         ) from None
 
 

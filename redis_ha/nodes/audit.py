@@ -92,7 +92,7 @@ def _lock(node: "SshNode", facts: Sequence[str]) -> None:
             if line.startswith("held "):
                 holder = line.removeprefix("held ").strip()
                 raise RedisHaError(
-                    f"is locked: {holder}", server=node.name, fix="wait until it has ended"
+                    f"is locked: {holder}", server=node.name, fix="wait for that command to finish"
                 )
         reason = last_line(stream.makefile_stderr("rb").read().decode(errors="replace"))
     stream.close()

@@ -83,7 +83,9 @@ def _parse_pair(text: bytes) -> Pair | None:
 
 
 def _damaged(path: Path) -> RedisHaError:
-    return RedisHaError(f"{path}: damaged; remove it, then `{CMD} provision` makes a new one")
+    return RedisHaError(
+        f"{path}: damaged; delete it, then run `{CMD} provision` to create a new one"
+    )
 
 
 def require_not_older(node: Node, own: str, installed: str) -> None:
@@ -99,14 +101,14 @@ def require_not_older(node: Node, own: str, installed: str) -> None:
     is_generated = old.issuer.rfc4514_string().startswith(f"CN={OWN} ")
     if new.not_valid_before_utc < old.not_valid_before_utc and not is_generated:
         raise RedisHaError(
-            f"access.certificates: {node.name}.crt is older than the certificate on the node, of "
-            f"{old.not_valid_before_utc:%Y-%m-%d}; no certificate was changed",
-            fix=f"get the present files; to go back, first delete {NODE_CERTIFICATE} on the node",
+            f"access.certificates: {node.name}.crt is older than the node's certificate, which "
+            f"dates from {old.not_valid_before_utc:%Y-%m-%d}; no certificate was changed",
+            fix=f"get the current files; to roll back, first delete {NODE_CERTIFICATE} on the node",
         )
 
 
 def _lost_key(effect: str) -> RedisHaError:
-    fix = f"`{CMD} certificates.renew --ca` changes to a new CA without locking out a client"
+    fix = f"`{CMD} certificates.renew --ca` switches to a new CA without locking out a client"
     return RedisHaError(f"{effect}: the key of the CA is lost", fix=fix)
 
 

@@ -268,7 +268,7 @@ class Environment:
         is_up = self.provider.running() >= set(names) if names else self.is_up()
         if not is_up:
             raise Unreachable(
-                f"the nodes of `{self.topology.name}` do not run ({self.choice.name}); "
+                f"the nodes of `{self.topology.name}` are not running ({self.choice.name}); "
                 f"bring them up with `{CMD} up --provider {self.choice.name}`"
             )
         if not names:

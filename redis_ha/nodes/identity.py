@@ -219,9 +219,9 @@ def _differences(environment: Owner, node: Node, found: Ownership) -> Iterator[s
 def _second_set(names: Sequence[str], details: str) -> RedisHaError:
     same = "; if it is the same set, give the inventory these values" if details else ""
     return RedisHaError(
-        f"another set is installed on {', '.join(names)}{details}, and a machine takes only one "
+        f"another set is installed on {', '.join(names)}{details}, and a machine can host only one "
         "set; nothing was changed",
-        fix=f"take other machines{same}",
+        fix=f"use other machines{same}",
     )
 
 
@@ -326,18 +326,18 @@ def _refusal(environment: Owner, nodes: Mapping[str, Ownership]) -> RedisHaError
         return RedisHaError(
             f"{folder} is out of date: another state folder has changed the passwords, the users, "
             f"TLS or the CA of {names}; nothing was changed",
-            fix=f"have its operator run `{CMD} secrets.export`, then `{CMD} secrets.import` that "
-            "file",
+            fix=f"ask its operator to run `{CMD} secrets.export`, then import that file with "
+            f"`{CMD} secrets.import`",
         )
     require_same_set(environment, nodes)
     if (folder / secrets.FILE).exists():
-        cause = f"{folder} is the state of other servers, an older copy, or incomplete"
+        cause = f"{folder} belongs to other servers, is an older copy, or is incomplete"
     else:
         cause = f"{folder} has no passwords"
     return RedisHaError(
         f"the servers of {names} belong to another state folder: {cause}; nothing was changed",
         fix=f"check the addresses in the inventory; then restore that folder (`{CMD} "
-        f"secrets.import`), or `{CMD} secrets.recover` makes a new one from the servers",
+        f"secrets.import`), or rebuild it from the servers with `{CMD} secrets.recover`",
     )
 
 

@@ -8,7 +8,7 @@ from redis_ha.nodes import Node, Units
 
 def _refuse(owner: object, *_: object, **__: object) -> NoReturn:
     name = getattr(owner, "name", "this")
-    raise Unreachable("is an existing server and takes no commands", server=name)
+    raise Unreachable("is an existing server and does not accept shell commands", server=name)
 
 
 _REFUSED: Any = _refuse

@@ -32,9 +32,9 @@ def read_own(folder: Path, nodes: Iterable[Node]) -> tuple[str, Mapping[str, str
         pairs[node.name] = _read(certificate) + _read(key)
         if problem := _problem(trusted, pairs[node.name], node.address):
             raise RedisHaError(
-                f"access.certificates: {certificate}: {problem}; it needs the key in {key.name}, "
-                f"the address {node.address}, a CA in {TRUSTED}, and to be valid for servers and "
-                "clients"
+                f"access.certificates: {certificate}: {problem}; it must match the key in "
+                f"{key.name}, include the address {node.address}, be signed by a CA in {TRUSTED}, "
+                "and be valid for servers and clients"
             )
     return trusted, pairs
 
@@ -50,8 +50,8 @@ def strict_warning(folder: Path, nodes: Sequence[Node]) -> str | None:
     if not (problem := next(filter(None, problems), None)):
         return None
     return (
-        f"access.certificates: clients on Python 3.13 or newer refuse them: {problem}; make the CA "
-        "with `-addext keyUsage=critical,keyCertSign,cRLSign`, and the others with OpenSSL 3"
+        f"access.certificates: clients on Python 3.13 or newer reject them: {problem}; create the "
+        "CA with `-addext keyUsage=critical,keyCertSign,cRLSign`, and the others with OpenSSL 3"
     )
 
 

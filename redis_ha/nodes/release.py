@@ -70,11 +70,13 @@ def diagnose(others: Mapping[str, Installed]) -> list[Diagnosis]:
     """Return one finding about all nodes of another release; newer ones come first."""
     if newer := {name: installed for name, installed in others.items() if installed.is_newer}:
         releases = ", ".join(sorted({installed.release for installed in newer.values()}))
-        problem = f"redis-ha {releases} has installed {', '.join(newer)}, and this is {__version__}"
+        problem = (
+            f"redis-ha {releases} provisioned {', '.join(newer)}, but you are running {__version__}"
+        )
         return [Diagnosis(problem, fix=UPDATE, kind=Kind.RELEASE)]
     if others:
-        problem = f"an earlier release of redis-ha has installed {', '.join(others)}"
-        return [Diagnosis(problem, fix=f"`{CMD} up` is due", kind=Kind.RELEASE)]
+        problem = f"an earlier release of redis-ha provisioned {', '.join(others)}"
+        return [Diagnosis(problem, fix=f"run `{CMD} up`", kind=Kind.RELEASE)]
     return []
 
 

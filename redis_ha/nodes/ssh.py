@@ -176,13 +176,13 @@ class SshNode(Node):
                     watchers=[_SudoPassword(password)] if password else [],
                 )
             except CommandTimedOut:
-                reason = f"silent for {command.timeout_s:g} s"
+                reason = f"no response for {command.timeout_s:g} s"
                 raise CommandFailed(self.name, command.argv, proc.LATE, reason) from None
             except Failure:
                 raise self._refusal() from None
         # A command that a signal has ended has no exit status either.
         if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
-            raise Unreachable("the connection ended during a command", node=self.name)
+            raise Unreachable("the connection was lost during a command", node=self.name)
         outputs = decode(result.stdout), _decode(result.stderr)
         return self._result(command.argv, result.exited, *outputs)
 

@@ -34,7 +34,7 @@ SYSTEMD = re.compile(
 """Lines of systemd in the journal of a unit. The unit's own lines have the reason."""
 DAMAGED_CONFIG = StartProblem(
     r"Reading the configuration file|can't open config file|Sentinel config file .* not writable",
-    f"`{CMD} up` repairs a missing or damaged file; correct a setting of your own there",
+    f"`{CMD} up` repairs a missing or damaged file; if you added the setting, correct it",
 )
 
 
@@ -88,13 +88,15 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
     # First: it waits for automatic restarts, which add to the log.
     obstacle = log.obstacle(process.name)
     line = obstacle or relevant_line(node.run(*command, check=False).stdout.splitlines())
-    ending = f"its log ends: {line}" if line else "its log is empty"
+    ending = f"its log ends with: {line}" if line else "its log is empty"
     programs = {name: node.manual_command(name) for name in PROGRAMS}
     data = (process.adopted or Adopted()).data
     values = {**programs, "node": node.name, "root": node.path(""), "data": data}
     troubles = (*process.troubles, DAMAGED_CONFIG)
     fixes = filter(None, (trouble.fix_for(line, values) for trouble in troubles))
-    return Diagnosis(f"{process.name} does not run, {ending}", node=node.name, fix=next(fixes, ""))
+    return Diagnosis(
+        f"{process.name} is not running; {ending}", node=node.name, fix=next(fixes, "")
+    )
 
 
 def relevant_line(lines: Sequence[str]) -> str:

@@ -65,7 +65,7 @@ class MoveRecord:
         """Return the finding about this move while it is unfinished."""
         problem, fix = f"the move from {self.url} is unfinished", f"`{self.command}` finishes it"
         if not self.is_promoted:
-            problem += ", so the set takes no writes yet"
+            problem += ", so the set does not accept writes yet"
             fix += f", and `{CMD} down --purge` abandons it"
         return Diagnosis(problem, fix=fix, kind=Kind.MOVE)
 

@@ -105,5 +105,5 @@ def test_completion_script_is_valid(shell: str) -> None:
 
 
 def test_unsupported_shell_is_refused() -> None:
-    with pytest.raises(RedisHaError, match=r"no completion for the shell `tcsh`; there are bash"):
+    with pytest.raises(RedisHaError, match=r"unknown shell `tcsh`; choose from bash"):
         parser.script("tcsh")

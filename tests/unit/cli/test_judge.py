@@ -55,7 +55,11 @@ def test_error_names_three_changed_verdicts(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("folder", "message"),
-    [("", "name a folder"), (".", "no recorded drills"), ("nowhere", "no such file or folder")],
+    [
+        ("", "specify a directory"),
+        (".", "no recorded drills"),
+        ("nowhere", "no such file or folder"),
+    ],
 )
 def test_missing_records_have_status_2(folder: str, message: str, tmp_path: Path) -> None:
     path = str(tmp_path / folder) if folder else ""

@@ -56,54 +56,60 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
 @pytest.mark.parametrize(
     ("typed", "message"),
     [
-        ("stauts", "no task `stauts` (did you mean `status`?); `./inv` shows all"),
+        ("stauts", "unknown task `stauts` (did you mean `status`?); `./inv` lists all tasks"),
         (
             "restore a.rdb b.rdb",
-            "`restore` takes one FILE, and `b.rdb` is no task; `./inv` shows all",
+            "`restore` takes one FILE, and `b.rdb` is not a task; `./inv` lists all tasks",
         ),
-        ("start", "no task `start` (did you mean `up`?); `./inv` shows all"),
-        ("destroy", "no task `destroy` (did you mean `down --purge`?); `./inv` shows all"),
-        ("version", "no task `version` (did you mean `--version`?); `./inv` shows all"),
+        ("start", "unknown task `start` (did you mean `up`?); `./inv` lists all tasks"),
+        (
+            "destroy",
+            "unknown task `destroy` (did you mean `down --purge`?); `./inv` lists all tasks",
+        ),
+        ("version", "unknown task `version` (did you mean `--version`?); `./inv` lists all tasks"),
         ("logs -f redis", "options follow the second word of `logs`: `./inv logs redis -f`"),
-        ("up site", "no task `site` (did you mean `up --inventory site`?); `./inv` shows all"),
+        (
+            "up site",
+            "unknown task `site` (did you mean `up --inventory site`?); `./inv` lists all tasks",
+        ),
         (
             "up --dry-run",
             "`up` has no option `--dry-run` (did you mean `provision --check`?); "
-            "`./inv help up` shows all",
+            "see `./inv help up`",
         ),
-        ("up -f", "`up` has no option `-f`; `./inv help up` shows all"),
+        ("up -f", "`up` has no option `-f`; see `./inv help up`"),
         (
             "connect SET a b",
-            "`a` is no task; a command goes after `--`: `./inv connect -- COMMAND`",
+            "unknown task `a`; put a command after `--`: `./inv connect -- COMMAND`",
         ),
-        ("zzz", "no task `zzz`; `./inv` shows all"),
-        ("status redis1", "no task `redis1`; `./inv` shows all"),
-        ("log redis", "no task `log` (did you mean `logs`?); `./inv` shows all"),
+        ("zzz", "unknown task `zzz`; `./inv` lists all tasks"),
+        ("status redis1", "unknown task `redis1`; `./inv` lists all tasks"),
+        ("log redis", "unknown task `log` (did you mean `logs`?); `./inv` lists all tasks"),
         (
             "logs",
             f"`logs` needs a second word: {' or '.join(roles.BUILT_IN)}",
         ),
         (
             "logs sentinels",
-            "no `logs sentinels` (did you mean `sentinel`?); "
-            "there are redis, sentinel, guard, commander, proxy, web, typo3",
+            "unknown task `logs sentinels` (did you mean `sentinel`?); "
+            "choose from redis, sentinel, guard, commander, proxy, web, typo3",
         ),
         (
             "failover --falut kill",
             "`failover` has no option `--falut` (did you mean `--fault`?); "
-            "`./inv help failover` shows all",
+            "see `./inv help failover`",
         ),
         (
             "logs redis --colour",
-            "`logs.redis` has no option `--colour`; `./inv help logs.redis` shows all",
+            "`logs.redis` has no option `--colour`; see `./inv help logs.redis`",
         ),
         (
             "--provider local status",
-            "no option `--provider` before a task; write it after the task; `./inv` shows all",
+            "unknown global option `--provider`; put it after the task; `./inv` lists all tasks",
         ),
         (
             "--hlep",
-            "no option `--hlep` before a task (did you mean `--help`?); `./inv` shows all",
+            "unknown global option `--hlep` (did you mean `--help`?); `./inv` lists all tasks",
         ),
         ("failover --fault", "`--fault` needs a value: --fault FAULT"),
         ("failover hang --fault kill", "`--fault` is given twice"),

@@ -41,6 +41,6 @@ def test_node_without_role_is_refused(tmp_path: Path) -> None:
 
 
 def test_stopped_service_is_refused_with_fix(tmp_path: Path) -> None:
-    message = "^web1: the site does not run; `./inv provision.web` starts it$"
+    message = "^web1: the site is not running; `./inv provision.web` starts it$"
     with pytest.raises(CheckFailed, match=message):
         select(web_environment(tmp_path, "nginx"), "")

@@ -58,7 +58,7 @@ def test_comparison_lists_drills_of_one_side(
 
 @pytest.mark.parametrize("options", [{}, {"before": "a"}])
 def test_comparison_needs_two_paths(options: dict[str, str]) -> None:
-    with pytest.raises(Exit, match="name two folders or records") as error:
+    with pytest.raises(Exit, match="specify two directories or records") as error:
         cli_report.compare_reports(Context(), **options)
     assert error.value.code == 2
 

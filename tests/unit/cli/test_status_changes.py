@@ -45,7 +45,7 @@ CASES = {
     ),
     "another master": (
         with_sentinel(master="redis2"),
-        ["Sentinel redis1:26379: names redis2 as master, before redis1"],
+        ["Sentinel redis1:26379: now reports redis2 as master instead of redis1"],
     ),
     "tilt": (with_sentinel(is_in_tilt=True), ["Sentinel redis1:26379: is in TILT"]),
     "no quorum": (with_sentinel(quorum_ok=False), ["Sentinel redis1:26379: sees no quorum"]),
@@ -67,6 +67,6 @@ def test_the_end_of_a_problem_is_reported() -> None:
 def test_a_failover_shows_servers_and_sentinels() -> None:
     changes = list(status.changes_between(snapshot(), after_failover()))
     assert "redis2: replica -> master" in changes
-    assert "Sentinel redis3:26379: names redis2 as master, before redis1" in changes
+    assert "Sentinel redis3:26379: now reports redis2 as master instead of redis1" in changes
     assert redis_view("redis1").name in " ".join(changes)
     assert sentinel_view("redis1").name in " ".join(changes)

@@ -130,7 +130,7 @@ def test_a_returned_master_without_writes_loses_none() -> None:
     old, *others = old_master().nodes
     refusing = changed(old, refusal=Diagnosis("takes no writes", "redis1"))
     (text,) = status.explain_two_masters(changed(old_master(), nodes=(refusing, *others)))
-    assert text.endswith("until then it takes no writes.")
+    assert text.endswith("until then it rejects writes.")
 
 
 def test_two_masters_without_a_known_one_are_not_explained() -> None:

@@ -81,7 +81,7 @@ def test_new_ca_is_trusted_before_it_is_used(built: Environment, store: Store) -
 
 def test_damaged_file_is_named(built: Environment, store: Store) -> None:
     (store.path.parent / "redis2.pem").write_text("nothing")
-    with pytest.raises(RedisHaError, match=r"redis2\.pem: damaged; remove it, then"):
+    with pytest.raises(RedisHaError, match=r"redis2\.pem: damaged; delete it, then"):
         store.complete(built.server_nodes)
 
 

@@ -36,7 +36,7 @@ def test_stopped_node_is_an_error_with_the_command_to_start_it(
     environment = builders.folders(tmp_path)
     environment.require_up()
     monkeypatch.setattr(environment.provider, "is_up", lambda: False)
-    with pytest.raises(Unreachable, match=r"`default` do not run .*up --provider local"):
+    with pytest.raises(Unreachable, match=r"`default` are not running .*up --provider local"):
         environment.require_up()
 
 

@@ -40,7 +40,7 @@ def test_programs_of_the_node_are_first_on_path(node: LocalNode, folder: LocalHo
 
 
 def test_error_names_the_local_node(node: LocalNode) -> None:
-    with pytest.raises(CommandFailed, match=r"^redis1: `false` ended with status 1"):
+    with pytest.raises(CommandFailed, match=r"^redis1: `false` exited with status 1"):
         node.run("false")
     assert node.run("false", check=False).status == 1
 
@@ -153,7 +153,7 @@ def test_error_of_a_failed_start_has_the_last_line_of_the_log(
     log = Path(node.path("/var/log/redis.log"))
     log.parent.mkdir(parents=True)
     log.write_text("Fatal error\n")
-    words = f"^redis1: redis does not run, its log ends: {line or obstacle}$"
+    words = f"^redis1: redis is not running; its log ends with: {line or obstacle}$"
     with pytest.raises(NotStarted, match=words):
         getattr(node.units, verb)("redis")
 

@@ -100,7 +100,7 @@ def test_sudo_is_only_used_on_request(node: SshNode) -> None:
 
 
 def test_error_has_node_command_status_and_output(node: SshNode) -> None:
-    with pytest.raises(CommandFailed, match=r"^redis1: `sh -c .*` ended with status 7: broken$"):
+    with pytest.raises(CommandFailed, match=r"^redis1: `sh -c .*` exited with status 7: broken$"):
         node.run("sh", "-c", "echo fine; echo broken >&2; exit 7")
     assert node.run("false", check=False).status == 1
 
@@ -263,7 +263,7 @@ def test_connection_that_ends_during_a_command_is_unreachable(node: SshNode, ssh
     def disconnect(_line: str) -> None:
         ssh_login.session(ssh).transport().sock.shutdown(socket.SHUT_RDWR)
 
-    with pytest.raises(Unreachable, match="the connection ended during a command"):
+    with pytest.raises(Unreachable, match="the connection was lost during a command"):
         node.run("sh", "-c", "echo started; sleep 3", on_line=disconnect)
 
 

@@ -142,7 +142,7 @@ FIXES = {
 def test_damaged_data_have_two_fixes(log_line: str, fix: str) -> None:
     node = Node(f"1:M {AT} # {log_line}")
     words = str(start_failure.start_reason(node, node, REDIS))
-    assert words.startswith(f"redis2: redis does not run, its log ends: {log_line}; {fix}")
+    assert words.startswith(f"redis2: redis is not running; its log ends with: {log_line}; {fix}")
     assert words.count(ANEW) == 1
     assert "\n" not in words
 
@@ -154,7 +154,9 @@ def test_data_of_a_newer_server_are_not_damaged() -> None:
         f"1:M {AT} # Fatal error loading the DB, check server logs. Exiting.",
     )
     words = str(start_failure.start_reason(node, node, REDIS))
-    assert "its log ends: Can't handle RDB format version 12; the data are not damaged" in words
+    assert (
+        "its log ends with: Can't handle RDB format version 12; the data are not damaged" in words
+    )
     assert "Install that version on redis2" in words
     assert "`" not in words
 
@@ -182,7 +184,7 @@ def test_refusal_of_the_repair_counts_more_than_an_earlier_run() -> None:
     refusal = "Redis must not start: /a b/c.incr.aof has half a transaction at byte 23, and it is"
     node = Node(*STARTS["Redis 8"], f"1:M {AT} # User requested shutdown...", refusal, *SYSTEMD)
     words = str(start_failure.start_reason(node, node, REDIS))
-    assert f"its log ends: {refusal}; " in words
+    assert f"its log ends with: {refusal}; " in words
     assert "| sudo dd of='/a b/c.incr.aof' bs=1 seek=23 conv=notrunc` on redis2" in words
     assert ANEW in words
 
@@ -190,11 +192,11 @@ def test_refusal_of_the_repair_counts_more_than_an_earlier_run() -> None:
 def test_reason_without_a_known_fix_is_reported() -> None:
     node = Node("bind: Address already in use")
     assert str(start_failure.start_reason(node, node, REDIS)) == (
-        "redis2: redis does not run, its log ends: bind: Address already in use"
+        "redis2: redis is not running; its log ends with: bind: Address already in use"
     )
     silent = Node()
     words = str(start_failure.start_reason(silent, silent, REDIS))
-    assert words == "redis2: redis does not run, its log is empty"
+    assert words == "redis2: redis is not running; its log is empty"
 
 
 def test_reason_of_the_service_manager_comes_first() -> None:
@@ -206,9 +208,9 @@ def test_reason_of_the_service_manager_comes_first() -> None:
 
 def test_start_that_times_out_has_no_reason_from_the_log() -> None:
     node = Node()
-    late = CommandFailed("redis2", ("systemctl",), LATE, "silent for 60 s")
+    late = CommandFailed("redis2", ("systemctl",), LATE, "no response for 60 s")
     with (
-        pytest.raises(CommandFailed, match="silent for 60 s"),
+        pytest.raises(CommandFailed, match="no response for 60 s"),
         start_failure.start_error(node, node, REDIS),
     ):
         raise late

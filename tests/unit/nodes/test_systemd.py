@@ -130,7 +130,7 @@ def test_error_of_a_failed_start_has_the_reason_from_the_journal(verb: str) -> N
             return Result(argv, 0, "Fatal error" if "journalctl" in argv else "")
 
     units = SystemdUnits(Fails(), PROCESSES)
-    with pytest.raises(NotStarted, match=r"^redis1: redis does not run, .*: Fatal error$"):
+    with pytest.raises(NotStarted, match=r"^redis1: redis is not running; .*: Fatal error$"):
         getattr(units, verb)("redis")
 
 
