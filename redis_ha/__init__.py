@@ -9,8 +9,8 @@ COMMIT = "%ct %H %(describe:tags=true,match=v*)"
 def source_version(root: str = "") -> str:
     """Return the version of a checkout or of a `git archive`; a package is built with it.
 
-    It grows with the time of the commit, because a shallow clone can count no commits. Only the
-    commit with the tag of the release has no suffix.
+    It increases with the commit time, because a shallow clone cannot count commits. Only the
+    tagged release commit has no suffix.
     """
     import time
 

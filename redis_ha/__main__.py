@@ -1,4 +1,4 @@
-"""The command `redis-ha` of an installation: the tasks of `./inv`, in any folder."""
+"""The installed `redis-ha` command, which runs the tasks of `./inv` from any directory."""
 
 import codecs
 import locale
@@ -13,14 +13,14 @@ NEEDS_LINUX = (
 
 
 def require_linux() -> None:
-    """End the program on other systems, before it imports a module that they lack."""
+    """Exit on other systems, before the import of a Linux-only module fails."""
     if sys.platform != "linux":
         sys.stderr.write(f"redis-ha: {NEEDS_LINUX}\n")
         sys.exit(2)
 
 
 def main() -> None:
-    """Run the tasks that the command line names."""
+    """Run the tasks given on the command line."""
     require_linux()
     try:
         Path.cwd()

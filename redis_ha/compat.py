@@ -1,7 +1,7 @@
 """The import paths and names of earlier releases, for the roles in REDIS_HA_ROLES.
 
-They exist only after `install`, and nothing is imported before a role asks for it. The tables cover
-what the manual led authors to: the console's modules, and the values of the optional functions.
+They exist only after `install`, and are imported on demand. The tables cover what the manual
+recommended to authors: the console's modules, and the values passed to the optional functions.
 """
 
 import sys
@@ -62,7 +62,7 @@ MOVED = {
     "services.snapshot": "cluster.state",
     "services.web": "nodes.pages optional.web.service",
 }
-"""Former modules, and the modules that have their content now."""
+"""Former modules, and the modules that replace them."""
 
 
 def _trouble(said: str, mend: str) -> Any:
@@ -124,12 +124,12 @@ RENAMED: dict[str, dict[str, str | Callable[..., Any]]] = {
     "values": {"TextForm": "TextPattern"},
     "wait": {"last_seen": "poll"},
 }
-"""Former names by module: the present name, or a function with the former parameters."""
+"""Former names by module: the current name, or a function with the former parameters."""
 
 
 @cache
 def install() -> None:
-    """Make the former modules importable, and add the former names to the present modules."""
+    """Make the former modules importable, and add the former names to the current modules."""
     sys.meta_path.insert(0, _Finder())
     for name in RENAMED:
         if PREFIX + name in sys.modules:
@@ -173,7 +173,7 @@ class _MovedLoader(SourceFileLoader):
 
 
 class _RenamedLoader(SourceFileLoader):
-    """Loads a present module as usual, then adds its former names."""
+    """Loads a current module as usual, then adds its former names."""
 
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)

@@ -20,7 +20,7 @@ class HasName(Protocol):
 Item = TypeVar("Item", bound=HasName)
 Value = TypeVar("Value")
 END_S = 1
-"""The interval in which interrupted work is told to end: a thread may just have begun a part."""
+"""How often to cancel interrupted work again: a thread may have just started another step."""
 
 
 def run_each(
@@ -28,7 +28,7 @@ def run_each(
 ) -> dict[str, Value | RedisHaError]:
     """Call a function for all items in parallel; return the results and errors by name.
 
-    Ctrl-C ends work that is marked as resumable, and waits for the rest.
+    Ctrl-C cancels work that is marked as resumable, and waits for the rest.
     """
 
     def result_or_error(item: Item) -> Value | RedisHaError:

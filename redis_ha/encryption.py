@@ -1,4 +1,4 @@
-"""Files that are encrypted for the owner of a key, with the program `age`.
+"""Encrypt and decrypt files with `age`.
 
 A private key is never an argument, which other users could see: it is in a file, or a command
 prints it.
@@ -19,7 +19,7 @@ from redis_ha.values import TextPattern
 PROGRAM = "age"
 SUFFIX = ".age"
 HEADER = (b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE-----")
-"""The first bytes of an encrypted file, as it is or as text."""
+"""The first bytes of an encrypted file, binary or ASCII-armored."""
 PRIVATE = re.compile(r"AGE-SECRET-KEY-|-----BEGIN ", re.IGNORECASE)
 Recipient = Annotated[
     str,
@@ -72,7 +72,7 @@ class Key:
 
 
 def is_encrypted(path: Path) -> bool:
-    """Say whether `age` has encrypted a file."""
+    """Return True if a file is encrypted with `age`."""
     with path.open("rb") as file:
         return file.read(len(HEADER[1])).startswith(HEADER)
 
@@ -94,7 +94,7 @@ def encrypt(source: Path, target: Path, recipient: str) -> None:
     """Encrypt a file for the owner of a public key.
 
     Raises:
-        RedisHaError: it is no key, or the file cannot be written.
+        RedisHaError: the key is invalid, or the file cannot be written.
     """
     require_program()
     _run(source, target, "--encrypt", "--recipient", recipient)
@@ -104,7 +104,7 @@ def decrypt(source: Path, target: Path, key: Key) -> None:
     """Decrypt a file.
 
     Raises:
-        RedisHaError: there is no key, it is that of another file, or the file is damaged.
+        RedisHaError: the key is missing or wrong, or the file is damaged.
     """
     if not key:
         raise RedisHaError(

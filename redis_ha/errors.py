@@ -1,4 +1,4 @@
-"""The errors that end a command, each with its exit status, and the parts of their messages."""
+"""The errors that abort a command, each with its exit status, and the parts of their messages."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -13,12 +13,12 @@ class Diagnosis:
     """What is wrong, where, and what to do. Code reads the fields; the sentence is for users.
 
     Args:
-        problem: what is wrong. With a server it continues that name: `is down`.
-        server: the Redis or Sentinel as messages name it.
+        problem: what is wrong. With a server, it follows the server's name: `is down`.
+        server: the Redis or Sentinel as it appears in messages.
         node: the name of the node. Without a server the sentence begins with it and a colon.
         fix: what the operator can do, or can expect.
         kind: a name for this problem that does not depend on its wording.
-        is_temporary: it may end by itself.
+        is_temporary: it may resolve itself.
     """
 
     problem: str
@@ -43,7 +43,7 @@ class RedisHaError(Exception):
     """The command cannot do its work (exit status 2).
 
     Args:
-        problems: diagnoses, or a text that makes one with `server`, `node` and `fix`.
+        problems: diagnoses, or a text that is combined with `server`, `node` and `fix`.
         details: a list that follows the message, one entry on each line.
     """
 
@@ -83,11 +83,11 @@ class RedisHaError(Exception):
 
 
 class InventoryError(RedisHaError):
-    """The inventory is invalid; the message has the file, the key and the allowed values."""
+    """The inventory is invalid; the message gives the file, the key and the allowed values."""
 
 
 class InvalidValues(InventoryError):
-    """The files of an inventory have wrong values; `problems` has them by file."""
+    """The files of an inventory have invalid values; `problems` lists them by file."""
 
     def __init__(self, problems: Mapping[Path, list[str]]) -> None:
         self.problems = problems
@@ -107,11 +107,11 @@ class NotApplicable(RedisHaError):
 
 
 class ConfirmationNeeded(RedisHaError):
-    """The change needs a confirmation by the user."""
+    """The change needs the user's confirmation."""
 
 
 class DataUnclear(RedisHaError):
-    """The node with the newest data is unknown; the message has the choices."""
+    """The node with the newest data is unknown; the message lists the choices."""
 
 
 class UnsupportedVersion(RedisHaError):
@@ -123,7 +123,7 @@ class Unreachable(RedisHaError):
 
 
 class ServerRefused(RedisHaError):
-    """A server has replied with an error.
+    """A server replied with an error.
 
     Args:
         command: the command without its arguments.
@@ -136,11 +136,11 @@ class ServerRefused(RedisHaError):
 
 
 class WrongPassword(ServerRefused):
-    """A service refuses the password of this environment."""
+    """A service rejects the password of this environment."""
 
 
 class CheckFailed(RedisHaError):
-    """The command has done its work, and the check has failed (exit status 1)."""
+    """The command ran to completion, but its check failed (exit status 1)."""
 
     exit_status = 1
 
@@ -150,12 +150,12 @@ class TimedOut(CheckFailed):
 
 
 class CommandFailed(RedisHaError):
-    """A command has ended with another exit status than 0.
+    """A command exited with a non-zero status.
 
     Args:
         where: the name of the node, or "here" for this machine.
         argv: the command without secrets.
-        output: its output; the message has the last lines.
+        output: its output; the message includes the last lines.
     """
 
     def __init__(self, where: str, argv: tuple[str, ...], status: int, output: str) -> None:
@@ -180,11 +180,11 @@ class Unwritable(RedisHaError):
 
 
 class NotStarted(RedisHaError):
-    """A process does not start; the message has the reason from its log, and the fix."""
+    """A process does not start; the message gives the reason from its log, and the fix."""
 
 
 class SeveralFailed(RedisHaError):
-    """The same work has failed on several nodes; the message has the reason for each.
+    """The same work failed on several nodes; the message gives the reason for each.
 
     Args:
         errors: the errors by node. The highest exit status counts.

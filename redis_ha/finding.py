@@ -30,7 +30,7 @@ class Requirement:
 
     @property
     def is_blocking(self) -> bool:
-        """Return whether the current provider fails because of it."""
+        """Return True if the current provider fails because of it."""
         return self.needed and not self.ok
 
     def as_json(self) -> dict[str, Any]:
@@ -53,7 +53,7 @@ class Finding:
     Args:
         setting: the name as in the configuration files.
         better: the recommended value; it depends on the other settings.
-        where: the sources that have this value.
+        where: where this value is set.
         node: the node, if it is about a single one.
         part: the cache, session or server of a site that has the setting.
         kind: a `Kind`, or the name by which other rules change the advice.

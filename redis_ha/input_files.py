@@ -1,4 +1,4 @@
-"""Read the files that users name: as editors save them, and up to a limit for each kind."""
+"""Read user-supplied files in any common encoding, with a size limit for each kind."""
 
 import bz2
 import codecs
@@ -25,7 +25,7 @@ class FileKind:
 
     Args:
         name: for messages, with its article.
-        limit: the most bytes that it may have, after decompression.
+        limit: the maximum size in bytes, after decompression.
         is_private: only its owner may read it.
     """
 
@@ -60,7 +60,7 @@ class Unreadable(RedisHaError):
 
 
 class TooLarge(Unreadable):
-    """A file is beyond the limit of its kind."""
+    """A file exceeds the size limit for its kind."""
 
 
 DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {
@@ -68,7 +68,7 @@ DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {
     b"BZh": bz2.open,
     b"\xfd7zXZ": lzma.open,
 }
-"""By the first bytes of a file, because its name may say something else."""
+"""Keyed by magic number, because the file name may be misleading."""
 DAMAGE = (gzip.BadGzipFile, EOFError, lzma.LZMAError, zlib.error)
 
 
@@ -107,7 +107,7 @@ def read_bytes(path: Path, kind: FileKind, *, unpack: bool = False) -> bytes:
 
 
 def read_text(path: Path, kind: FileKind) -> str:
-    """Return the text of a file, with all line ends as line feeds.
+    """Return the text of a file, with line endings normalized.
 
     Raises:
         Unreadable: as for `read_bytes`, or it is neither in UTF-8 nor in UTF-16.
@@ -133,12 +133,12 @@ def _decode(content: bytes, errors: str = "strict") -> str:
 
 
 def spellings(line: str) -> tuple[str, ...]:
-    """Return a password without the spaces around it, and then with them: they may belong to it."""
+    """Return a password both stripped and as is: surrounding spaces may be part of it."""
     return tuple(dict.fromkeys((line.strip(), line)))
 
 
 PEM = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----[^-]*(?:-(?!----)[^-]*)*-----END \1-----")
-"""A block. Possessive quantifiers (`*+`) fail in Python before 3.11.5, which Debian 12 has."""
+"""One PEM block. Possessive quantifiers (`*+`) are broken before Python 3.11.5 (Debian 12)."""
 DER = 0x30
 """The first byte of a certificate or a key in binary form."""
 
@@ -177,13 +177,13 @@ def _from_der(content: bytes) -> str:
 
 
 def load_chain(context: ssl.SSLContext, pem: str, password: str | None = None) -> None:
-    """Let a context show a certificate with its key. OpenSSL takes them only from a file.
+    """Load a certificate and its key into a context. OpenSSL reads them only from a file.
 
     Args:
-        password: that of the key; None asks in the terminal if it has one.
+        password: the key's passphrase; None prompts for it if the key is encrypted.
 
     Raises:
-        ssl.SSLError: they do not fit.
+        ssl.SSLError: they do not match.
     """
     with NamedTemporaryFile("w", encoding="ascii") as file:
         file.write(pem)

@@ -1,11 +1,11 @@
-"""Lets Ctrl-C end the work of other threads, if the next run of the command continues it."""
+"""Let Ctrl-C cancel the work of other threads, if the next run of the command can resume it."""
 
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 End = Callable[[], object]
-"""Ends a command or an upload of another thread."""
+"""Cancels a command or an upload in another thread."""
 _thread = threading.local()
 _ends: dict[object, End] = {}
 _is_interrupted = threading.Event()
@@ -13,7 +13,7 @@ _is_interrupted = threading.Event()
 
 @contextmanager
 def resumable() -> Iterator[None]:
-    """Mark the work of this thread in a block: the next run of the command continues it."""
+    """Mark this thread's work in the block as safe to cancel: the next run resumes it."""
     _thread.is_resumable = True
     try:
         yield
@@ -22,18 +22,18 @@ def resumable() -> Iterator[None]:
 
 
 def is_resumable() -> bool:
-    """Say whether Ctrl-C may end the work of this thread."""
+    """Return True if Ctrl-C may cancel the work of this thread."""
     return getattr(_thread, "is_resumable", False)
 
 
 def is_interrupted() -> bool:
-    """Say whether this thread has to end its work."""
+    """Return True if this thread must stop its work."""
     return is_resumable() and _is_interrupted.is_set()
 
 
 @contextmanager
 def ended_by(end: End) -> Iterator[None]:
-    """Register a function that ends the work of a block, if it is resumable."""
+    """Register a function that cancels the work of a block, if it is resumable."""
     if not is_resumable():
         yield
         return
@@ -47,7 +47,7 @@ def ended_by(end: End) -> Iterator[None]:
 
 @contextmanager
 def interrupted() -> Iterator[End]:
-    """Tell the other threads to end their resumable work; yield a function that ends it."""
+    """Tell the other threads to stop their resumable work; yield a function that cancels it."""
     _is_interrupted.set()
     try:
         yield _end_all

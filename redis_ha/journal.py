@@ -2,8 +2,8 @@
 
 A command that is killed (SIGKILL, a lost machine) leaves its entries behind: `status` and `doctor`
 report the changes that are still there, `up` and `heal` undo them. Each entry is a separate file in
-the state of the environment, locked by its process as long as that runs. Changes that a node keeps
-are also marked on the node, so that another machine finds them.
+the environment's state, locked for as long as its process runs. Changes that persist on a node
+are also marked there, so that another machine can find them.
 """
 
 import fcntl
@@ -35,7 +35,7 @@ SURVIVES_RESTART = {
     "reboot-period": True,
     "slow-load": True,
 }
-"""The kinds of changes that a node keeps; true if they survive a restart of the node."""
+"""The kinds of changes that persist on a node; true if they survive a restart of the node."""
 Item = TypeVar("Item")
 Value = TypeVar("Value")
 
@@ -179,11 +179,11 @@ class Journal:
             undo_and_delete()
 
     def unfinished(self) -> dict[Path, Change]:
-        """Return the entries of commands that have ended, by time."""
+        """Return the entries of commands that are no longer running, oldest first."""
         return self._entries(_is_unlocked)
 
     def every(self) -> dict[Path, Change]:
-        """Return all entries, also those of running commands."""
+        """Return all entries, including running commands' entries."""
         return self._entries(lambda _: True)
 
     def _entries(self, accept: Callable[[int], bool]) -> dict[Path, Change]:
@@ -197,13 +197,13 @@ class Journal:
         return dict(sorted(entries.items(), key=lambda entry: entry[1]))
 
     def forget(self, *paths: Path) -> None:
-        """Delete these entries, by default all of commands that have ended."""
+        """Delete these entries, by default all that `unfinished` returns."""
         for path in paths or self.unfinished():
             path.unlink(missing_ok=True)
 
 
 def _is_unlocked(descriptor: int) -> bool:
-    """Say whether the process of an entry has ended: the lock ended with it."""
+    """Return True if the process that wrote an entry has exited, which released the lock."""
     try:
         fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:

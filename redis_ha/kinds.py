@@ -1,4 +1,4 @@
-"""The kinds of findings about a set. Metrics have their values as labels."""
+"""The kinds of findings about a set. Metrics use their values as labels."""
 
 from enum import StrEnum
 from typing import Self
@@ -20,7 +20,7 @@ class Needs(StrEnum):
     NOTHING = "nothing"
     SSH = "SSH"
     SECRETS = "secrets"
-    """CONFIG GET or ACL LIST. Both show passwords, so the user `monitor` lacks them."""
+    """CONFIG GET or ACL LIST. Both show passwords, so the user `monitor` may not run them."""
 
 
 SERVICE, FAILOVER, FAILOVER_FOR_NOW, WARNING, OBSTACLE = Effect

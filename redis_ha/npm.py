@@ -47,7 +47,7 @@ def install(folder: Path, name: str) -> None:
     """Install the locked packages in a copy of a recipe.
 
     Raises:
-        ProviderError: npm is missing or fails; the message has its reason.
+        ProviderError: npm is missing or fails; the message gives the reason.
     """
     try:
         proc.run(

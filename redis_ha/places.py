@@ -8,10 +8,10 @@ from pathlib import Path
 
 _PACKAGE = Path(__file__).resolve().parent
 _INSTALLED = _PACKAGE / "project"
-"""In a wheel this folder has what a checkout has beside the package."""
+"""In a wheel, the project's data files are in this directory."""
 _TYPED = Path(sys.argv[0])
 _SIGNS = ("inventories/*.toml", ".state/*/provider", ".state/*/*/secrets.json")
-"""Each of these files makes a folder a project of the user."""
+"""Each of these files marks a folder as a user's project."""
 
 
 def find_workspace(start: Path) -> Path:
@@ -41,7 +41,7 @@ def ignore_in_git(folder: Path, *patterns: str) -> None:
 
 
 def hide_from_git(folder: Path, *patterns: str) -> None:
-    """Keep files with secrets out of git, also in a folder that has rules of the user.
+    """Keep files with secrets out of git, also in a folder where the user has their own rules.
 
     Outside the workspace and all repositories it does nothing.
     """
@@ -70,4 +70,4 @@ NAME = "redis-ha"
 CMD = "./inv" if IS_CHECKOUT and _TYPED.name != NAME else NAME
 """The command that runs this program, for messages."""
 ROOT_CMD = f"sudo {CMD if CMD != NAME else shlex.quote(str(_TYPED.absolute()))}"
-"""The same for root, whose PATH does not have the programs of a user."""
+"""The same for root, whose PATH does not include the user's programs."""

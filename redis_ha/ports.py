@@ -25,7 +25,7 @@ from redis_ha.text import endpoint, unknown_name
 
 SCRIPT = "provision/access/ports.sh"
 ATTEMPT_S = 3.0
-"""After this time without an answer a connection counts as filtered; ports.sh has the same."""
+"""A connection counts as filtered after this long without an answer, as in ports.sh."""
 ANY_ADDRESS = "any"
 JUMP_HOST = "jump host"
 
@@ -136,7 +136,7 @@ def _sources(
 
 
 def _needs_direct_access(environment: Environment) -> bool:
-    """Say whether this machine needs more than SSH. On existing machines only drills do."""
+    """Return True if this machine needs more than SSH. On existing machines only drills do."""
     allowed = environment.topology.table(Hosts).allow
     is_existing = isinstance(environment.provider, ExistingMachines)
     return not is_existing or "failover" in allowed or "drill" in allowed
@@ -237,7 +237,7 @@ def connect(address: str, port: int) -> Reachability:
 def listening(environment: Environment, selected: Iterable[Route]) -> Iterator[None]:
     """Listen on the ports of services that are not installed yet.
 
-    Then a connection is refused only by a firewall. Local nodes have none.
+    A refused connection then points to a firewall. Local nodes have none.
     """
     ports: dict[str, set[int]] = defaultdict(set)
     for route in selected:

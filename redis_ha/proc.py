@@ -20,7 +20,7 @@ LATE = 124
 """The exit status of a command that timed out, as for the program `timeout`."""
 
 OnLine = Callable[[str], None]
-"""Gets each line of a command's output as soon as it arrives."""
+"""Receives each line of a command's output as soon as it arrives."""
 Input = str | Callable[[IO[bytes]], object]
 """The standard input of a command: a text, or a function that writes any amount of it."""
 
@@ -65,7 +65,7 @@ def run(
 
     Args:
         where: the name of the node for error messages.
-        on_line: gets each line of standard output as soon as it arrives.
+        on_line: receives each line of standard output as soon as it arrives.
         input_text: its standard input.
         shares_input: the command reads the standard input of this process instead.
         may_prompt: the command may use the terminal, as for a passphrase. What it prints there is
@@ -145,9 +145,9 @@ SHELLS = frozenset({"ash", "bash", "busybox", "dash", "fish", "ksh", "mksh", "sh
 
 
 def is_input_of_shell() -> bool:
-    """Say whether the standard input belongs to a shell, as in `while read NAME; do … done`.
+    """Return True if the standard input belongs to a shell, as in `while read NAME; do … done`.
 
-    A program between them, such as `timeout`, has the same input.
+    This also detects a shell behind a wrapper such as `timeout`, which shares the input.
     """
     process = Path("/proc", str(os.getppid()))
     try:
@@ -156,7 +156,7 @@ def is_input_of_shell() -> bool:
             if name in SHELLS:
                 return True
             process = Path("/proc", rest.split()[1])
-    except OSError:  # the process has ended or belongs to another user, or this is not Linux
+    except OSError:  # the process has exited or belongs to another user, or this is not Linux
         return False
     return False
 
@@ -168,7 +168,7 @@ class Background:
         self._process, self._errors = process, errors
 
     def has_ended(self) -> bool:
-        """Say whether the command has ended."""
+        """Return True if the command has exited."""
         return self._process.poll() is not None
 
     def last_error_line(self) -> str:

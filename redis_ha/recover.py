@@ -1,7 +1,7 @@
 """Find and undo the changes of commands that were killed.
 
-They are known from the journal on this machine, from marks on the nodes, also of commands on other
-machines, and from upload folders on the nodes.
+They are found through the journal on this machine, the upload folders on the nodes, and the
+marks on the nodes, which also cover commands that ran on other machines.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -53,7 +53,7 @@ class UnfinishedKind:
 
     Args:
         text: describes the state of the node, with `{detail}` of the entry.
-        is_there: returns true as long as the change exists.
+        is_there: returns True as long as the change exists.
         undo: undoes the change; None if the next `up` continues it.
         brings_back: whether the undo brings back a Redis.
     """
@@ -200,7 +200,7 @@ KINDS: Mapping[str, UnfinishedKind] = {
         f"an upgrade was interrupted; `{CMD} up` continues it", lambda _: True, None
     ),
 }
-"""By the kind of the entry, in the order of the undo."""
+"""Keyed by the kind of entry, in the order in which changes are undone."""
 
 
 def find_unfinished(environment: Environment) -> list[UnfinishedChange]:
@@ -217,7 +217,7 @@ def find_unfinished(environment: Environment) -> list[UnfinishedChange]:
 
 
 def _recorded_changes(environment: Environment) -> Iterator[UnfinishedChange]:
-    """Yield the changes of ended commands from the journal and the nodes."""
+    """Yield the changes of killed commands from the journal and the nodes."""
     journal = environment.journal
     entries, unfinished = journal.every(), journal.unfinished()
     yield from (UnfinishedChange(path.stem, change, path) for path, change in unfinished.items())
@@ -256,7 +256,7 @@ def _delete_entry(environment: Environment, entry: UnfinishedChange) -> None:
 
 
 def undo(environment: Environment, log: Log, *, may_postpone: bool = False) -> bool:
-    """Undo all unfinished changes except those that `up` continues; say whether none is postponed.
+    """Undo unfinished changes, except those that `up` resumes; return True if none was postponed.
 
     Args:
         may_postpone: leave the change of a server that does not answer. It may need new files.
@@ -322,7 +322,7 @@ def repair(environment: Environment, log: Log) -> None:
 
 
 def settle(environment: Environment, log: Log) -> Snapshot:
-    """Wait until all servers work. Sentinels then get their periods, and forget what is outdated.
+    """Wait until all servers work. Then set the Sentinels' periods, and reset stale entries.
 
     Raises:
         CheckFailed: everything runs, but the cluster is not healthy.

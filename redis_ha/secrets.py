@@ -47,7 +47,7 @@ FILE = "secrets.json"
 MASK = "********"
 SHORTEST = 8
 KINDS = (r"[a-z]", r"[A-Z]", r"[0-9]", r"[^A-Za-z0-9]")
-"""The kinds of characters in a password: some programs require one of each."""
+"""The character classes in a password: some programs require one of each."""
 _PASSWORDS = TypeAdapter(dict[str, str])
 HASHES = re.compile(r"\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}|#[0-9a-f]{64}")
 """Hashes of passwords: bcrypt, and SHA-256 for ACL users."""
@@ -66,15 +66,15 @@ USER_PASSWORD = re.compile(r"(?<=\s)([<>#!])[^\s']+")
 QUOTED_RULE = re.compile(r"(?<=')([<>#!])[^\s'<>]+(?=')")
 """The same in an error message about one rule."""
 EVENT = re.compile(r"(\+set .* (?:auth|sentinel)-pass )\S+")
-"""The event of a Sentinel that got another password."""
+"""The event that a Sentinel logs when a password is set."""
 
 
 OLD = "old "
-"""Before the name of a password that a rotation replaces. Until its end both are valid."""
+"""Prefix for a password that is being rotated out. Both stay valid until the rotation ends."""
 NEXT = "next "
-"""Before the name of a new password that nothing uses yet, because not all servers accept it."""
+"""Prefix for a new password that nothing uses yet, because not all servers accept it."""
 LOST = "lost "
-"""Before the name of a password of which only hashes are known. They count as old passwords."""
+"""Prefix for a password known only by its hashes, which count as old passwords."""
 
 
 class Secrets:
@@ -130,11 +130,11 @@ class Secrets:
         return self["sentinel"]
 
     def appear_in(self, text: str) -> bool:
-        """Say whether a text has one of the passwords."""
+        """Return True if a text contains any of the passwords."""
         return any(value in text for value in self._values.values() if value)
 
     def save(self, folder: Path) -> None:
-        """Save the generated passwords, before a node gets one.
+        """Save the generated passwords, before any is sent to a node.
 
         Raises:
             RedisHaError: another command has saved other ones in the meantime.
@@ -197,7 +197,7 @@ def load(folder: Path, more: Iterable[str] = ()) -> Secrets:
 
 
 def restore(folder: Path, present: Secrets, found: Mapping[str, str]) -> None:
-    """Save the passwords that were found on the servers. Those of variables are not saved."""
+    """Save the passwords that were found on the servers. Skip those set by variables."""
     saved = _without({**present.unsaved, **read_passwords(folder / FILE)}, OLD, NEXT, LOST)
     new = {name: value for name, value in found.items() if os.environ.get(_variable(name)) != value}
     _write(folder, saved | new)

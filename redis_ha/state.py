@@ -79,7 +79,7 @@ def _is_sample(path: Path) -> bool:
 
 
 def abandoned(file: Path) -> list[Path]:
-    """Return the inventories that are gone from this file's folder while their nodes exist."""
+    """Return the inventories that were removed from this file's folder but still have nodes."""
     path = _state_path(file)
     owners = [
         Path((record.parent / OWNER).read_text(encoding="utf-8"))
@@ -102,7 +102,7 @@ def claim(inventory: str, file: Path) -> None:
 
 
 def fingerprint(*parts: str) -> int:
-    """Return a number for this workspace and `parts`, which is always the same."""
+    """Return a stable hash of this workspace and `parts`."""
     return crc32("\0".join((str(WORKSPACE), *parts)).encode())
 
 
@@ -139,7 +139,7 @@ def _sync(path: Path) -> None:
 
 
 def prepare_secret(path: Path) -> None:
-    """Keep a file outside `.state` out of git, before it gets a secret.
+    """Keep a file outside `.state` out of git, before a secret is written to it.
 
     Raises:
         RedisHaError: git tracks it already, so no rule would help.
@@ -152,7 +152,7 @@ def prepare_secret(path: Path) -> None:
                 fix=f"`git rm --cached` it, and replace them with `{CMD} secrets.rotate`",
             )
     name = re.sub(r"[][*?\\ ]", r"\\\g<0>", path.name)
-    hide_from_git(path.parent, f"/{name}", f"/.{name}.*")  # the second is that of a draft
+    hide_from_git(path.parent, f"/{name}", f"/.{name}.*")  # the second matches temporary files
 
 
 @contextmanager

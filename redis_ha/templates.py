@@ -44,7 +44,7 @@ def extra_folder() -> Path | None:
 
 
 def role_folders() -> list[Path]:
-    """Return the project's folder and that of additional roles."""
+    """Return the project's folder and the folder of additional roles."""
     extra = extra_folder()
     return [PROJECT, extra] if extra else [PROJECT]
 
@@ -53,7 +53,7 @@ def load_extra_role(name: str, path: Path) -> ModuleType:
     """Load a module of an additional role.
 
     Raises:
-        RedisHaError: it cannot be loaded; the message has the file and the line.
+        RedisHaError: it cannot be loaded; the message gives the file and the line.
     """
     spec = util.spec_from_file_location(name, path)
     if spec is None or spec.loader is None:

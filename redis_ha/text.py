@@ -15,7 +15,7 @@ KIB, MIB = 1 << 10, 1 << 20
 
 
 def bracketed(address: str) -> str:
-    """Return an address in the form for a port: IPv6 in brackets."""
+    """Return an address ready for a port suffix: IPv6 in brackets."""
     return f"[{address}]" if ":" in address else address
 
 
@@ -59,7 +59,7 @@ LONGEST = 80
 
 
 def last_line(output: str) -> str:
-    """Return the last line of a command's output, which usually has the reason of an error."""
+    """Return the last line of a command's output, which usually gives the reason for an error."""
     return (output.strip().splitlines() or ["no output"])[-1]
 
 
@@ -145,7 +145,7 @@ def validation_problems(
 
 
 def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
-    """Omit the error of a list if one of its items has the reason."""
+    """Omit the error of a list if one of its items explains it."""
     items: list[dict[str, Any]] = [dict(item) for item in error.errors()]
     outer = {item["loc"][:length] for item in items for length in range(len(item["loc"]))}
     return (item for item in items if item["loc"] not in outer)

@@ -124,7 +124,7 @@ def _plain_size(text: str) -> str:
 
 
 def _whole_size(value: object) -> object:
-    """Refuse a fraction, and name the same size in a smaller unit."""
+    """Reject a fraction, and suggest the same size in a smaller unit."""
     if match := re.fullmatch(r"([0-9]{1,4})[.,]([0-9]{1,4}) ?gb", str(value).lower()):
         megabytes = round(float(".".join(match.groups())) * 1024)
         raise ValueError(f"takes a whole number, such as `{megabytes}mb`")
@@ -158,7 +158,7 @@ DirectiveText = Annotated[
 
 
 def _one_error(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:
-    """Report one error for a value, in place of one for each type that it may have."""
+    """Report one error for a value, instead of one for each type that it may have."""
     try:
         return validate(value)
     except pydantic.ValidationError:
@@ -175,7 +175,7 @@ HOUR_MS = 60 * 60 * 1000
 
 
 def _no_number(value: Any) -> Any:
-    """Refuse a number, which Python would read as a single address."""
+    """Reject a number, which Python would read as a single address."""
     if isinstance(value, int | float):
         raise ValueError("takes an IPv4 network such as `10.0.0.0/16`")
     return value
@@ -235,7 +235,7 @@ class Contradiction:
     needs: tuple[str, ...] = ()
 
     def is_certain(self, invalid_keys: Iterable[str]) -> bool:
-        """Say whether it does not depend on invalid keys, which have no indexes."""
+        """Return True if it depends on none of the invalid keys (given without indexes)."""
         return not any(
             needed.startswith(invalid) or fnmatchcase(invalid, f"{needed}*")
             for invalid in invalid_keys

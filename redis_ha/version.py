@@ -35,7 +35,7 @@ class Version:
 
     @property
     def is_supported(self) -> bool:
-        """Say whether it is a known product and not too old."""
+        """Return True if it is a known product and not too old."""
         return self.product in FLOOR and self.numbers >= FLOOR[self.product]
 
     @property
@@ -44,7 +44,7 @@ class Version:
         return None if self.is_supported else f"{self}; this needs {NEEDED} or newer"
 
     def loads(self, writer: "Version") -> bool:
-        """Say whether it can load the data and configuration of another version."""
+        """Return True if it can load the data and configuration of another version."""
         if self.product == writer.product:
             return self.numbers[:2] >= writer.numbers[:2]
         return self.product == "Valkey" and writer.numbers < VALKEY_CANNOT_READ
@@ -75,7 +75,7 @@ def printed(output: str) -> Version | None:
 
 
 def of_info(info: Mapping[str, object]) -> Version:
-    """Return the version in INFO. `redis_version` of Valkey is the compatible Redis."""
+    """Return the version in INFO. Valkey's `redis_version` only states compatibility."""
     if valkey := info.get("valkey_version"):
         return Version("Valkey", str(valkey))
     return Version("Redis", str(info["redis_version"]))

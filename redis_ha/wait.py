@@ -25,7 +25,7 @@ def poll(
 ) -> Value:
     """Call `probe` until `accept` returns true or the time is over; return the last result.
 
-    Ctrl-C ends it as well if the work of this thread is resumable.
+    Ctrl-C also stops it if the work of this thread is resumable.
     """
     deadline_s = now_s() + timeout_s
     while True:
@@ -51,7 +51,7 @@ def wait_until(
         show: converts the last result for the error message.
 
     Raises:
-        TimedOut: the deadline has passed; the message has the last result.
+        TimedOut: the deadline has passed; the message includes the last result.
     """
     value = poll(probe, timeout_s=timeout_s, accept=accept, interval_s=interval_s)
     if not accept(value):

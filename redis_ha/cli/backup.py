@@ -117,7 +117,9 @@ def restore(
         _preview(environment, request)
     elif is_production(environment) and not (yes or confirm):
         _preview(environment, request)
-        require_permission(environment, "restore", confirm)  # it refuses, and names the option
+        require_permission(
+            environment, "restore", confirm
+        )  # it raises an error that suggests the option
     else:
         _restore(environment, request, restore_confirmation(environment, confirm, yes=yes))
 
@@ -194,7 +196,7 @@ def _show_history(chains: Sequence[Chain]) -> None:
 
 
 def _deletion_rows(deletion: Deletion, form: str) -> Iterator[tuple[object, ...]]:
-    """Yield the row of a deletion, and below it those of the largest commands of a run."""
+    """Yield the row of a deletion, followed by rows for the largest commands of a run."""
     yield *deletion.row, form
     for part in sorted(deletion.parts, key=lambda part: -(part.keys or 0))[:PARTS_SHOWN]:
         yield f"  {part.id}", *part.row[1:], form

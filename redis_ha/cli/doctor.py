@@ -58,14 +58,14 @@ def doctor(environment: Environment, json: bool = False) -> None:
 
 
 def all_clear(findings: Iterable[Finding]) -> str:
-    """Return the verdict without problems. It names the risky settings, which are no failure."""
+    """Return the verdict without problems. It lists risky settings, which are not failures."""
     risky = dict.fromkeys(one.setting for one in findings if one.severity == Severity.RISKY)
     caveat = f"; risky: {', '.join(risky)}" if risky else ""
     return f"nothing is missing, no setting is wrong{caveat}"
 
 
 def _examine_existing(environment: ExistingSet, *, json: bool) -> None:
-    """Say whether a failover of existing servers would work now, and what is unwise."""
+    """Report whether existing servers could fail over now, and which settings are risky."""
     from redis_ha.doctor import existing, run
     from redis_ha.verdict.read import read_verdict
 

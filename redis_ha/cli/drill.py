@@ -73,7 +73,7 @@ LOAD_OPTIONS = {
 
 
 def _on_nodes_of_site(body: Body) -> Body:
-    """Give a task the nodes beside the DDEV project of `--site`, else those of the inventory."""
+    """Run a task on the nodes of the DDEV project of `--site`, or else on the inventory's."""
 
     @wraps(body)
     def with_environment(chosen: EnvironmentOptions, *, site: str = "", **values: Any) -> None:
@@ -102,7 +102,7 @@ def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
 
 @contextmanager
 def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
-    """Lock the environment, and give its TYPO3 site the mode."""
+    """Lock the environment, and switch its TYPO3 site to the mode temporarily."""
     from redis_ha.drill.hooks import TEMPORARY_MODE
 
     unfinished_undo.confirm(environment)
@@ -293,7 +293,7 @@ def _list_faults(json: str) -> None:
 
 
 def _run_series(environment: Environment, plans: Sequence[DrillPlan], folder: Path) -> list[Drill]:
-    """Run the drills one after the other; save each record at once."""
+    """Run the drills in turn, and save each record immediately."""
     from redis_ha.drill.run import run_series
 
     drills: list[Drill] = []

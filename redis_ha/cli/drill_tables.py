@@ -41,7 +41,7 @@ def round_line(result: Round) -> str:
 
 
 def show_drill(drill: Drill, *, verbose: bool) -> None:
-    """Print what the verdict does not say: tables only for clients that the user has asked for."""
+    """Print the details after the verdict, with tables only for the requested clients."""
     from redis_ha.report.model import web_tables
 
     for line in drill_notes(drill):

@@ -148,7 +148,7 @@ def up(
         result = lifecycle.up(
             environment, steps.add, progress, request, backup=backup, display=steps
         )
-    if is_move:  # the master may fail as soon as this command has ended
+    if is_move:  # the master may fail as soon as this command exits
         wait.wait_settled(environment)
     note(steps.summary)
     _show_result(environment, result, json=json, verbose=verbose)

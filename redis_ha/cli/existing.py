@@ -29,7 +29,7 @@ def opened(
 
     Args:
         servers: the values of `options.SERVERS`.
-        tls_fix: what to do if they speak TLS unexpectedly.
+        tls_fix: the advice if they unexpectedly require TLS.
     """
     if not servers["sentinels"]:
         given = [f"--{name.replace('_', '-')}" for name, value in servers.items() if value]
@@ -81,7 +81,7 @@ def ask_password(server: str, user: str, variables: str = VARIABLES) -> str:
 
 
 def read_passwords(path: str) -> list[dict[str, str]]:
-    """Return the passwords in a file with each of their spellings, or those in variables.
+    """Return the passwords in a file in each possible spelling, or else from variables.
 
     Raises:
         RedisHaError: others can read the file, or it cannot be read.
@@ -96,11 +96,11 @@ def read_passwords(path: str) -> list[dict[str, str]]:
 def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
     """Return the settings of TLS, None without it.
 
-    With a CA of its own a set rarely has addresses in its certificates. Redis, Sentinel and
-    redis-cli do not compare them either.
+    Host names are not verified with a private CA, whose certificates rarely include addresses.
+    Redis, Sentinel and redis-cli do not verify them either.
 
     Raises:
-        RedisHaError: a file is no certificate or key.
+        RedisHaError: a file is not a certificate or key.
     """
     ca, cert, key = servers["ca"], servers["cert"], servers["key"]
     if not (servers["tls"] or ca):
@@ -117,6 +117,6 @@ def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
         names = ", ".join(filter(None, (ca, cert, key)))
         fix = "--ca takes certificates, --cert and --key a certificate and its own key"
         raise RedisHaError(f"{names}: not usable for TLS", fix=fix) from None
-    if ca:  # Python 3.13 refuses the certificates of many private CAs
+    if ca:  # Python 3.13 rejects the certificates of many private CAs
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

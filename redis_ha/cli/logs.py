@@ -146,7 +146,7 @@ def logs(
 
 
 def _running_sources(environment: Environment, role: str) -> list[LogSource]:
-    """Return the logs of a role on the nodes that run, and report the other nodes.
+    """Return the logs of a role on the running nodes, and report the other nodes.
 
     Raises:
         NotApplicable: no node has the role.

@@ -88,7 +88,7 @@ def serve(
         else:
             with suppress(KeyboardInterrupt), serving(exporter, address, port):
                 note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
-                while True:  # another thread may get the signal, which would not end a pause
+                while True:  # a signal delivered to another thread would not end `pause()`
                     time.sleep(1)
 
 

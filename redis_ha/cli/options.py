@@ -135,7 +135,7 @@ SHARE = Number("a share above 0 and up to 1, such as 0.2", math.nextafter(0, 1),
 
 @dataclass(frozen=True)
 class Option:
-    """The description of an option; its name and default are those of the parameter.
+    """The description of an option; its name and default come from the parameter.
 
     Args:
         text: the help text.
@@ -216,7 +216,7 @@ class Flag:
 
     @property
     def takes_value(self) -> bool:
-        """Say whether the option has a value."""
+        """Return True if the option has a value."""
         return self.parameter.default is not False
 
     @property

@@ -42,7 +42,7 @@ YES_HELP = "do not ask for confirmation of changes that affect users, such as en
 def confirm(*, yes: bool) -> Callable[[str], bool]:
     """Return a function that asks for confirmation.
 
-    With `--yes` it agrees without a question. Without a terminal it refuses.
+    With `--yes` it returns True without asking. Without a terminal it returns False.
     """
 
     def ask(consequence: str) -> bool:
@@ -62,7 +62,7 @@ WIDTH = None if sys.stdout.isatty() else 160
 
 
 class _Out(Console):
-    """Stdout; a reader that closes the pipe is no error, for which Rich would exit with 1."""
+    """Stdout; a closed pipe is not an error, although Rich would exit with 1."""
 
     def on_broken_pipe(self) -> None:
         raise BrokenPipeError
@@ -89,7 +89,7 @@ def say(text: str, style: str = "") -> None:
 
 
 def listing(title: str, rows: Mapping[str, str]) -> None:
-    """Print a title, and below it names with their texts. A terminal wraps each below itself."""
+    """Print a title and a list of names with their texts, wrapped with a hanging indent."""
     say(title, style="bold")
     width = max(map(len, rows))
     for name, text in rows.items():

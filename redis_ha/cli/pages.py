@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 PUBLISHED_PORT = "REDIS_HA_PUBLISHED_PORT"
 """The variable with the only port of the development container that the laptop can reach."""
 DESKTOP = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
-"""Each of these variables shows that there is a browser."""
+"""Any of these variables indicates that a browser is available."""
 PASSWORD_HELP = "print only the password"  # noqa: S105 - a help text
 YEAR_S = 365 * 86400
 
@@ -58,7 +58,7 @@ def show_page(url: str, login: str = "", tunnel_to: Node | None = None) -> None:
     """Open a page, and print its URL and login. Wait until Ctrl-C if the URL needs this command.
 
     Args:
-        tunnel_to: the node, if the URL may be that of an SSH tunnel.
+        tunnel_to: the node, if the URL may lead through an SSH tunnel.
     """
     port, page = os.environ.get(PUBLISHED_PORT), urlsplit(url)
     address = page._replace(netloc=f"localhost:{port}").geturl() if port else url
@@ -77,7 +77,7 @@ def show_page(url: str, login: str = "", tunnel_to: Node | None = None) -> None:
 
 
 def _open_browser(url: str) -> None:
-    """Open none for a script, or without a desktop: a text browser would take the terminal."""
+    """Open a URL, except in a script or without a desktop, where a text browser would start."""
     if sys.stdout.isatty() and any(map(os.environ.get, DESKTOP)):
         import webbrowser  # slow
 

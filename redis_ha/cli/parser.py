@@ -39,7 +39,7 @@ OTHER_TOOLS = {
     "pause": "maintenance all on",
     "resume": "maintenance all off",
 }
-"""The words of DDEV, Kamal, Patroni, Compose and Vagrant, with the tasks that do the same."""
+"""Commands of DDEV, Kamal, Patroni, Compose and Vagrant, with the equivalent tasks."""
 TAKE_COMMANDS = ("connect", "run")
 
 
@@ -196,7 +196,7 @@ class Line:
         return f"unknown task `{word}`{hint}; {ALL}"
 
     def _is_choice(self, word: str) -> bool:
-        """Say whether a task name directly after a task is a value for it: `drill switchover`."""
+        """Return True if a task name is the previous task's argument: `drill switchover`."""
         if not self.free or self.words[-1] != self.name:
             return False
         choices = self.free[0].option.choices

@@ -25,7 +25,7 @@ CONFIRM_TLS = Option(
 
 
 def is_production(environment: Environment) -> bool:
-    """Say whether the nodes are existing machines."""
+    """Return True if the nodes are existing machines."""
     from redis_ha.providers import ExistingMachines
 
     return isinstance(environment.provider, ExistingMachines)

@@ -75,7 +75,7 @@ EVERYDAY = {
         *("maintenance", "restart", "upgrade", "backup", "history", "restore"),
     ),
 }
-"""The tasks that the list explains, in order. Of the others it has only the names."""
+"""The tasks that the list explains, in order. It only names the others."""
 ROLE_FAMILIES = {
     "provision": "Apply the inventory to one role only",
     "logs": "Show the logs of a role on all nodes, sorted by time",
@@ -194,7 +194,7 @@ class Settings(Config):
 
 
 class CommandLine(Program):
-    """Invoke's program. A wrong command line ends with status 2; Invoke would end with 1."""
+    """Invoke's program. A wrong command line exits with status 2, not Invoke's 1."""
 
     def parse_core(self, argv: list[str] | None) -> None:
         """Parse the options before the first task."""
@@ -230,7 +230,7 @@ class CommandLine(Program):
         return Parser(contexts, self.initial_context)
 
     def parse_cleanup(self) -> None:
-        """Serve completion, lists and help."""
+        """Handle completion, lists and help."""
         with _errors_in_one_line():
             if self.args.complete.value:
                 words = self.argv[self.argv.index("--") + 2 :] if "--" in self.argv else []
@@ -240,7 +240,7 @@ class CommandLine(Program):
             super().parse_cleanup()
 
     def update_config(self, merge: bool = True) -> None:
-        """Read the configuration file that the command line names."""
+        """Read the configuration file given on the command line."""
         with _errors_in_one_line():
             super().update_config(merge)
 
@@ -262,7 +262,7 @@ class CommandLine(Program):
         self.list_flat()
 
     def list_flat(self) -> None:
-        """Print the task list in groups; Invoke prints that of a single family."""
+        """Print the task list in groups; Invoke prints the list for a single family."""
         if self.list_root:
             super().list_flat()
         else:
@@ -286,7 +286,7 @@ class CommandLine(Program):
         return str(self.config.inventory)
 
     def _print_requested_help(self) -> None:
-        """Serve `help TASK` and `--help TASK`."""
+        """Handle `help TASK` and `--help TASK`."""
         words, task = self.core.unparsed, self.args.help.value
         if words[:1] == [HELP]:
             words = words[1:]
@@ -324,7 +324,7 @@ def _print_lines(lines: Iterable[str]) -> None:
 
 @contextmanager
 def _errors_in_one_line() -> Iterator[None]:
-    """End with one line and status 2 if the command line is wrong."""
+    """Exit with a one-line error and status 2 if the command line is wrong."""
     try:
         with errors_as_exit():
             yield
@@ -347,8 +347,8 @@ def print_error(error: RedisHaError) -> int:
 
 
 GC_OBJECTS = 300_000
-"""New objects until Python looks for garbage. With its default of 700 that takes a tenth of a short
-command, for the objects of imported modules, which all stay."""
+"""The threshold of the garbage collector. At the default of 700, a short command spends a tenth of
+its time scanning imported modules, which are never freed."""
 
 
 def main() -> None:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from redis_ha.report.compare import Comparison, DrillSeries, FigureChange, Recheck
 
 NAMED_DRILLS = 3
-"""How many drills an error message names."""
+"""How many drills an error message lists."""
 
 
 @task(
@@ -61,7 +61,7 @@ def judge(folder: str = "", json: bool = False) -> None:
 
 
 def _series_result(series: DrillSeries) -> str:
-    """Return the result in one line; it names the first drills with another verdict."""
+    """Return the result in one line; it lists the first drills whose verdict has changed."""
     if series.is_valid:
         return f"valid, as recorded: {series.today.sentence}"
     differing = [_difference_line(recheck) for recheck in series.differing]

@@ -85,7 +85,7 @@ def show_status(current: EnvironmentStatus) -> None:
     output.say(found.failover_line, style="" if found.is_ready else "yellow")
     for line in (*explain_two_masters(current.snapshot), *explain_stopped(found.states)):
         output.say(line)
-    # The nodes know more about held files than their guards report.
+    # Reading the nodes gives more detail about held files than the guards' reports.
     warnings = [one for one in found.warnings if not (current.held and one.kind == Kind.UNDO_FILES)]
     for warning in (*warnings, *current.held):
         output.say(str(warning))

@@ -1,4 +1,4 @@
-"""Commands that a message suggests get the options that have selected the present environment.
+"""Add the options that selected the current environment to the commands that messages suggest.
 
 Without them, a suggested `down --purge` would delete another environment.
 """
@@ -18,7 +18,7 @@ _environment_tasks: set[str] = set()
 
 
 def register(tasks: Iterable[str]) -> None:
-    """Name the tasks that take `--inventory` and `--provider`."""
+    """Register the tasks that take `--inventory` and `--provider`."""
     _environment_tasks.update(tasks)
 
 
@@ -33,7 +33,7 @@ def selecting(options: Mapping[str, str]) -> Iterator[None]:
 
 
 def completed(text: str) -> str:
-    """Return a text whose commands select the present environment."""
+    """Return a text whose commands select the current environment."""
     return COMMAND.sub(_with_selection, text) if _selection else text
 
 

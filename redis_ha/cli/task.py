@@ -268,7 +268,7 @@ def lazy_environment_task(
     Its first parameter is an `EnvironmentOptions`.
 
     Args:
-        more: options that are no parameters of the function; it takes them as keywords.
+        more: options that are not parameters of the function; it takes them as keywords.
     """
 
     def decorate(body: Body) -> CliTask:

@@ -1,7 +1,7 @@
-"""Warn before a command makes an unfinished undo impossible. A terminal also gets a question.
+"""Warn before a command makes an unfinished undo impossible. In a terminal, also ask.
 
-An undo needs a node that has had no full copy since the deletion. Each Redis that restarts gets
-one, unless it stays master.
+An undo needs a node that has not had a full sync since the deletion. Every Redis that restarts
+does a full sync, unless it stays master.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def confirm(
     environment: Environment, losing: Collection[str] | None = None, *, yes: bool = False
 ) -> None:
-    """Warn and ask before some nodes get a full copy; by default all.
+    """Warn and ask before some nodes do a full sync; by default all.
 
     Raises:
         ConfirmationNeeded: the answer is no.
@@ -38,7 +38,7 @@ def confirm(
 
 
 def confirming(environment: Environment, *, yes: bool) -> AbstractContextManager[None]:
-    """Return a block in which applying the inventory does the same, where that is needed."""
+    """Return a block in which provisioning warns and asks before it causes a full sync."""
     from redis_ha.provision import rollout
 
     return rollout.announcing_history_gaps(partial(confirm, environment, yes=yes))

@@ -17,7 +17,7 @@ from redis_ha.templates import scripts
 
 LOOPBACK = "127.0.0.1"
 LOCALE = {"LC_ALL": "C.UTF-8", "LANGUAGE": ""}
-"""The variables of every command on a node, because we parse messages, numbers and dates."""
+"""The variables for every command on a node, because we parse messages, numbers and dates."""
 FOLLOW_S = 24 * 3600
 """The longest time that `Node.follow` runs a command."""
 TRANSFER_S = 24 * 3600
@@ -25,7 +25,7 @@ TRANSFER_S = 24 * 3600
 PREFIX = "redis-ha."
 RUNTIME, PERSISTENT, UPLOADS = "/run", "/var/lib", "/tmp"  # noqa: S108 - file names are random
 STALE_MIN = 60
-"""Uploads older than this are left over: every command ends sooner."""
+"""Uploads older than this are left over: no command runs that long."""
 _OLD_UPLOAD = ("-type", "d", "-mmin", f"+{STALE_MIN}")
 _OURS = ("-maxdepth", "1", "-regex", r"[a-z/]+/redis-ha\.[0-9a-f]+")
 LIST_MARKERS = (
@@ -77,7 +77,7 @@ def read_markers(output: str) -> NodeMarks:
 
 
 def is_stale(created_s: float) -> bool:
-    """Say whether an upload is left over, by its creation time (epoch, seconds)."""
+    """Return True if an upload is left over, by its creation time (epoch, seconds)."""
     return time.time() - created_s > STALE_MIN * 60
 
 
@@ -88,7 +88,7 @@ class Units(Protocol):
         """Start a unit unless it runs.
 
         Raises:
-            NotStarted: it does not start; the message ends with the reason from its log.
+            NotStarted: it does not start; the message includes the reason from its log.
         """
 
     def restart(self, unit: str) -> bool:
@@ -116,10 +116,10 @@ class Units(Protocol):
         """Send SIGCONT to a unit if it runs."""
 
     def is_active(self, unit: str) -> bool:
-        """Say whether a unit runs."""
+        """Return True if a unit is running."""
 
     def active(self, *units: str) -> set[str]:
-        """Return those of the units that run."""
+        """Return the units that are running."""
 
     def obstacle(self, unit: str) -> str:
         """Return the service manager's reason why a unit does not start; empty for none."""
@@ -128,7 +128,7 @@ class Units(Protocol):
         """Return the process id of a unit on the node; 0 if it does not run."""
 
     def is_paused(self, unit: str) -> bool:
-        """Say whether a unit is stopped by SIGSTOP."""
+        """Return True if a unit is stopped by SIGSTOP."""
 
     def log_command(self, unit: str, lines: int, *, follow: bool) -> tuple[str, ...]:
         """Return the command that prints the log of a unit."""
@@ -139,7 +139,7 @@ class Command:
     """A command for a node.
 
     Args:
-        timeout_s: after this time the command is ended.
+        timeout_s: after this time the command is terminated.
         on_line: receives each line of standard output as soon as it arrives.
         closes_connection: whether the command ends on the node when the connection ends.
         stdin: its standard input.
@@ -197,7 +197,7 @@ class Node(Protocol):
             CommandFailed: the exit status is not 0 and `check` is set.
         """
         result = self.execute(Command(argv, sudo, timeout_s, on_line))
-        if check and result.status == LATE:  # `timeout` has ended it on the node, without a word
+        if check and result.status == LATE:  # `timeout` killed it silently on the node
             output = (result.stderr or result.stdout).rstrip()
             reason = f"{output}\nstill running after {timeout_s:g} s"
             raise CommandFailed(self.name, argv, LATE, reason)
@@ -235,7 +235,7 @@ class Node(Protocol):
         """Return the real path of a file that machines have at `absolute`."""
 
     def manual_command(self, program: str) -> str:
-        """Return the command by which an administrator runs a Redis program on the node."""
+        """Return the command that an administrator would use to run a Redis program on the node."""
 
     def why_down(self, process: str) -> Diagnosis:
         """Return why a process does not run.
@@ -309,7 +309,7 @@ class Node(Protocol):
         """
 
     def provision_flags(self) -> tuple[str, ...]:
-        """Return the flags that tell provision scripts the place of the node's files."""
+        """Return the flags that tell provision scripts where the node's files are."""
 
     def service_flags(self) -> tuple[str, ...]:
         """Return the flags that tell provision scripts how to control the node's services."""
@@ -319,12 +319,12 @@ class Node(Protocol):
 
 
 def is_stopped(stat: str) -> bool:
-    """Say whether the text of `/proc/PID/stat` is that of a stopped process."""
+    """Return True if the text of `/proc/PID/stat` describes a stopped process."""
     return stat.rpartition(")")[2].split()[:1] == ["T"]
 
 
 def loopback(node: Node) -> str:
-    """Return the loopback address of a node; each local node has its own one."""
+    """Return the loopback address of a node; each local node has its own."""
     return LOOPBACK if node.is_machine else node.address
 
 
@@ -373,7 +373,7 @@ class CommandRunner(Protocol):
 
 @dataclass(frozen=True)
 class Script:
-    """An uploaded script; `folder` has the other uploaded files as well."""
+    """An uploaded script; `folder` also contains the other uploaded files."""
 
     node: CommandRunner
     name: str
@@ -418,7 +418,7 @@ def uploaded(
 
     Args:
         name: its path in the project, such as "provision/common/hosts.sh".
-        is_resumable: Ctrl-C ends the upload. It never ends the removal.
+        is_resumable: Ctrl-C cancels the upload, but never the removal.
     """
     with ExitStack() as stack:
         with interrupt.resumable() if is_resumable else nullcontext():

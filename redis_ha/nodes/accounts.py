@@ -18,13 +18,13 @@ FILE = "users"
 
 
 class Phase(StrEnum):
-    """How far the change between one password and users is.
+    """The progress of a change between a single password and ACL users.
 
     ADDING: the users exist, and `default` still has all rights, because programs may use it.
     REMOVING: `default` has all rights again, and the users still exist.
     """
 
-    ONE_PASSWORD = "one password"  # noqa: S105 - no password
+    ONE_PASSWORD = "one password"  # noqa: S105 - not a password
     ADDING = "adding"
     USERS = "users"
     REMOVING = "removing"
@@ -108,12 +108,12 @@ class Accounts:
 
     @property
     def has_users(self) -> bool:
-        """Say whether each program has its own user."""
+        """Return True if each program has its own user."""
         return self.phase in (Phase.ADDING, Phase.USERS)
 
     @property
     def limits_default(self) -> bool:
-        """Say whether `default` has only the rights of an application."""
+        """Return True if `default` has only the rights of an application."""
         return self.phase is Phase.USERS
 
     def of(self, role: str, user: str) -> Account:
@@ -133,7 +133,7 @@ class Accounts:
         """Return the ACL rule for a password: its hash, and during a rotation also the old one.
 
         Args:
-            name: the name of the password among those of the environment.
+            name: the password's name in the environment's secrets.
         """
         return " ".join([hashed(self.secrets[name]), *self.old_rules(name)])
 

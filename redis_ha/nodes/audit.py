@@ -26,7 +26,7 @@ SCRIPT = PROJECT / "provision/hosts/lock.sh"
 LOCK, LOG = "/run/redis-ha.lock", "/var/log/redis-ha.log"
 RELEASE_S = 5
 RESULTS = ("not ended", "connection lost", "interrupted", "failed", "ok")
-"""If nodes disagree, the later one counts: the other node has missed the end."""
+"""If nodes disagree, the later one counts: the other node missed the end of the command."""
 _held: dict[str, "Stream"] = {}
 """The locks of this process, by node."""
 
@@ -80,7 +80,7 @@ def _lock_all(nodes: Sequence[Node]) -> None:
 
 def _lock(node: "SshNode", facts: Sequence[str]) -> None:
     stream = node.start("bash", "-s", LOCK, LOG, *facts, sudo=True)
-    with suppress(OSError, EOFError):  # the output has the reason
+    with suppress(OSError, EOFError):  # the output gives the reason
         stream.sendall(SCRIPT.read_bytes())
     reason = "no answer"
     with suppress(TimeoutError):

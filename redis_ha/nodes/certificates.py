@@ -24,13 +24,13 @@ from redis_ha.nodes.tls import AUTHORITY, CERTIFICATES, NEXT, NODE_CERTIFICATE, 
 from redis_ha.places import CMD
 
 RETIRED = ".retired"
-"""The end of the name of a file with a certificate that a renewal replaces."""
+"""The suffix of a file with a certificate that a renewal replaces."""
 CA_DAYS, NODE_DAYS = 3650, 825
 EARLIER = timedelta(days=1)
-"""Certificates are valid this long before they are made: clocks differ."""
+"""Certificates are backdated by this much, to allow for clock skew."""
 LOCAL = "localhost"
 OWN = "redis-ha"
-"""The first word in the name of a CA that this tool has made."""
+"""The first word in the name of a CA that this tool created."""
 LONGEST_NAME = 64
 
 
@@ -71,7 +71,7 @@ def read_pair(path: Path) -> Pair | None:
 
 
 def _parse_pair(text: bytes) -> Pair | None:
-    """Return a certificate with its key as this tool makes them, None for any other text."""
+    """Return a certificate with its key as this tool creates them, None for any other text."""
     try:
         certificate = x509.load_pem_x509_certificate(text)
         key = serialization.load_pem_private_key(text, None)
@@ -89,7 +89,7 @@ def _damaged(path: Path) -> RedisHaError:
 
 
 def require_not_older(node: Node, own: str, installed: str) -> None:
-    """Check that a certificate of the operator does not replace a later one of the same kind.
+    """Check that a user-supplied certificate does not replace a newer one of the same kind.
 
     Raises:
         RedisHaError: it does; a colleague may have renewed it.
@@ -116,9 +116,9 @@ class Store:
     """The certificates in the folder of an environment.
 
     Args:
-        folder: that of the environment.
+        folder: the environment's state folder.
         name: the name of the environment, for the name of the CA.
-        own: the folder with the operator's certificates, None to make some.
+        own: the folder with the operator's certificates, None to generate them.
     """
 
     def __init__(self, folder: Path, name: str, own: Path | None = None) -> None:
@@ -141,7 +141,7 @@ class Store:
     def take_over(self, trusted: str, pairs: Mapping[str, str]) -> None:
         """Use the CAs and the certificates that the nodes have, by node.
 
-        The key of another CA gets another name: it may be the only one of other servers.
+        The key of a different CA is renamed, not deleted: other servers may depend on it.
         """
         for path in (self._folder / AUTHORITY, self._folder / NEXT):
             if path.exists() and join_authorities(path.read_text(encoding="utf-8")) not in trusted:
@@ -153,7 +153,7 @@ class Store:
 
     @property
     def has_lost_key(self) -> bool:
-        """Say whether clients trust a CA of this tool whose key is not here."""
+        """Return True if clients trust a CA of this tool whose key is not here."""
         if self.own or (self._folder / AUTHORITY).exists():
             return False
         start = f"CN={OWN} {self._name}"[:LONGEST_NAME]
@@ -166,14 +166,14 @@ class Store:
         return x509.load_pem_x509_certificates(self.trusted.encode()) if self.trusted else []
 
     def text_for(self, node: Node) -> str:
-        """Return the certificate of a node with its key, as PEM; empty before it is made."""
+        """Return the certificate of a node with its key, as PEM; empty until it is created."""
         path = self._folder / f"{node.name}.pem"
         return path.read_text(encoding="utf-8") if path.exists() else ""
 
     def follow(self, node: Node, installed: str) -> None:
-        """Take the certificate that a node has, which a colleague may have renewed.
+        """Adopt a node's installed certificate, which a colleague may have renewed.
 
-        If it does not fit, `complete` makes a new one: the stored one may be older.
+        If it does not match, `complete` creates a new one: the stored one may be older.
         """
         if self.stays(node, installed):
             self._write(f"{node.name}.pem", installed)
@@ -181,7 +181,7 @@ class Store:
             (self._folder / f"{node.name}.pem").unlink(missing_ok=True)
 
     def stays(self, node: Node, installed: str) -> bool:
-        """Say whether the certificate that a node has is of this tool, fits, and is not retired."""
+        """Return True if a node's certificate was generated here, matches, and is not retired."""
         pair = None if self.own else _parse_pair(installed.encode())
         retired = self._folder / f"{node.name}{RETIRED}"
         if pair is None or (retired.exists() and retired.read_text("utf-8") in installed):
@@ -191,17 +191,17 @@ class Store:
         return any(_fits(pair.certificate, authority, node) for authority in authorities)
 
     def complete(self, nodes: Iterable[Node]) -> str:
-        """Make the CA, and certificates for these nodes, where they are missing or do not fit.
+        """Create the CA and the nodes' certificates where they are missing or do not match.
 
-        Those of the operator are copied. A CA without its key stays: a new one would lock out all
-        clients that do not trust it yet.
+        User-supplied certificates are copied. A CA whose key is lost is kept: a new one would lock
+        out all clients that do not trust it yet.
 
         Returns:
             The CAs that clients should trust in the end, as PEM.
 
         Raises:
-            RedisHaError: a file is damaged, or cannot be written, or one of the operator does not
-                fit; nothing was changed.
+            RedisHaError: a file is damaged or cannot be written, or a user-supplied file is
+                invalid; nothing was changed.
         """
         nodes = tuple(nodes)
         trusted, pairs = read_own(self.own, nodes) if self.own else ("", {})
@@ -225,7 +225,7 @@ class Store:
         return "".join(map(pem, authorities)) + (pem(following.certificate) if following else "")
 
     def renew(self, nodes: Iterable[Node]) -> None:
-        """Let `complete` make new certificates for these nodes.
+        """Retire the certificates of these nodes, so that `complete` creates new ones.
 
         Raises:
             RedisHaError: the key of the CA is lost.
@@ -238,11 +238,11 @@ class Store:
                 (self._folder / f"{node.name}.pem").unlink()
 
     def prepare_authority(self) -> None:
-        """Make a new CA, which clients trust besides the present one."""
+        """Create a new CA, which clients trust in addition to the current one."""
         self._authority(NEXT)
 
     def use_next_authority(self) -> None:
-        """Let the new CA replace the present one."""
+        """Replace the current CA with the new one."""
         (self._folder / NEXT).replace(self._folder / AUTHORITY)
 
     def _authority(self, file: str) -> Pair:
@@ -291,7 +291,7 @@ def _issue(authority: Pair, node: Node) -> Pair:
         _builder(_subject(node.name), issuer.subject, key.public_key(), NODE_DAYS)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=False), critical=True)
-        # Replicas and Sentinels show it as clients too.
+        # Replicas and Sentinels also use it as a client certificate.
         .add_extension(x509.ExtendedKeyUsage(both), critical=False)
         .add_extension(x509.SubjectAlternativeName(_names(node)), critical=False)
         .add_extension(
@@ -343,7 +343,7 @@ def _names(node: Node) -> list[x509.GeneralName]:
 
 
 def _fits(certificate: x509.Certificate, authority: x509.Certificate, node: Node) -> bool:
-    """Say whether a certificate is valid, of this CA, and for the address and name of a node."""
+    """Return True if a certificate is valid, signed by this CA, and issued for this node."""
     if certificate.not_valid_after_utc < datetime.now(UTC):
         return False
     try:

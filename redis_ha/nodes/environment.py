@@ -33,14 +33,14 @@ class Environment:
     their first use.
 
     Args:
-        given_nodes: its nodes by name; by default those of the provider.
+        given_nodes: its nodes by name; by default the provider's nodes.
         given_secrets: its passwords; by default the saved ones.
         connect: connects to its servers; by default through the network.
-        planned_phase: the phase for which files are rendered, if it is not the present one.
+        planned_phase: the phase for which files are rendered, if it is not the current one.
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
-        assumes_handover: the inventory lacks `sentinel.handover`, and no node was asked for it.
-        dead: the nodes that a command goes on without, by name. They are not in `nodes`.
+        assumes_handover: the inventory omits `sentinel.handover`, and no node has been queried.
+        dead: the nodes that the command skips, by name. They are not in `nodes`.
         at_end: what to do before the connections are closed, by name.
     """
 
@@ -71,7 +71,7 @@ class Environment:
         return Journal(self.folder, lambda: self.nodes)
 
     def _copy(self, **changes: Any) -> "Environment":
-        """Return a copy with other fields. It shares nodes and passwords unless they are named."""
+        """Return a copy with other fields. It shares nodes and passwords by default."""
         shared: dict[str, Any] = {"given_nodes": self.nodes, "given_secrets": self.secrets}
         return replace(self, **(shared | changes))
 
@@ -85,19 +85,19 @@ class Environment:
         return self._copy(topology=topology, assumes_handover=False)
 
     def with_handover_of_nodes(self) -> "Environment":
-        """Return this environment with the hand-over of its nodes in place of an assumed one."""
+        """Return this environment with its nodes' hand-over setting instead of the assumed one."""
         if not self.assumes_handover:
             return self
         is_on = handover_switch.read(self.topology, self.folder, self.redis_nodes)
         return self.with_handover(is_on=is_on)
 
     def with_inventory(self, topology: inventory.Inventory) -> "Environment":
-        """Return this environment with another inventory, and with the nodes of that one."""
+        """Return this environment with another inventory, and that inventory's nodes."""
         provider = providers.make_provider(self.choice.name, topology)
         return self._copy(topology=topology, provider=provider, given_nodes=None, dead={})
 
     def without(self, names: Collection[str]) -> "Environment":
-        """Return this environment, in which these nodes get no command and no query."""
+        """Return this environment, excluding these nodes from all commands and queries."""
         if not names:
             return self
         living = {name: node for name, node in self.nodes.items() if name not in names}
@@ -106,7 +106,7 @@ class Environment:
 
     @property
     def whole(self) -> "Environment":
-        """Return this environment with its dead nodes, for files and rules that name all nodes."""
+        """Return this environment with its dead nodes, for files and rules that list all nodes."""
         if not self.dead:
             return self
         known = {**self.nodes, **self.dead}
@@ -153,7 +153,7 @@ class Environment:
 
     @property
     def phase(self) -> Phase:
-        """Return how far the change between one password and users is."""
+        """Return the progress of a change between a single password and ACL users."""
         return read_phase(self.folder)
 
     @property
@@ -169,7 +169,7 @@ class Environment:
 
     @property
     def next_tls(self) -> TlsPhase:
-        """Return the phase of TLS that the inventory leads to next, or the present one."""
+        """Return the phase of TLS that the inventory leads to next, or the current one."""
         return self.tls.phase.next(is_wanted=self.topology.table(Access).tls)
 
     @property
@@ -225,7 +225,7 @@ class Environment:
         """Return the node with this address, None for no such node.
 
         Args:
-            port: that of its Redis, for existing servers that share an address.
+            port: the port of its Redis, for existing servers that share an address.
         """
         del port
         return next((node for node in self.whole.nodes.values() if node.address == address), None)
@@ -255,11 +255,11 @@ class Environment:
         return {**login, **tls}
 
     def is_up(self) -> bool:
-        """Say whether all nodes run, except those that this command goes on without."""
+        """Return True if all nodes are running, except those that this command skips."""
         return self.provider.running() >= {*self.nodes} if self.dead else self.provider.is_up()
 
     def require_up(self, *names: str) -> None:
-        """Check that the named nodes run, or all nodes without a name.
+        """Check that the named nodes are running; by default all nodes.
 
         Raises:
             Unreachable: they do not run.
@@ -287,10 +287,10 @@ class Environment:
             identity.require_own(self, is_reading=not is_current)
 
     def require_not_newer(self) -> None:
-        """Check that this release may change the nodes that run.
+        """Check that this release may change the running nodes.
 
         Raises:
-            NotApplicable: a newer one has installed one of them.
+            NotApplicable: a newer release provisioned one of them.
         """
         release.require_not_newer(self._running_redis_nodes())
 
@@ -304,7 +304,7 @@ class Environment:
     ) -> Iterator[None]:
         """Lock the environment for a command that changes it.
 
-        Existing machines have more operators. So they are locked too, and log the command.
+        Existing machines may have several operators, so they are locked too and log the command.
 
         Args:
             only_here: the command changes nothing on the nodes.
@@ -325,7 +325,7 @@ class Environment:
             yield
 
     def close(self) -> None:
-        """Do what is due at the end, and close all connections."""
+        """Run the `at_end` actions, and close all connections."""
         for action in self.at_end.values():
             action()
         for node in (self._nodes.value or {}).values():

@@ -1,7 +1,7 @@
-"""Whether the hand-over is on, if the inventory lacks `sentinel.handover`.
+"""Whether the hand-over is on, when the inventory omits `sentinel.handover`.
 
-An environment keeps what its guards have, and new nodes get the hand-over. A command that changes
-nodes asks them once. The others go by the inventory that the state folder has applied last.
+An existing environment keeps its guards' setting, and a new one gets the hand-over. Commands that
+change nodes query them once. Other commands use the inventory last applied from the state folder.
 """
 
 import json
@@ -18,7 +18,7 @@ from redis_ha.roles.adopted import is_own
 
 
 def is_configured(guard_config: str | None) -> bool:
-    """Say whether the configuration file of a guard turns the hand-over on."""
+    """Return True if the configuration file of a guard turns the hand-over on."""
     return "handover yes" in (guard_config or "").splitlines()
 
 

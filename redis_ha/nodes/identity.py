@@ -1,9 +1,9 @@
 """The identity of an environment: the name of its shared state, in its folder and on its nodes.
 
-The shared state is what operators cannot read from the nodes, or must not set back: the passwords,
-the CA, and how far users and TLS are. Each new state gets a name, which reaches the nodes before
-the change does. The folder keeps the earlier names. So a copy of the folder from before a change
-does not know the name on the nodes.
+The shared state is what operators cannot read from the nodes, or must not roll back: the passwords,
+the CA, and the phases of users and TLS. Each new state gets a name, which is written to the nodes
+before the change itself. The folder keeps all earlier names, so an outdated copy of the folder is
+recognized because it does not contain the name on the nodes.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from redis_ha.roles import guard, users
 from redis_ha.text import printable
 
 FILE = "identity"
-"""The file in the folder of an environment with its names, the present one last."""
+"""The file in the folder of an environment with its names, the current one last."""
 ON_NODE = "/var/lib/redis-ha/identity"
 INVENTORY = "/var/lib/redis-ha/inventory.json"
 """The record of the applied inventory on a node."""
@@ -72,12 +72,12 @@ class Owner(Protocol):
 
 @dataclass(frozen=True)
 class Name:
-    """The parts of an identity. One of an earlier release has only the first.
+    """The parts of an identity. An identity from an earlier release has only the first.
 
     Args:
         origin: random, and the same for all states of an environment.
         number: counts the states.
-        digest: that of the shared state.
+        digest: the digest of the shared state.
     """
 
     origin: str
@@ -96,7 +96,7 @@ class Name:
 
 @dataclass(frozen=True)
 class Ownership:
-    """What a node shows about its environment.
+    """The files on a node that show which environment it belongs to.
 
     Args:
         identity: empty on a new node, and on one of an earlier release.
@@ -122,12 +122,12 @@ class Ownership:
 
     @property
     def has_servers(self) -> bool:
-        """Say whether redis-ha has configured a server on it."""
+        """Return True if redis-ha has configured a server on it."""
         return any(all(sign in text for sign in SIGNS) for text in self.configs.values())
 
     @property
     def is_free(self) -> bool:
-        """Say whether it belongs to no environment."""
+        """Return True if it belongs to no environment."""
         return not self.identity and not self.has_servers
 
 
@@ -146,7 +146,7 @@ def require_own(environment: Owner, *, is_reading: bool = False) -> dict[str, st
     """Check that the server nodes that answer belong to this state folder; return their identities.
 
     Args:
-        is_reading: an older copy of the folder is good enough, if it can still log in.
+        is_reading: an older copy of the folder is sufficient, if it can still log in.
 
     Raises:
         RedisHaError: they belong to another folder, or this one has lost its passwords.
@@ -226,7 +226,7 @@ def _second_set(names: Sequence[str], details: str) -> RedisHaError:
 
 
 def _accepts(environment: Owner, node: Ownership, *, is_reading: bool) -> bool:
-    """Say whether a state folder may read or change the servers of a node."""
+    """Return True if a state folder may read or change the servers of a node."""
     known, digest = known_names(environment.folder), Name.parse(node.identity).digest
     if node.is_free or node.identity in known or digest == _digest(environment.folder):
         return True
@@ -240,7 +240,7 @@ def _accepts(environment: Owner, node: Ownership, *, is_reading: bool) -> bool:
 
 
 def known_names(folder: Path) -> list[str]:
-    """Return the identities of a folder. Without the passwords they are worth nothing."""
+    """Return the identities of a folder. Without the passwords they do not count."""
     is_complete = (folder / FILE).exists() and (folder / secrets.FILE).exists()
     return (folder / FILE).read_text(encoding="utf-8").split() if is_complete else []
 
@@ -253,7 +253,7 @@ def _digest(folder: Path) -> str:
 
 
 def _fits(environment: Owner, node: Ownership) -> bool:
-    """Say whether the folder has passwords of a node, and knows about its users and its TLS."""
+    """Return True if the folder matches a node in passwords, ACL users and TLS."""
     text = "\n".join(node.configs.values())
     if f"\nuser {users.PEER} " in text and environment.phase is Phase.ONE_PASSWORD:
         return False
@@ -264,7 +264,7 @@ def _fits(environment: Owner, node: Ownership) -> bool:
 
 
 def _can_log_in(environment: Owner, node: Ownership) -> bool:
-    """Say whether a node trusts a CA of the folder, and accepts the passwords of this tool."""
+    """Return True if a node trusts a CA of the folder, and accepts the passwords of this tool."""
     has_tls = any(tls.NODE_CERTIFICATE in text for text in node.configs.values())
     trusted = environment.tls.trusted
     if trusted and not (has_tls and any(ca[0] in trusted for ca in PEM.finditer(node.trusted))):
@@ -277,7 +277,7 @@ def _can_log_in(environment: Owner, node: Ownership) -> bool:
 
 
 def _has_password(environment: Owner, config: str, role: str) -> bool:
-    """Say whether a server accepts the folder's passwords for `default` and for `operator`."""
+    """Return True if a server accepts the folder's passwords for `default` and for `operator`."""
     rules, passwords = dict(USER_LINE.findall(config)), environment.secrets
     if users.DEFAULT not in rules:
         return passwords[role] in config
@@ -290,7 +290,7 @@ def _has_password(environment: Owner, config: str, role: str) -> bool:
 
 
 def _is_current(environment: Owner, node: Ownership) -> bool:
-    """Say whether the folder has every password of its users on a node, also in a rotation.
+    """Return True if the folder has every password of its users on a node, also in a rotation.
 
     A password from a variable may differ: that is the way to change it.
     """
@@ -308,14 +308,14 @@ def _is_current(environment: Owner, node: Ownership) -> bool:
 
 
 def is_newer(identity: str, known: Sequence[str]) -> bool:
-    """Say whether an identity names a state of the same environment that follows the known ones."""
+    """Return True if an identity belongs to this environment, and is newer than all known ones."""
     origins = {Name.parse(identity).origin for identity in known}
     is_related = Name.parse(identity).origin in origins
     return is_related and identity not in known and not is_older(identity, known)
 
 
 def is_older(identity: str, known: Sequence[str]) -> bool:
-    """Say whether an identity names an earlier state than the last of the known ones."""
+    """Return True if an identity is older than the last known one."""
     name, last = Name.parse(identity), Name.parse(known[-1])
     return identity in known[:-1] or (name.origin == last.origin and name.number < last.number)
 
@@ -342,9 +342,9 @@ def _refusal(environment: Owner, nodes: Mapping[str, Ownership]) -> RedisHaError
 
 
 def join(environment: Owner) -> None:
-    """Check the folder before a change of its shared state, and let it learn the nodes' names.
+    """Check the folder before its shared state changes, and record the nodes' identities.
 
-    It may have the present state under another name, or under none.
+    It may have the current state under another name, or under none.
 
     Raises:
         RedisHaError: as for `require_own`.
@@ -355,7 +355,7 @@ def join(environment: Owner) -> None:
 
 
 def publish(environment: Owner) -> None:
-    """Give the nodes the name of the folder's shared state, before a change of it reaches them.
+    """Write the name of the folder's shared state to the nodes, before the change itself.
 
     Raises:
         RedisHaError: as for `require_own`.

@@ -40,7 +40,7 @@ class SupervisorUnits:
             return self._supervisor.restart(self._process(unit))
 
     def hold(self, unit: str) -> None:
-        """Do nothing: supervisord does not restart a process that it was told to kill."""
+        """Do nothing: supervisord does not restart a process that it killed on request."""
 
     def kill(self, *units: str) -> float:
         at_s = time.time()

@@ -1,6 +1,6 @@
-"""Certificates of the operator: a folder with a CA, and a certificate and a key for each node.
+"""User-supplied certificates: a folder with a CA, and a certificate and a key for each node.
 
-They are tried in a connection within this process, so the rules are those of real clients.
+They are tested with an in-memory TLS handshake, so the same rules apply as for real clients.
 """
 
 import re
@@ -23,7 +23,7 @@ def read_own(folder: Path, nodes: Iterable[Node]) -> tuple[str, Mapping[str, str
     """Return the CAs of a folder, and the certificate of each node with its key, as PEM.
 
     Raises:
-        RedisHaError: a file is missing or does not fit.
+        RedisHaError: a file is missing or invalid.
     """
     trusted = _read(folder / TRUSTED)
     pairs = {}
@@ -40,7 +40,7 @@ def read_own(folder: Path, nodes: Iterable[Node]) -> tuple[str, Mapping[str, str
 
 
 def strict_warning(folder: Path, nodes: Sequence[Node]) -> str | None:
-    """Return why clients with strict checks refuse the certificates, None if they accept them.
+    """Return why clients with strict checks reject the certificates, None if they accept them.
 
     Raises:
         RedisHaError: as for `read_own`.
@@ -63,7 +63,7 @@ def _read(path: Path) -> str:
 
 
 def _problem(trusted: str, pair: str, address: str, *, is_strict: bool = False) -> str | None:
-    """Let a client of this CA connect to a server, both with this certificate; return the error."""
+    """Run a handshake with this certificate on both ends; return the error, if any."""
     server, client = map(ssl.SSLContext, (ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT))
     server.verify_mode = ssl.CERT_REQUIRED
     if is_strict:

@@ -1,4 +1,4 @@
-"""Request web pages: those of services on the nodes, and those that a site links to."""
+"""Request web pages: from services on the nodes, and by following a site's links."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -40,7 +40,7 @@ def get_text(url: str) -> str | None:
 
 
 def responds(url: str, timeout_s: float = REPLY_S) -> bool:
-    """Say whether a request is answered with status 200."""
+    """Return True if a request is answered with status 200."""
     try:
         with open_page(url, timeout_s=timeout_s) as response:
             return bool(response.status == HTTPStatus.OK)
@@ -97,7 +97,7 @@ def linked_pages(root: str, read: Callable[[str], str | None]) -> tuple[str, ...
 def _links(page: str, html: str) -> Iterator[str]:
     """Yield the paths of the links to pages of the same site."""
     for link in LINK.findall(html):
-        with suppress(ValueError):  # no address
+        with suppress(ValueError):  # not a URL
             url = urlsplit(urljoin(page, unescape(link)))
             if url.netloc == urlsplit(page).netloc and not FILE_PATH.search(url.path):
                 yield encoded(f"/{url.path.lstrip('/')}")  # after `//` comes a host

@@ -10,7 +10,7 @@ NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin"
 
 
 def run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result:
-    """Run it as root, and return also a failure."""
+    """Run Python as root, and return the result whatever its exit status."""
     python = NODE_PYTHON if node.is_machine else (sys.executable,)
     return node.run(
         *python, "-I", *words, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line

@@ -1,4 +1,4 @@
-"""The release of redis-ha that has installed the Redis nodes.
+"""The release of redis-ha that provisioned the Redis nodes.
 
 Its record is one of the files of the guard, so `provision` writes it and `diff` compares it.
 """
@@ -45,7 +45,7 @@ def _numbers(release: str) -> list[int]:
 
 
 def read_others(nodes: Iterable[Node]) -> dict[str, Installed]:
-    """Return the Redis nodes of another release, by name; only those that take commands."""
+    """Return the Redis nodes of another release, by name, skipping unreachable ones."""
     results = run_each(nodes, _read)
     return {
         name: installed
@@ -82,7 +82,7 @@ def diagnose(others: Mapping[str, Installed]) -> list[Diagnosis]:
 
 @contextmanager
 def downgrading(*, is_wanted: bool) -> Iterator[None]:
-    """Let the commands of the block change nodes of a newer release, if that is wanted."""
+    """Allow changes to nodes of a newer release within the block, if requested."""
     token = _MAY_DOWNGRADE.set(is_wanted)
     try:
         yield
@@ -94,7 +94,7 @@ def require_not_newer(redis_nodes: Iterable[Node]) -> None:
     """Check that this release may change these nodes.
 
     Raises:
-        NotApplicable: a newer one has installed one of them.
+        NotApplicable: a newer release provisioned one of them.
     """
     if _MAY_DOWNGRADE.get():
         return

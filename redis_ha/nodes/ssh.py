@@ -38,7 +38,7 @@ CHUNK = 1 << 20
 TUNNEL_TIMEOUT_S = 60
 """A tunnel needs a login of its own, which takes more than 10 s on a busy emulated machine."""
 END_S = 5
-"""The timeout of the command that ends another one."""
+"""The timeout of the command that terminates another one."""
 CLOSE_S = 0.1
 """Paramiko closes a broken connection a moment after its commands."""
 ANY_PORT = (0, 0)
@@ -180,7 +180,7 @@ class SshNode(Node):
                 raise CommandFailed(self.name, command.argv, proc.LATE, reason) from None
             except Failure:
                 raise self._refusal() from None
-        # A command that a signal has ended has no exit status either.
+        # A command that was killed by a signal has no exit status either.
         if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
             raise Unreachable("the connection was lost during a command", node=self.name)
         outputs = decode(result.stdout), _decode(result.stderr)
@@ -195,7 +195,7 @@ class SshNode(Node):
         """Return the result of a command, without what was printed before it.
 
         Raises:
-            Unreachable: an existing machine has not started it.
+            Unreachable: an existing machine did not start it.
         """
         if self._ssh.config and status >= 0 and not STARTED.search(stdout):
             reason = last_line(stderr.replace(PROMPT, "") or stdout)
@@ -206,7 +206,7 @@ class SshNode(Node):
         """Return the words before a command for root.
 
         Raises:
-            Unreachable: sudo has refused the password. More attempts could lock the account.
+            Unreachable: sudo rejected the password. More attempts could lock the account.
         """
         if self._is_refused:
             raise self._refusal()
@@ -239,7 +239,7 @@ class SshNode(Node):
         return stream
 
     def keep_open(self, stream: Stream | None) -> None:
-        """Let this command, or none, outlast `close`, by which the firewall tests a new login."""
+        """Keep this command's connection across `close`, which the firewall's login test calls."""
         self._session.kept = stream.get_transport() if stream else None
 
     def _answer_sudo(self, stream: Stream, password: str) -> None:
@@ -296,7 +296,7 @@ class SshNode(Node):
     def _remove_upload(self, folder: str) -> None:
         """Remove an upload and old ones; only the upload itself if sudo asks for a password.
 
-        Each password takes the machine as long as a whole command.
+        Checking a password takes the machine as long as a whole command.
         """
         if self._session.sudo_password and self.run("rm", "-rf", folder, check=False).ok:
             return
@@ -396,7 +396,7 @@ class SshNode(Node):
 
 
 def _send(content: Input, stream: Stream) -> None:
-    """Send all input of a command, unless it ends before: then its output has the reason."""
+    """Send all input of a command, unless it exits early; its output then gives the reason."""
     try:
         proc.write_input(content, cast("IO[bytes]", stream.makefile("wb", 0)))
         stream.shutdown_write()

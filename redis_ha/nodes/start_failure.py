@@ -1,4 +1,4 @@
-"""Finds the reason why a process does not run in its log, and the fix for known reasons."""
+"""Find out from its log why a process is not running, and suggest a fix for known causes."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -25,13 +25,13 @@ SUMMARY = re.compile(
 )
 """Warnings that follow the one with the cause. provision/redis/try.sh skips them too."""
 CAUSE = re.compile(r"Can't handle .*RDB format version|RDB file .*: Permission denied")
-"""A warning that has the cause of the errors after it."""
+"""A warning that explains the errors after it."""
 SYSTEMD = re.compile(
     r"(Starting|Started|Stopping|Stopped|Failed to start) |"
     r"\S+\.(service|slice): (Scheduled|Failed with|Consumed|Deactivated|Start request|"
     r"Main process|Control process)"
 )
-"""Lines of systemd in the journal of a unit. The unit's own lines have the reason."""
+"""Lines of systemd in the journal of a unit. The unit's own lines give the reason."""
 DAMAGED_CONFIG = StartProblem(
     r"Reading the configuration file|can't open config file|Sentinel config file .* not writable",
     f"`{CMD} up` repairs a missing or damaged file; if you added the setting, correct it",
@@ -54,7 +54,7 @@ class FailedNode(Protocol):
         """Return the real path of a file that machines have at `absolute`."""
 
     def manual_command(self, program: str) -> str:
-        """Return the command by which an administrator runs a program on the node."""
+        """Return the command that an administrator would use to run a program on the node."""
 
 
 class UnitLog(Protocol):
@@ -69,7 +69,7 @@ class UnitLog(Protocol):
 
 @contextmanager
 def start_error(node: FailedNode, log: UnitLog, process: Process) -> Iterator[None]:
-    """Replace the error of a failed start by one with the reason from the process's log.
+    """Replace the error of a failed start with one that gives the reason from the process's log.
 
     Raises:
         NotStarted: the process does not start.
@@ -100,7 +100,7 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
 
 
 def relevant_line(lines: Sequence[str]) -> str:
-    """Return the line at the end of a log that has the reason; empty for an empty log."""
+    """Return the line at the end of a log that gives the reason; empty for an empty log."""
     lines = [line.strip() for line in lines if line.strip() and not SYSTEMD.match(line.strip())]
     if lines and lines[-1].startswith(REFUSAL):  # all lines of Redis are from earlier starts
         return lines[-1]

@@ -11,17 +11,17 @@ from redis_ha.roles.process import STOPS_S, Processes
 from redis_ha.wait import now_s, poll
 
 SUDO = ("sudo", "-n")
-"""Runs a command as root, without a question."""
+"""Runs a command as root, without prompting."""
 MASK_UNIT = "provision/common/hold-down.sh"
 SIGNAL = "provision/faults/signal.sh"
 STOP_TIMEOUT = "timed out. Killing"
-"""Part of the journal's line about a unit that systemd ended with SIGKILL."""
+"""Part of the journal's line about a unit that systemd stopped with SIGKILL."""
 LINES = 200
 STARTING = "activating"
 RUNNING = ("active", STARTING, "reloading")
 """The states of a unit that has a process; it is `activating` while it loads its data."""
 RETRY_S = 5
-"""The longest time for which systemd restarts a unit that ends at once."""
+"""The longest time for which systemd restarts a unit that exits immediately."""
 LOADS_S = 600
 """The longest time in which a server loads its data. `systemctl` waits for that."""
 RESTART_LOOP = 3
@@ -78,7 +78,7 @@ class SystemdUnits:
         return set(compress(units, map(_is_running, output.split("\n\n"))))
 
     def obstacle(self, unit: str) -> str:
-        """Return nothing, after the last automatic restart: the journal has all reasons."""
+        """Wait for the last automatic restart, and return nothing: the journal has the reason."""
         command = ("systemctl", "is-active", self._name(unit))
         poll(
             lambda: self._node.run(*command, check=False).stdout,
@@ -114,7 +114,7 @@ class SystemdUnits:
         self._node.run("systemctl", verb, self._name(unit), sudo=True, timeout_s=LOADS_S)
 
     def _was_killed(self, unit: str, within_s: float) -> bool:
-        """Say whether the journal has a SIGKILL by systemd after a stop that timed out."""
+        """Return True if the journal shows that systemd sent SIGKILL after a stop timed out."""
         since = f"--since=-{ceil(within_s) + 1}s"
         command = (*self.log_command(unit, LINES, follow=False), since)
         return STOP_TIMEOUT in self._node.run(*command, check=False).stdout

@@ -1,4 +1,4 @@
-"""TLS of an environment: how far a change is, and which CAs its clients trust."""
+"""TLS of an environment: the progress of a change, and which CAs its clients trust."""
 
 import ssl
 from collections.abc import Mapping
@@ -29,7 +29,7 @@ NO_CHECK_TIME = 0x200000
 
 
 class TlsPhase(StrEnum):
-    """How far the change between plain connections and TLS is.
+    """The progress of a change between plain connections and TLS.
 
     ADDING, REMOVING: some servers may have changed already, so clients try both.
     """
@@ -68,19 +68,19 @@ class Tls:
 
     @property
     def is_used(self) -> bool:
-        """Say whether some servers may use TLS."""
+        """Return True if some servers may use TLS."""
         return self.phase is not TlsPhase.PLAIN
 
     @property
     def is_changing(self) -> bool:
-        """Say whether some servers may use TLS, and others not."""
+        """Return True if some servers may use TLS, and others not."""
         return self.phase in ENDS
 
     def is_wanted(self, is_served: bool | None) -> bool:
-        """Say whether the configuration of a server should have TLS.
+        """Return True if the configuration of a server should have TLS.
 
         Args:
-            is_served: whether its present configuration has it; None if there is none. During a
+            is_served: whether its current configuration has it; None if there is none. During a
                 change this stays, because the change itself sets it.
         """
         if not self.is_changing:
@@ -114,7 +114,7 @@ def read_tls(folder: Path, planned: TlsPhase | None = None) -> Tls:
     """Return the TLS of an environment.
 
     Args:
-        planned: another phase than the saved one.
+        planned: overrides the saved phase.
 
     Raises:
         RedisHaError: a file is damaged.

@@ -19,7 +19,7 @@ a replica, also after a reboot. The file contains the address of the source."""
 
 
 class Phase(StrEnum):
-    """How far a move has come. Each phase is recorded before its first change."""
+    """The progress of a move. Each phase is recorded before its first change."""
 
     COPYING = "copying"
     CLOSED = "closed"
@@ -101,6 +101,6 @@ def find(folder: Path) -> MoveRecord | None:
 
 
 def require_none(folder: Path) -> None:
-    """Refuse to change a set during a move: it could take writes beside the source."""
+    """Refuse to change a set during a move: it could accept writes while the source still does."""
     if record := find(folder):
         raise RedisHaError(record.diagnosis)
