@@ -1,1 +1,1 @@
-"""Redis and Sentinel as they run: their state, settings, data and planned changes."""
+"""Running Redis servers and Sentinels: their state, settings, data and planned changes."""

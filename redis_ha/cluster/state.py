@@ -19,9 +19,9 @@ SHARED_SETTINGS = ("quorum", "down-after-milliseconds", "failover-timeout")
 SavedDiagnosis = Annotated[
     Diagnosis, PlainSerializer(str), BeforeValidator(lambda sentence: {"problem": sentence})
 ]
-"""Records hold a diagnosis as its sentence."""
+"""Records store a diagnosis as its sentence."""
 
-NO_FAILOVER = "takes part in no failover"
+NO_FAILOVER = "cannot take part in a failover"
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class MissingPermission:
         rule: the ACL rule that permits it.
         effect: the effect on that Redis, in words.
         is_unknown: the server does not have the command, because it was renamed.
-        is_managed: redis-ha sets the rights of this user.
+        is_managed: redis-ha manages this user's permissions.
     """
 
     user: str
@@ -45,13 +45,13 @@ class MissingPermission:
 
 @dataclass(frozen=True)
 class UnexpectedServer:
-    """A server that a Sentinel knows and that is not in the inventory.
+    """A server that a Sentinel lists, but that is not in the inventory.
 
     Args:
         kind: `replica` or `Sentinel`.
         address: with its port, which is 0 if it announced none.
-        lives: a Sentinel reaches it.
-        priority: the `replica-priority` of a replica that runs; 0 is never promoted.
+        lives: a Sentinel can reach it.
+        priority: the `replica-priority` of a running replica; 0 is never promoted.
     """
 
     kind: str
@@ -65,27 +65,27 @@ class RedisState:
     """The state of one Redis; offsets in bytes of the replication stream.
 
     Args:
-        role: `master`, `replica`, `down` without an answer, `unknown` if it refuses INFO.
-        priority: the `replica-priority` of the inventory.
+        role: `master`, `replica`, `down` if it does not answer, `unknown` if it refuses INFO.
+        priority: its `replica-priority` in the inventory.
         link: the state of a replica's link to its master.
         server: the product, Redis or Valkey.
         follows: the address of a replica's master; None until its guard has admitted it.
         running_priority: the current `replica-priority`, None if unknown.
         is_in_maintenance: its guard keeps that priority at 0 for maintenance.
         is_priority_pending: its guard keeps that priority at 0 only until it has seen the sync end.
-        refusal: the commands that it refuses and why.
-        stays_refused: the refusal does not end by itself.
-        is_locked: it refuses the password of the environment.
-        is_held: it cannot log in to a master before its guard releases it; None if unknown.
-        busy_s: the shortest time for which a script or function may have blocked it.
-        denials: the permissions that Sentinels lack.
-        refused_login_s: the seconds since the last refused login, None without one.
+        refusal: which commands it refuses, and why.
+        stays_refused: the refusal will not clear without an operator.
+        is_locked: it rejects the environment's password.
+        is_held: it cannot log in to a master until its guard releases it; None if unknown.
+        busy_s: a lower bound for how long a script or function has blocked it.
+        denials: the permissions that the Sentinels' user is missing.
+        refused_login_s: the seconds since the last failed login, None if there was none.
         serves: the addresses of its replicas, with ports.
-        settings: CONFIG GET, with passwords; empty if it is not permitted. They have the login with
-            which the guard lets it copy.
+        settings: CONFIG GET, with passwords; empty if it is not permitted. For a held server,
+            they contain the login that its guard will set when it may replicate.
         users: ACL LIST, with password hashes.
         clock_s: its time of day when this machine's clock (`wait.now_s`) was 0, None if unknown.
-            The difference between two nodes is that of their clocks.
+            Subtracting the values of two nodes gives their clock skew.
         info: INFO.
     """
 
@@ -139,12 +139,12 @@ class RedisState:
 
     @property
     def is_down(self) -> bool:
-        """Say whether it does not answer."""
+        """Return True if it does not answer."""
         return self.role == "down"
 
     @property
     def has_error(self) -> bool:
-        """Say whether it does not answer, or refuses commands of clients or Sentinels."""
+        """Return True if it does not answer, or refuses commands from clients or Sentinels."""
         return self.is_down or self.refusal is not None
 
     @property
@@ -154,26 +154,26 @@ class RedisState:
 
     @property
     def is_in_sync(self) -> bool:
-        """Say whether this is a replica with all data, except for those of the last moment."""
+        """Return True for a connected replica that lags by at most `IN_SYNC_BYTES`."""
         return self.link == "up" and not self.is_syncing and (self.lag_bytes or 0) <= IN_SYNC_BYTES
 
 
 UNREACHABLE = frozenset({"s_down", "disconnected"})
 """The flags of a server that a Sentinel cannot reach."""
 HEARD_S = 5.0
-"""Sentinel promotes no replica whose last reply to PING is older."""
+"""Sentinel does not promote a replica whose last reply to PING is older than this."""
 
 
 @dataclass(frozen=True)
 class KnownServer:
-    """A server in the view of a Sentinel.
+    """A server as one Sentinel sees it.
 
     Args:
         node: its name, None if it is not in the inventory.
         flags: Sentinel's flags, such as `slave`, `s_down`, `disconnected`.
         unheard_s: the seconds since its last reply to PING.
-        down_s: the seconds since the Sentinel considers it down.
-        unlinked_s: the seconds since a replica has lost its master.
+        down_s: how long the Sentinel has considered it down, in seconds.
+        unlinked_s: the seconds since a replica lost the link to its master.
     """
 
     node: str | None
@@ -186,12 +186,12 @@ class KnownServer:
 
     @property
     def is_usable(self) -> bool:
-        """Say whether the Sentinel is connected to it and gets replies."""
+        """Return True if the Sentinel is connected to it and gets replies."""
         return not UNREACHABLE & set(self.flags)
 
     @property
     def is_heard(self) -> bool:
-        """Say whether it has replied just now; `down-after-milliseconds` may be minutes."""
+        """Return True if it has replied recently; `down-after-milliseconds` may be minutes."""
         return self.is_usable and self.unheard_s <= HEARD_S
 
 
@@ -202,17 +202,17 @@ class SentinelState:
     Args:
         replicas: the known replicas of the inventory, with the priorities that it has read.
         error: why its state is unknown.
-        refusal: the same, if it answers and refuses.
-        myid: its id, by which the other Sentinels count it.
+        refusal: the same as `error`, but only if it answered with an error.
+        myid: the ID by which the other Sentinels identify it.
         settings: the current values of `SHARED_SETTINGS`, times in ms.
         master_seen, replicas_seen, peers_seen: its entries for the master, the replicas and
             the other Sentinels.
-        refused_login_s: the seconds since the last refused login, None without one.
+        refused_login_s: the seconds since the last failed login, None if there was none.
         strangers: known servers that are not in the inventory.
         running: SENTINEL MASTER and SENTINEL CONFIG GET, with passwords.
         users: as in `RedisState`.
         uptime_s: the seconds since its start, None if unknown.
-        is_locked: it refuses the password of the environment.
+        is_locked: it rejects the environment's password.
         clients, max_clients: the number of its connections, and their limit; 0 if unknown.
     """
 
@@ -252,11 +252,11 @@ class SentinelState:
 
     @property
     def peers(self) -> dict[str, bool]:
-        """Return the known Sentinels of the inventory by name, each with whether it is usable."""
+        """Map the inventory's Sentinels that it has discovered to whether it can reach them."""
         return {f"{peer.node}:{peer.port}": peer.is_usable for peer in self.peers_seen if peer.node}
 
     def can_use(self, node: RedisState) -> bool:
-        """Say whether it knows a Redis and gets its replies."""
+        """Return True if it has discovered a Redis and gets replies from it."""
         is_known = node.name in (self.master, *dict(self.replicas))
         return is_known and all(
             entry.is_heard for entry in self.servers_seen if entry.node == node.name
@@ -264,12 +264,12 @@ class SentinelState:
 
     @property
     def set_back_s(self) -> float:
-        """Return how far its last reply from a server lies in the future of its clock."""
+        """Return how far its clock was set back, judging by replies dated in the future."""
         return max([0.0, *(-server.unheard_s for server in self.servers_seen)])
 
     @property
     def known_replicas(self) -> int:
-        """Return the number of known replicas, also those outside the inventory."""
+        """Return the number of known replicas, including those outside the inventory."""
         return len(self.replicas) + len(self.strangers_of("replica"))
 
     def strangers_of(self, kind: str) -> list[UnexpectedServer]:
@@ -282,7 +282,7 @@ class Snapshot:
 
     Args:
         watched: the inventory's values of `SHARED_SETTINGS`; empty for existing servers.
-        stopped: the nodes that do not run, by their provider. They get no query.
+        stopped: the nodes that the provider reports as not running. They are not queried.
     """
 
     nodes: tuple[RedisState, ...]
@@ -293,7 +293,7 @@ class Snapshot:
 
     @property
     def is_managed(self) -> bool:
-        """Say whether the servers are those of an inventory, and not an existing set."""
+        """Return True if the servers belong to an inventory, False for an existing set."""
         return bool(self.watched)
 
     @property
@@ -342,14 +342,14 @@ class Snapshot:
 
     @property
     def majority_master(self) -> str | None:
-        """Return the node that more than half of all Sentinels name as master, None without one."""
+        """Return the node that more than half of all Sentinels report as master, or None."""
         votes = Counter(sentinel.master for sentinel in self.sentinels if sentinel.master)
         return next(
             (name for name, count in votes.items() if 2 * count > len(self.sentinels)), None
         )
 
     def named_master(self) -> str | None:
-        """Return the master by the Sentinels with the newest configuration, then by majority."""
+        """Return the master that most of the Sentinels with the newest epoch report."""
         newest = self._newest_epoch
         votes = Counter(
             sentinel.master
@@ -359,7 +359,7 @@ class Snapshot:
         return votes.most_common(1)[0][0] if votes else None
 
     def agreeing(self) -> list[SentinelState]:
-        """Return the Sentinels with the newest configuration and without TILT.
+        """Return the Sentinels that report that master with the newest epoch and are not in TILT.
 
         Sentinels with a quorum come first.
         """

@@ -1,1 +1,1 @@
-"""Watch a set without a login on its nodes, and run unattended: metrics, alerts, services."""
+"""Unattended monitoring without SSH access to the nodes: metrics, alerts and services."""

@@ -1,4 +1,4 @@
-"""Count the changes of master, and tell switchovers from failovers.
+"""Count the changes of master, and distinguish switchovers from failovers.
 
 From outside both look the same. So a switchover first sends CLIENT UNPAUSE to the next master. The
 command has no effect there, and INFO counts it.
@@ -11,7 +11,7 @@ from redis_ha.wait import now_s
 
 FAILOVER, SWITCHOVER = "failover", "switchover"
 ANNOUNCED_S = 60.0
-"""A switchover that has not happened after this time has failed."""
+"""A switchover that has not happened this long after its announcement has failed."""
 
 
 def calls(node: RedisState, command: str) -> int:
@@ -29,7 +29,7 @@ class MasterChanges:
         self._announced_s: dict[str, float] = {}
 
     def observe(self, snapshot: Snapshot) -> None:
-        """Take the next snapshot."""
+        """Update the counts from the next snapshot."""
         for node in snapshot.nodes:
             if node.info:
                 self._note_announcement(node)
@@ -42,7 +42,7 @@ class MasterChanges:
         self._announced_s.clear()
 
     def _note_announcement(self, node: RedisState) -> None:
-        """Note an announcement. The old master ends its pause with this command, which is none."""
+        """Record a CLIENT UNPAUSE as an announcement, unless it only ended a CLIENT PAUSE."""
         run_id = str(node.info["run_id"])
         traces = calls(node, "client|unpause") - calls(node, "client|pause")
         known_id, known = self._traces.get(node.name, (run_id, traces))

@@ -1,4 +1,4 @@
-"""The result of a reading as a plugin of Nagios or Icinga reports it."""
+"""The result of a reading in the format of a Nagios or Icinga plugin."""
 
 from dataclasses import dataclass
 from enum import IntEnum
@@ -33,7 +33,7 @@ class Check:
 
     @classmethod
     def of(cls, reading: Reading) -> Self:
-        """Return CRITICAL without writes or without a failover, WARNING for any other problem."""
+        """Return CRITICAL if writes or a failover would fail, WARNING for any other problem."""
         verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
         disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
         figures = (f"problems={len(verdict.problems)}", *disks)
@@ -41,7 +41,9 @@ class Check:
         if planned and verdict.takes_writes:
             return cls._planned(reading, planned, figures)
         if not (verdict.takes_writes and verdict.is_ready):
-            headline = "a failover would not work" if verdict.takes_writes else "no writes"
+            headline = (
+                "a failover would not work" if verdict.takes_writes else "not accepting writes"
+            )
             return cls(State.CRITICAL, f"{headline}: {'; '.join(texts)}", figures)
         if texts:
             return cls(State.WARNING, "; ".join(texts), figures)
@@ -49,7 +51,7 @@ class Check:
 
     @classmethod
     def _planned(cls, reading: Reading, planned: list[Diagnosis], figures: tuple[str, ...]) -> Self:
-        """Return WARNING only for what the stop of a node in maintenance does not explain."""
+        """Return WARNING only for findings that stopping a node in maintenance does not explain."""
         problems = (
             problem for problem in reading.verdict.problems if _is_unplanned(problem, planned)
         )
@@ -66,13 +68,13 @@ class Check:
         return cls(State.CRITICAL if is_critical else State.UNKNOWN, str(error))
 
     def __str__(self) -> str:
-        text = printable(self.text).replace("|", "¦")  # the figures begin at the first one
+        text = printable(self.text).replace("|", "¦")  # a pipe starts the performance data
         figures = f" | {' '.join(self.figures)}" if self.figures else ""
         return f"REDIS-HA {self.state.name} - {text}{figures}"
 
 
 def _is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
-    """A maintenance without a node is that of the whole set."""
+    """Return True if maintenance does not excuse a problem. Without a node, it covers the set."""
     may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
     risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.DAMAGED_FILES)
     return risks_data or (problem.kind == Kind.DOWN and not may_stop)

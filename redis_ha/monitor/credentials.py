@@ -1,6 +1,6 @@
 """What `monitor` and `backup` need to reach a set: addresses, settings and their own logins.
 
-They have no SSH and no other password. So a machine for monitoring gets only this.
+Neither needs SSH or any other password, so a monitoring machine gets only this.
 """
 
 import json
@@ -34,7 +34,7 @@ WRITE = f"`{CMD} monitor.services`"
 DAY_HOURS = 24
 SERVICES = f"the services of {WRITE}"
 ISSUED, ISSUED_ON_NODE = "credentials", "/var/lib/redis-ha/credentials"
-"""The record with the hashes of what services have, in the state folder and on the nodes."""
+"""The record of the hashes of the issued credentials, in the state folder and on the nodes."""
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class Credentials:
     """The content of a credentials file.
 
     Args:
-        addresses: those of the nodes, by name.
+        addresses: the nodes' addresses, by name.
         logins: for Redis by user, and for `sentinel`. A server accepts one of each list.
     """
 
@@ -60,7 +60,7 @@ class Credentials:
 
     @classmethod
     def of(cls, environment: Environment, addresses: Mapping[str, str]) -> Self:
-        """Return those of an environment."""
+        """Return the credentials for an environment."""
         topology = environment.topology
         logins = {user: _logins(environment, REDIS, user) for user in (MONITOR, BACKUP)}
         nodes = tuple(
@@ -119,34 +119,34 @@ def read(path: Path) -> Credentials:
     """Read a credentials file.
 
     Raises:
-        RedisHaError: it cannot be read, others can read it, or it has another form.
+        RedisHaError: it is unreadable, other users can read it, or it has the wrong format.
     """
     try:
         if path.stat().st_mode & 0o077:
-            raise RedisHaError(f"{path}: others can read it", fix=f"`chmod 600 {path}`")
+            raise RedisHaError(f"{path}: other users can read this file", fix=f"`chmod 600 {path}`")
         return _FILE.validate_json(path.read_bytes())
     except OSError as error:
         raise RedisHaError(f"{path}: {error.strerror}") from None
     except ValueError:  # its text would show passwords
-        problem = f"{path}: no credentials of this version"
-        raise RedisHaError(problem, fix=f"{WRITE} writes them") from None
+        problem = f"{path}: not a valid credentials file for this version"
+        raise RedisHaError(problem, fix=f"create one with {WRITE}") from None
 
 
 def addresses_of(environment: Environment) -> dict[str, str]:
-    """Return the addresses of the nodes. The provider of existing machines would use SSH."""
+    """Return the addresses of the nodes, without the SSH that the `hosts` provider would use."""
     if environment.choice.name == HOSTS:
         return {spec.name: str(spec.address) for spec in environment.topology.nodes if spec.address}
     return {host.spec.name: host.address for host in environment.provider.hosts()}
 
 
 def of_nodes(environment: Environment) -> Credentials:
-    """Return the credentials with the addresses that the nodes have."""
+    """Return the credentials with the nodes' current addresses."""
     nodes = environment.whole.nodes
     return Credentials.of(environment, {name: node.address for name, node in nodes.items()})
 
 
 def issued(environment: Environment) -> set[str]:
-    """Return the hashes of the last credentials. The nodes also know those of a colleague."""
+    """Return the hashes of the last credentials, whether issued here or by a colleague."""
     path = environment.folder / ISSUED
     text = "".join(read_from_all(environment.server_nodes, ISSUED_ON_NODE).values())
     if not text and path.exists():
@@ -155,7 +155,7 @@ def issued(environment: Environment) -> set[str]:
 
 
 def record_issued(environment: Environment) -> list[str]:
-    """Record that services get the present credentials; return the nodes that lack the record."""
+    """Record the current credentials as issued; return the nodes where that failed."""
     text = json.dumps(sorted(_present_hashes(environment))) + "\n"
     state.write_private(environment.folder / ISSUED, text)
     errors = run_each(environment.server_nodes, lambda node: write_file(node, ISSUED_ON_NODE, text))
@@ -170,19 +170,19 @@ def assume_issued(environment: Environment) -> None:
 
 
 def are_outdated(environment: Environment) -> bool:
-    """Say whether services have credentials, and new ones would differ from them."""
+    """Return True if credentials were issued, and new ones would be different."""
     hashes = issued(environment)
     return bool(hashes) and not hashes <= _present_hashes(environment)
 
 
 def report_outdated(environment: Environment, log: Log) -> None:
-    """Log it if a change has outdated the credentials of services."""
+    """Log a notice if a change has made the services' credentials out of date."""
     if are_outdated(environment):
         log(f"the monitor and scheduled backups need new credentials: {WRITE} writes them")
 
 
 def _present_hashes(environment: Environment) -> set[str]:
-    """Return the hashes of the present passwords of services, and one of all else in their file."""
+    """Return the hashes of the services' current passwords, and one of the rest of their file."""
     present = of_nodes(environment)
     # State folders may assume other values for the hand-over.
     rest = _FILE.dump_json(present, exclude={"logins": True, "sentinel": {"handover"}}).decode()
@@ -202,7 +202,7 @@ def _logins(environment: Environment, role: str, user: str) -> tuple[Account, ..
 
 @dataclass(frozen=True)
 class WatchedSet(Environment):
-    """The servers of an inventory, which one user reaches by the Redis protocol alone."""
+    """The servers of an inventory, accessed as one user and only over the Redis protocol."""
 
     credentials: Credentials = field(repr=False)
     user: str

@@ -1,4 +1,4 @@
-"""The exporter. It asks the set at each scrape, so it has no old values to serve."""
+"""The Prometheus exporter. It queries the set on each scrape, so it never serves stale values."""
 
 import gc
 from collections.abc import Callable, Iterator
@@ -18,16 +18,16 @@ from redis_ha.providers import Log
 from redis_ha.text import endpoint, printable
 
 GC_OBJECTS = 2000
-"""New objects until Python looks for garbage. The default of this program suits short commands."""
+"""Allocations between garbage collections. This program's default is tuned for short commands."""
 
 
 class Exporter:
-    """Collects the metrics of one set. Scrapes at the same time share one reading.
+    """Collects the metrics of one set. Concurrent scrapes share one reading.
 
     Args:
-        find: returns the set as it is now, with the present passwords.
-        log: gets the problems in words when they change.
-        counts_changes: false for a single reading, which sees no change.
+        find: returns the set as it is now, with the current passwords.
+        log: receives the problems as text whenever they change.
+        counts_changes: False for a single reading, which cannot observe a change.
     """
 
     def __init__(
@@ -41,12 +41,12 @@ class Exporter:
         self._logged: set[tuple[str, str]] = set()
 
     def collect(self) -> list[Metric]:
-        """Ask the set, and return its metrics."""
+        """Query the set, and return its metrics."""
         self._update()
         return self._metrics
 
     def wait(self) -> None:
-        """Let a reading end. A thread that uses TLS while the program exits can crash it."""
+        """Wait for a running reading. A thread that uses TLS during exit can crash the program."""
         self._update.wait()
 
     def text(self) -> str:
@@ -82,7 +82,7 @@ def serving(exporter: Exporter, address: str, port: int) -> Iterator[None]:
     """Serve the metrics during the block.
 
     Raises:
-        RedisHaError: the address is not of this machine, or the port is in use.
+        RedisHaError: the address does not belong to this machine, or the port is in use.
     """
     registry = prometheus_client.CollectorRegistry()
     registry.register(exporter)
@@ -91,7 +91,7 @@ def serving(exporter: Exporter, address: str, port: int) -> Iterator[None]:
         server, _ = prometheus_client.start_http_server(port, address, registry)
     except OSError as error:
         problem = f"cannot listen on {endpoint(address, port)}: {error.strerror}"
-        raise RedisHaError(problem, fix="choose another with --listen") from None
+        raise RedisHaError(problem, fix="choose another address or port with --listen") from None
     gc.freeze()
     gc.set_threshold(GC_OBJECTS)
     try:

@@ -13,26 +13,26 @@ from redis_ha.monitor.reading import Reading
 
 PREFIX = "redis_ha_"
 METRICS: Mapping[str, tuple[str, ...]] = {
-    "up": ("1 if the monitor could ask the set",),
-    "read_timestamp_seconds": ("When it did",),
-    "blind": ("1 for the reason why it could not", "kind"),
+    "up": ("1 if the monitor could query the set",),
+    "read_timestamp_seconds": ("The time of the last query",),
+    "blind": ("1 for the reason why the monitor could not query the set", "kind"),
     "healthy": ("1 if the servers have no problem",),
-    "failover_ready": ("1 if a replica would replace the master and take writes",),
-    "failover_obstacle": ("1 for each reason why not", "kind"),
-    "accepts_writes": ("1 if there is one master, and it refuses no writes",),
+    "failover_ready": ("1 if a replica would replace the master and accept writes",),
+    "failover_obstacle": ("1 for each reason why a failover would not work", "kind"),
+    "accepts_writes": ("1 if there is one master, and it accepts writes",),
     "problem": ("1 for each problem", "kind", "node"),
     "warning": ("1 for each warning, also about disks, certificates and backups", "kind", "node"),
     "master": ("1 for the master, 0 for each other Redis", "node"),
     "master_changes_total": ("The failovers and switchovers that the monitor has seen", "kind"),
-    "config_epoch": ("The Sentinels' number of the present master; it grows with each change",),
+    "config_epoch": ("Sentinel's configuration epoch, which grows with each change of master",),
     "uptime_seconds": ("The time since the start of a Redis or Sentinel", "server"),
-    "guard_up": ("1 if the guard of a Redis that answers is connected to it", "node"),
-    "disk_free_ratio": ("The free share of the disk with the data", "node"),
-    "certificate_end_timestamp_seconds": ("When the certificate of a server ends", "server"),
+    "guard_up": ("1 if a responding Redis has its guard connected", "node"),
+    "disk_free_ratio": ("The fraction of the data disk that is free", "node"),
+    "certificate_end_timestamp_seconds": ("When a server's certificate expires", "server"),
     "backup_success_timestamp_seconds": ("When the last good backup was taken",),
-    "backup_keys": ("The number of its keys",),
+    "backup_keys": ("The number of keys in the last good backup",),
     "precious_keys": ("The master's keys in a precious database", "db"),
-    "flushes_total": ("The FLUSHDB and FLUSHALL that a Redis has run, in any database", "node"),
+    "flushes_total": ("The FLUSHDB and FLUSHALL calls on a Redis, in any database", "node"),
 }
 """The help text and the labels of each metric. All have the label `set` too."""
 
@@ -56,14 +56,14 @@ def samples(reading: Reading | RedisHaError, changes: Mapping[str, int]) -> Iter
     """Yield all samples.
 
     Args:
-        reading: or the reason why the set could not be asked.
+        reading: or the reason why the set could not be queried.
         changes: the changes of master by kind.
     """
     yield "up", (), isinstance(reading, Reading)
     yield "read_timestamp_seconds", (), round(time.time())
     yield from (("master_changes_total", (kind,), count) for kind, count in changes.items())
     if isinstance(reading, RedisHaError):
-        # Existing sets are found through their Sentinels, so the silence of these is the error.
+        # Existing sets are discovered through their Sentinels, so this means that none answered.
         kind = reading.diagnosis.kind or "other"
         yield "blind", ("unreachable" if kind == Kind.DOWN else kind,), 1
     else:
@@ -73,7 +73,7 @@ def samples(reading: Reading | RedisHaError, changes: Mapping[str, int]) -> Iter
 
 
 def place(problem: Diagnosis) -> tuple[str, str]:
-    """Return the kind of a problem, and its node; that is empty for a problem of the whole set."""
+    """Return the kind of a problem and its node, which is empty for a problem of the whole set."""
     return problem.kind, problem.node or problem.server
 
 

@@ -1,4 +1,4 @@
-"""One look at a set: the verdict of `status`, and what only matters over time."""
+"""One reading of a set: the verdict of `status`, plus what only matters over time."""
 
 import time
 from collections.abc import Iterator, Mapping
@@ -19,7 +19,9 @@ from redis_ha.verdict.read import read_verdict
 
 BACKUP_GRACE_S = 3600
 """A backup is late this long after it was due."""
-NEW_LOGIN = f"give the monitor the present one: for services, `{CMD} monitor.services` writes it"
+NEW_LOGIN = (
+    f"give the monitor the current password; `{CMD} monitor.services` writes it for services"
+)
 
 
 @dataclass(frozen=True)
@@ -32,43 +34,43 @@ class Reading:
 
     @property
     def free_percent(self) -> Mapping[str, int]:
-        """Return the free disk of the nodes whose guards report it."""
+        """Return the percentage of free disk space on each node whose guard reports it."""
         return {
             node: report.free for node, report in self.verdict.reports.items() if report.free >= 0
         }
 
     @property
     def warnings(self) -> list[Diagnosis]:
-        """Return the warnings of `status`, then those about backups."""
+        """Return the warnings of `status`, then the warnings about backups."""
         return [*self.verdict.warnings, *self._backup_warnings()]
 
     @property
     def findings(self) -> list[Diagnosis]:
-        """Return all that is wrong. Commands that are renamed on purpose are not."""
+        """Return everything that is wrong, which excludes deliberately renamed commands."""
         warnings = (warning for warning in self.warnings if warning.kind != Kind.RENAMED_COMMAND)
         return [*self.verdict.problems, *self.verdict.obstacles, *warnings]
 
     def _backup_warnings(self) -> Iterator[Diagnosis]:
         backup, hours = self.backup, self.settings.backup_hours
         if backup.error:
-            yield Diagnosis(f"the last backup has failed: {backup.error}", kind=Kind.BACKUP_FAILED)
+            yield Diagnosis(f"the last backup failed: {backup.error}", kind=Kind.BACKUP_FAILED)
         if backup.after_error:
             problem = f"the last backup was not copied: {backup.after_error}"
             yield Diagnosis(problem, kind=Kind.BACKUP_NOT_COPIED)
         if backup.file and backup.keys is None:
             yield Diagnosis(
-                "no server has loaded the last backup, so it may be damaged",
-                fix="the machine that takes it needs `redis-server`, and memory for the data",
+                "the last backup was not verified by loading it, so it may be damaged",
+                fix="the backup machine needs `redis-server`, and enough memory for the data",
                 kind=Kind.BACKUP_NOT_LOADED,
             )
         if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
             since = f" since {utc(backup.good_s)}" if backup.good_s else ""
             fix = f"`{CMD} backup` takes one"
-            yield Diagnosis(f"there is no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
+            yield Diagnosis(f"there has been no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
 
 
 def read(environment: Environment) -> Reading:
-    """Ask all servers, each with a time limit.
+    """Query all servers, each with a timeout.
 
     Raises:
         WrongPassword: no Redis or no Sentinel accepts the login.

@@ -1,4 +1,4 @@
-"""The files that let a set run unattended: units of systemd, alert rules and a dashboard."""
+"""The files that let a set run unattended: systemd units, alert rules and a dashboard."""
 
 import re
 import shlex
@@ -44,7 +44,7 @@ class Machine:
 
     def __post_init__(self) -> None:
         if not re.fullmatch(r"""/[^\x00-\x1f"'\\$%]+""", self.program):
-            raise RedisHaError("--program: takes an absolute path without quotes, \\, $ and %")
+            raise RedisHaError("--program: takes an absolute path without quotes, \\, $ or %")
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]{0,30}", self.account):
             raise RedisHaError("--account: takes the name of a system user")
 
@@ -73,7 +73,10 @@ def write_services(
     state.prepare_secret(file)
     own.write(file)
     if silent := ", ".join(record_issued(environment)):
-        log(f"repeat this when {silent} can record the credentials for `{CMD} secrets.rotate`")
+        log(
+            f"could not record the credentials on {silent}: repeat this command when that is "
+            f"fixed, because `{CMD} secrets.rotate` needs the record"
+        )
     units = {unit: folder / f"{name}-{unit}" for unit in UNITS}
     context = {"machine": machine, "name": name, "credentials": installed, "environment": own.name}
     for unit, path in units.items():
@@ -93,6 +96,6 @@ def write_services(
 
 def _require_final(environment: Environment) -> None:
     if not (environment.folder / secrets.FILE).exists():
-        raise NotApplicable(f"{environment.topology.name} has no servers yet; first `{CMD} up`")
+        raise NotApplicable(f"{environment.topology.name} has no servers yet; run `{CMD} up` first")
     if environment.phase in (Phase.ADDING, Phase.REMOVING) or environment.tls.is_changing:
-        raise NotApplicable(f"a change of users or TLS has not ended: first `{CMD} provision`")
+        raise NotApplicable(f"a change of users or TLS is unfinished; run `{CMD} provision` first")

@@ -1,4 +1,4 @@
-"""Find a set again for each reading: its passwords and its servers change while a monitor runs."""
+"""Look up a set before each reading, because its passwords and servers change over time."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -27,7 +27,7 @@ def of_inventory(environment: Environment) -> Find:
 
 
 def of_sentinels(first: ExistingSet, given: list[Endpoint]) -> Find:
-    """Follow existing servers; without the given Sentinels, ask those that were found last."""
+    """Follow existing servers. If the given Sentinels are down, ask the last ones discovered."""
     last = first
 
     def find() -> Environment:
@@ -44,7 +44,7 @@ def of_sentinels(first: ExistingSet, given: list[Endpoint]) -> Find:
 
 
 def adjusted(environment: Environment, precious: tuple[int, ...], backups: str) -> Environment:
-    """Return a set with other precious databases and another folder of backups, if given."""
+    """Return a set with the precious databases and the backup folder overridden, if given."""
     backup, monitor = environment.topology.table(Backup), environment.topology.table(Monitor)
     if backups:
         backup = replace(backup, folder=str(Path(backups).expanduser().absolute()))

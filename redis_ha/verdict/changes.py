@@ -1,4 +1,4 @@
-"""Changes beside the inventory: those at run time, and those that a command has left."""
+"""Deviations from the inventory: changes at run time, and leftovers of interrupted commands."""
 
 from collections.abc import Iterable, Iterator
 
@@ -18,7 +18,7 @@ def diagnose_drift(
 ) -> Iterator[Diagnosis]:
     """Yield a warning for each server with changed settings or deleted users; passwords are masked.
 
-    The settings that all Sentinels must share are problems, and are left out here.
+    Settings that all Sentinels must share are left out, because they are reported as problems.
     """
     by_server: dict[tuple[str, str], list[str]] = {}
     for drift in drifts:
@@ -34,7 +34,7 @@ def diagnose_drift(
 
 
 def diagnose_leftovers(environment: Environment) -> list[Diagnosis]:
-    """Return a warning for each temporary change that a killed command has left."""
+    """Return a warning for each temporary change that a killed command left behind."""
     fix = f"`{CMD} up` reverts it"
     return [
         Diagnosis(str(change), fix=fix, kind=Kind.LEFT) for change in find_unfinished(environment)
@@ -46,6 +46,6 @@ def diagnose_rotation(environment: Environment) -> Iterator[Diagnosis]:
     if names := rotating_users(environment):
         yield Diagnosis(
             f"the old passwords of {', '.join(names)} are still valid",
-            fix=f"when all clients have the new ones, `{CMD} secrets.rotate` removes them",
+            fix=f"revoke them with `{CMD} secrets.rotate` once all clients use the new ones",
             kind=Kind.OLD_PASSWORDS,
         )

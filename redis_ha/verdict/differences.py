@@ -24,7 +24,7 @@ NODE_SETTINGS = frozenset(
         *("requirepass", "masterauth", "primaryauth"),
     }
 )
-"""Settings that may differ between nodes. User rules cover the password of clients."""
+"""Settings that may differ between nodes. Client passwords are compared with the ACL users."""
 LOCKED_OUT = "after a failover its clients cannot log in"
 USER_PARTS: Mapping[str, tuple[Callable[[Rules], Rules], str]] = {
     "password": (acl.passwords, LOCKED_OUT),
@@ -49,7 +49,7 @@ def node_differences(snapshot: Snapshot, ignored: Collection[str] = ()) -> list[
 
 
 def clock_difference(master: RedisState, candidates: Iterable[RedisState]) -> Iterator[Finding]:
-    """Check the clocks: keys expire by the clock of the master."""
+    """Compare the clocks, because keys expire by the master's clock."""
     for replica in candidates:
         if ahead_s := logs.ahead_s(replica, master):
             yield Finding(
@@ -84,8 +84,8 @@ def _only_on_replicas(
             f"user {user}",
             Severity.RISKY,
             f"on {nodes}, not on the master {master}",
-            f"`ACL DELUSER {user}` on {nodes}, or the same user on every node",
-            "after a failover this user can log in to the master, which it cannot now",
+            f"`ACL DELUSER {user}` on {nodes}, or create the user on every node",
+            "a failover would give this user access to the master",
             kind=Kind.USER_DIFFERS,
         )
 
@@ -93,7 +93,9 @@ def _only_on_replicas(
 def _user_difference(
     master: str, user: str, rules: Rules, replicas: Mapping[str, Users]
 ) -> Iterator[Finding]:
-    better = f"`ACL SETUSER {user}` there, with the rules that `ACL LIST` shows on {master}"
+    better = (
+        f"`ACL SETUSER {user}` on those nodes, with the rules that `ACL LIST` shows on {master}"
+    )
 
     def finding(kind: Kind, now: str, why: str) -> Finding:
         return Finding(f"user {user}", Severity.WRONG, now, better, why, kind=kind)
@@ -107,12 +109,12 @@ def _user_difference(
             node for node, users in replicas.items() if part(users.get(user, rules)) != part(rules)
         ]
         if others:
-            now = f"{name} not the same on {', '.join(others)} as on {master}"
+            now = f"{name} mismatch between {master} and {', '.join(others)}"
             yield finding(Kind.RULES_DIFFER, now, why)
 
 
 def setting_differences(master: RedisState, candidates: Iterable[RedisState]) -> Iterator[Finding]:
-    """Check that replicas have the settings of the master.
+    """Check that the replicas have the same settings as the master.
 
     Versions have different defaults, so only servers of the same version are compared.
     """
@@ -147,12 +149,12 @@ def _differs(name: str, server: RedisState, master: RedisState) -> bool:
 
 def _values(name: str, servers: Iterable[RedisState]) -> str:
     if config_file.SECRET.search(name) and (name,) != config_file.LETTERS:
-        return f"not the same on {', '.join(server.name for server in servers)}"
-    return ", ".join(f"{server.name} {server.settings[name] or 'nothing'}" for server in servers)
+        return f"differs between {', '.join(server.name for server in servers)}"
+    return ", ".join(f"{server.name} {server.settings[name] or '(empty)'}" for server in servers)
 
 
 def version_difference(master: RedisState, candidates: Iterable[RedisState]) -> Iterator[Finding]:
-    """Check that the current master could copy the data of a promoted replica."""
+    """Check that the current master could replicate from a promoted replica."""
     for replica in candidates:
         old, new = master.server_version, replica.server_version
         if old and new and not old.loads(new):
@@ -161,14 +163,14 @@ def version_difference(master: RedisState, candidates: Iterable[RedisState]) -> 
                 Severity.RISKY,
                 f"{old} on the master {master.name}, {new} on {replica.name}",
                 _upgrade_advice(master.name, old, new),
-                f"after a failover to {replica.name} the older server cannot copy its data",
+                f"after a failover to {replica.name} the older server cannot replicate from it",
                 node=replica.name,
                 kind=Kind.VERSION_DIFFERS,
             )
 
 
 def _upgrade_advice(master: str, old: Version, new: Version) -> str:
-    """`upgrade` stays within a release of the distribution, which has one major version."""
+    """Return how to upgrade. `upgrade` stays within the major version of the OS release."""
     if (old.product, old.numbers[0]) == (new.product, new.numbers[0]):
-        return f"`{CMD} upgrade`, or a newer system on {master} if its own has no such package"
-    return f"finish the major upgrade: upgrade the system of each older node, that of {master} last"
+        return f"`{CMD} upgrade`, or upgrade the OS of {master} if it has no such package"
+    return f"finish the major upgrade: upgrade the OS of each older node, {master} last"

@@ -20,8 +20,8 @@ class Verdict:
         obstacles: why a failover would not work now.
         successors: the replicas of which one would become master.
         connectivity_problem: why this machine cannot reach the set or its master.
-        reports: those of the guards, by node.
-        states: the processes besides Redis and Sentinel.
+        reports: the guards' reports, by node.
+        states: the processes other than Redis and Sentinel.
     """
 
     snapshot: Snapshot
@@ -45,12 +45,12 @@ class Verdict:
 
     @property
     def is_ready(self) -> bool:
-        """Say whether a failover would work."""
+        """Return True if a failover would work."""
         return not self.obstacles
 
     @property
     def takes_writes(self) -> bool:
-        """Say whether there is one master, and it refuses no writes."""
+        """Return True if there is exactly one master, and it accepts writes."""
         return self.snapshot.master is not None and not self.snapshot.masters[0].refusal
 
     @property
@@ -59,7 +59,7 @@ class Verdict:
         if self.obstacles:
             return "; ".join(map(str, self.obstacles))
         has_doubt = any(finding.kind == Kind.RENAMED_COMMAND for finding in self.findings)
-        condition = ", if the Sentinels know the renamed commands" if has_doubt else ""
+        condition = ", if the Sentinels use the renamed commands" if has_doubt else ""
         return f"{' or '.join(self.successors)} would replace {self.snapshot.master}{condition}"
 
     @property

@@ -1,4 +1,4 @@
-"""Ask the servers and the nodes of a set, and combine all findings into its verdict."""
+"""Query the servers and nodes of a set, and combine all findings into a verdict."""
 
 from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -35,7 +35,7 @@ from redis_ha.wait import now_s, pause_until
 
 
 def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> Verdict:
-    """Ask all servers of a set, and its nodes if they take commands.
+    """Query all servers of a set, and also its nodes if commands can be run on them.
 
     Args:
         snapshot: the state of the servers, if nothing has changed since it was read.
@@ -54,21 +54,21 @@ def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> 
     def read_snapshot() -> Snapshot:
         return snapshot or _with_second_try(environment, read)
 
-    if move := unfinished_move.find(environment.folder):  # it explains all that is missing
+    if move := unfinished_move.find(environment.folder):  # it explains every other problem
         return Verdict(
             read_snapshot(),
             [move.diagnosis],
             [Diagnosis("there is no master yet", kind=Kind.NO_MASTER)],
         )
     # All later queries go to servers that have answered.
-    living = client.patient(environment)
+    patient = client.patient(environment)
     if environment.choice.name == EXISTING or not running:
-        return judge_guarded(living, guards.read_guarded(living, read_snapshot()))
-    return _judge_nodes(living.without(environment.nodes.keys() - running), read_snapshot)
+        return judge_guarded(patient, guards.read_guarded(patient, read_snapshot()))
+    return _judge_nodes(patient.without(environment.nodes.keys() - running), read_snapshot)
 
 
 def _with_second_try(environment: Environment, read: Callable[[Environment], Snapshot]) -> Snapshot:
-    """Read a snapshot; read it again with more time if the link may be slow."""
+    """Read a snapshot, and retry with longer timeouts if the link may be slow."""
     start_s, snapshot = now_s(), read(environment)
     if all(sentinel.error for sentinel in snapshot.sentinels):
         doubtful = {node for node, _ in snapshot.silent} - snapshot.stopped
@@ -96,9 +96,9 @@ def _judge(
     diagnose: Callable[[Snapshot], Iterable[Diagnosis]],
     known: Collection[str] = (),
 ) -> Verdict:
-    """Add what all servers show, with guards or without. `known` settings are not compared."""
+    """Return a verdict with the checks that need no guard. `known` settings are not compared."""
     snapshot = failover.snapshot
-    # A provider knows which nodes it has stopped. A failed login to a machine proves nothing.
+    # A provider's list of stopped nodes is reliable, but a failed SSH login proves nothing.
     is_existing = isinstance(environment.provider, ExistingMachines)
     stopped = frozenset() if is_existing else snapshot.stopped
     if problem := health.connectivity_problem(replace(snapshot, stopped=stopped)):
@@ -113,7 +113,7 @@ def _judge(
 
 
 def _without_guesses(verdict: Verdict) -> Verdict:
-    """Leave out the conclusions that need a server which this machine cannot reach."""
+    """Drop the conclusions that depend on a server which this machine cannot reach."""
     snapshot = verdict.snapshot
     unreachable = witnesses.unreachable(snapshot)
     of_redis = {node.name: node.refusal for node in snapshot.nodes if node.refusal in unreachable}
@@ -143,7 +143,7 @@ def judge_guarded(
 
 
 def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> Verdict:
-    """Return the verdict on the servers, with all that only their nodes show."""
+    """Return the verdict on the servers, plus the findings that need access to their nodes."""
     with ThreadPoolExecutor() as pool:  # a login on a node takes longer than a query of a server
         releases = pool.submit(release.read_others, environment.redis_nodes)
         replaced = pool.submit(guards.read_replaced, environment)
@@ -155,16 +155,16 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         guardless = {name for name, installed in others.items() if not installed.has_guard}
         states, guarded = _read_processes(environment, snapshot, guardless)
         drift = []
-        if not others:  # another release has other settings and rights
+        if not others:  # another release has different settings and permissions
             checks.append(pool.submit(read_obstacles, environment, guarded))
             checks.append(pool.submit(rights.diagnose, environment, snapshot))
             drift = runtime_drift.read_drift(environment, snapshot)
         found = judge_guarded(environment, guarded, {setting.name for setting in drift})
-        # Servers that have stopped explain the silence of all.
+        # If servers are known to have stopped, that explains why none answers.
         if found.connectivity_problem and not found.connectivity_problem.node and stops.result():
             found = replace(found, findings=health.diagnose(snapshot), connectivity_problem=None)
         findings = [
-            # The nodes have the names of replaced data, and know an acknowledgement at once.
+            # The nodes' records have the file names, and show an acknowledgement at once.
             *(finding for finding in found.findings if finding.kind != Kind.REPLACED_DATA),
             *processes.diagnose(states),
             *stops.result(),
@@ -181,7 +181,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
 def _with_stopped_guards(
     findings: Iterable[Diagnosis], states: Iterable[processes.ProcessState]
 ) -> list[Diagnosis]:
-    """Report a stopped guard once: with the kind that `monitor` has, and the node's reason."""
+    """Report a stopped guard once, with the kind that `monitor` uses and the node's reason."""
     findings = list(findings)
     unguarded = {finding.node for finding in findings if finding.kind == Kind.UNGUARDED}
     stops = {
@@ -199,7 +199,7 @@ def _with_stopped_guards(
 def _read_processes(
     environment: Environment, snapshot: Snapshot, guardless: set[str]
 ) -> tuple[list[processes.ProcessState], guards.GuardedSet]:
-    """Return the processes of the nodes, and the reports of the guards among them."""
+    """Return the processes on the nodes, and the reports of the running guards."""
     states = processes.read_processes(environment, snapshot)
     states = [state for state in states if not (state.role == GUARD and state.node in guardless)]
     running = {

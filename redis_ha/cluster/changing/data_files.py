@@ -1,4 +1,4 @@
-"""Let a running Redis write the data files that it loads at its next start."""
+"""Have a running Redis write the data files that it loads at its next start."""
 
 from contextlib import suppress
 from pathlib import PurePosixPath
@@ -24,7 +24,7 @@ SNAPSHOT, REWRITE = "BGSAVE", "BGREWRITEAOF"
 STATUS = {SNAPSHOT: "rdb_last_bgsave_status", REWRITE: "aof_last_bgrewrite_status"}
 """The field of INFO with the result of each command that writes a data file."""
 REWRITE_STATE = ("aof_enabled", "aof_rewrites", "aof_rewrite_in_progress")
-"""The fields of INFO of which one changes when Redis switches to other files."""
+"""The INFO fields of which at least one changes when Redis switches to new files."""
 WRITE_S = 3600
 """The longest wait for a snapshot, or for the first append-only file."""
 SAVE_POINT = "3600 1"
@@ -43,11 +43,11 @@ def begin_append_only(client: redis.Redis, node: Node) -> None:
         if _wait_written(client, node, REWRITE):
             return
         send(client, "CONFIG", "SET", APPEND_ONLY, "no")
-    raise _not_written(client, node, f", and `{APPEND_ONLY}` stays as it was")
+    raise _not_written(client, node, f", and `{APPEND_ONLY}` is unchanged")
 
 
 def write(client: redis.Redis, node: Node, command: str) -> None:
-    """Write a data file by one of `STATUS`, and wait until it is complete.
+    """Write a data file with one of the commands in `STATUS`, and wait until it is complete.
 
     Raises:
         CheckFailed: Redis cannot write it.
@@ -88,7 +88,7 @@ def repair(client: redis.Redis, node: Node, damage: str, log: Log) -> None:
         _wait_written(client, node, REWRITE)
         if not find_damage(client, node):
             return
-        log(f"{node.name}: {DAMAGE[damage]}; Redis rewrites them from memory")
+        log(f"{node.name}: {DAMAGE[damage]}; Redis is rewriting them from memory")
         write(client, node, REWRITE)
         if damage := find_damage(client, node):
             raise _not_written(client, node, f" ({DAMAGE[damage]} even after a rewrite)")
@@ -136,7 +136,7 @@ def _inspect_files(client: redis.Redis, node: Node, info: storage.Info, report: 
         return storage.MISSING
     folder = PurePosixPath(settings["dir"], settings["appenddirname"])
     path = str(folder / f"{settings['appendfilename']}.manifest")
-    with suppress(RedisHaError, OSError):  # the node takes no commands: only its guard can tell
+    with suppress(RedisHaError, OSError):  # no access to the node: rely on its guard
         manifest = node.read(path)[path] or ""
         files = [str(folder / name) for name, _, _ in disk.parse_manifest(manifest)]
         sizes = node.run("stat", "-Lc", "%s", *files, sudo=True, check=False).stdout.split()
@@ -154,7 +154,7 @@ def _persistence(client: redis.Redis) -> Any:
 
 
 def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
-    """Let a Redis that has its data only in memory write them, up to its stop.
+    """Make sure that a Redis whose data are only in memory writes them before it stops.
 
     Raises:
         CheckFailed: it cannot write them.
@@ -167,7 +167,7 @@ def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
         if not node.servers.adopted:
             restore_append_only(client, node, log)
         elif not client.config_get("save")["save"]:
-            log(f"{node.name}: Redis has no save point, and gets one until it stops")
+            log(f"{node.name}: Redis has no save point; adding one so that it saves when it stops")
             write(client, node, SNAPSHOT)
             send(client, "CONFIG", "SET", "save", SAVE_POINT)
 
@@ -178,12 +178,12 @@ def restore_append_only(client: redis.Redis, node: Node, log: Log) -> None:
     Raises:
         CheckFailed: Redis cannot write it.
     """
-    log(f"{node.name}: Redis runs without its append-only file, and writes it now")
+    log(f"{node.name}: the append-only file was turned off; Redis is writing it now")
     begin_append_only(client, node)
 
 
 def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
-    """Wait until a Redis has written its data; say whether the last such command succeeded."""
+    """Wait until a Redis has written its data; return True if the last such command succeeded."""
     status = STATUS[command]
 
     def has_ended(info: Any) -> bool:
@@ -193,7 +193,7 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
     info = wait_until(
         lambda: _persistence(client),
         accept=has_ended,
-        show=lambda _: "it still writes",
+        show=lambda _: "it is still writing",
         what=f"{node.name} has written its data",
         timeout_s=WRITE_S,
     )
@@ -201,10 +201,10 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
 
 
 def _not_written(client: redis.Redis, node: Node, detail: str = "") -> CheckFailed:
-    """Return the error for a failed write. It begins with the disk if that lacks space."""
-    problem = f"cannot write its data, so it keeps running{detail}"
+    """Return the error for a failed write. If the disk is too full, the error says that first."""
+    problem = f"cannot write its data, so it was left running{detail}"
     with suppress(redis.RedisError):
         if shortage := rewrite_shortage(client.info(), _guard_report(client)):
             problem = f"the data disk is too full ({shortage}): Redis {problem}"
             return CheckFailed(problem, node=node.name, fix=FREE_SPACE)
-    return CheckFailed(problem, server=node.name, fix=f"`{CMD} logs.redis` has the reason")
+    return CheckFailed(problem, server=node.name, fix=f"`{CMD} logs.redis` shows why")

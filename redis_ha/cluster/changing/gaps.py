@@ -1,7 +1,7 @@
 """Find append-only files that have half a transaction in their middle.
 
-The quick look before a start does not see such a gap. Only a start without the repair leaves one,
-but nothing on a node proves that there has been none: an earlier release may have run in between.
+The quick check before a start does not detect such a gap. Only a start without the repair leaves
+one, but nothing on a node rules that out: an earlier release may have run in between.
 """
 
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ from redis_ha.text import last_line
 
 
 def find(node: Node, manifest: PurePosixPath, log: Log) -> list[str]:
-    """Return the gaps in the files of a manifest, in words. Warn if the node cannot check them."""
+    """Describe the gaps in the files of a manifest. Warn if the node cannot check them."""
     entries = disk.parse_manifest(node.read(str(manifest))[str(manifest)] or "")
     files = [str(manifest.with_name(name)) for name, _, kind in entries if kind == "i"]
     if not files:
@@ -30,14 +30,14 @@ def find(node: Node, manifest: PurePosixPath, log: Log) -> list[str]:
     if not result.ok:
         log(
             f"warning: {node.name} cannot check its append-only file for half a transaction "
-            f"({last_line(result.stderr)}); if it has had a power cut, run BGREWRITEAOF there "
+            f"({last_line(result.stderr)}); if it has had a power cut, run BGREWRITEAOF on it "
             "before a restart"
         )
     return result.stdout.splitlines()
 
 
 def exist(node: Node, settings: Mapping[str, str], log: Log) -> bool:
-    """Say whether the files of a running Redis have a gap.
+    """Return True if the files of a running Redis have a gap.
 
     Args:
         settings: its reply to CONFIG GET.
@@ -54,12 +54,12 @@ def close(environment: Environment, node: Node, log: Log) -> None:
     Raises:
         CheckFailed: it cannot write them.
     """
-    log(f"{node.name}: Redis rewrites its append-only file, which has half a transaction")
+    log(f"{node.name}: Redis is rewriting its append-only file, which contains half a transaction")
     with redis_client(environment, node) as client:
         data_files.write(client, node, data_files.REWRITE)
 
 
 def leave_notice(node: Node, manifest: PurePosixPath) -> None:
-    """Have the next start of a stopped Redis parse its files. It removes a gap, or refuses."""
+    """Have the next start of a stopped Redis parse its files, and remove a gap or fail."""
     account = as_redis(node) if node.is_machine else ()
     node.run(*account, "touch", str(manifest.with_suffix(aof_repair.NOTICE)), sudo=True)

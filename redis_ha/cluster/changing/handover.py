@@ -27,13 +27,13 @@ LOG_LINES = 200
 
 
 def is_drilled(version: Version) -> bool:
-    """Say whether the hand-over has been tested with a version of Redis or Valkey."""
+    """Return True if the hand-over has been tested with this version of Redis or Valkey."""
     product, numbers = version.series
     return numbers in DRILLED.get(product, ())
 
 
 def request(environment: Environment, master: Node, successor: str) -> HandoverResult:
-    """Let a master pass its role to the replica with this address.
+    """Have a master's guard hand its role over to the replica with this address.
 
     Raises:
         NotApplicable: the guard leaves that to Sentinel.
@@ -55,11 +55,11 @@ def _require_installed(node: Node) -> None:
     paths = (node.processes.named(guard.NAME).config, guard.PROGRAM, f"{guard.PACKAGE}/handover.py")
     texts = node.read(*map(node.path, paths))
     if not all(texts.values()) or not is_configured(texts[node.path(paths[0])]):
-        raise NotApplicable(f"{node.name} gets the hand-over with `{CMD} provision`")
+        raise NotApplicable(f"{node.name} does not have the hand-over yet; run `{CMD} provision`")
 
 
 def declines(environment: Environment, node: Node) -> dict[str, str]:
-    """Return by time why the guard of a node has lately left crashes to the Sentinels."""
+    """Return why a node's guard recently left failovers to the Sentinels, by time."""
     source = logs.LogSource(node, node.processes.named(guard.NAME))
     try:
         lines = logs.merge_logs([source], LOG_LINES)
@@ -74,7 +74,7 @@ def declines(environment: Environment, node: Node) -> dict[str, str]:
 
 
 def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
-    """Turn the hand-over off for the present Redis processes of nodes, before all servers stop."""
+    """Turn the hand-over off for the nodes' current Redis processes, before all servers stop."""
 
     def keep(node: Node) -> None:
         with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
@@ -86,7 +86,7 @@ def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
 
 @contextmanager
 def turned_off(environment: Environment, node: Node) -> Iterator[None]:
-    """Leave the failovers of a node's present Redis process to Sentinel during the block."""
+    """Leave failovers of a node's current Redis process to Sentinel during the block."""
     if environment.topology.sentinel.handover:
         _keep_role(environment, node)
     try:

@@ -17,7 +17,10 @@ def shorten(environment: Environment) -> float:
 
 
 def _set(environment: Environment, sentinel: Server) -> int:
-    """Return its ping period. The periods hold for all its masters, so it must have only one."""
+    """Set a Sentinel's periods, and return its ping period.
+
+    The periods apply to all its masters, so a Sentinel with several is left unchanged.
+    """
     settings = environment.topology.sentinel
     periods = ("INFO-PERIOD", settings.info_ms, "PING-PERIOD", settings.ping_ms)
     with server_connection(environment, sentinel) as client:

@@ -1,7 +1,7 @@
 """Save runtime configuration before a planned restart.
 
-ACL users and settings may exist only in memory. CONFIG REWRITE saves those of a Redis to its file,
-SENTINEL FLUSHCONFIG those of a Sentinel, and ACL SAVE the users to an ACL file. A rewrite drops
+ACL users and settings may exist only in memory. CONFIG REWRITE saves them to a Redis's file,
+SENTINEL FLUSHCONFIG to a Sentinel's, and ACL SAVE writes the users to an ACL file. A rewrite drops
 lines that the server has not read yet, so these are restored. Data may exist only in memory too, if
 an operator has turned the append-only file off. The same holds if that file is incomplete, or has
 half a transaction. Every planned restart calls `persist` first.
@@ -34,7 +34,7 @@ OF_UNIT = frozenset({"daemonize", "supervised", "masteruser"})
 """Settings that units override at every start."""
 REWRITE_ERROR = "Rewriting config file: "
 """Comes before the system's error in the reply to CONFIG REWRITE."""
-NOT_SAVED = "what it has only in memory is not saved"
+NOT_SAVED = "settings and users that exist only in memory were not saved"
 ConfigDrift = Mapping[str, tuple[str, str]]
 """By setting: the value in the file, and the different one in memory."""
 
@@ -52,7 +52,7 @@ class ConfigFile:
 
     @property
     def settings(self) -> Mapping[Key, config_file.Values]:
-        """Return all settings, those of included files first."""
+        """Return all settings, starting with the included files."""
         return config_file.parse_config(f"{self.included}\n{self.text}")
 
     def without(self, users: Collection[str]) -> "ConfigFile":
@@ -60,7 +60,7 @@ class ConfigFile:
         return replace(self, text=acl.without_users(self.text, users))
 
     def differing(self, settings: Mapping[str, str]) -> dict[str, tuple[str, str]]:
-        """Return the settings with another value in memory than in the file.
+        """Return the settings whose value in memory differs from the file.
 
         Args:
             settings: the reply to CONFIG GET.
@@ -101,8 +101,8 @@ def read_saved(environment: Environment, snapshot: Snapshot) -> dict[str, SavedS
 def unsaved_deletions(environment: Environment, snapshot: Snapshot) -> dict[str, frozenset[str]]:
     """Return by node the users that ACL DELUSER has deleted only in memory.
 
-    The files still have them, and a restart after a crash restores them. Nodes that take no
-    commands are left out.
+    The files still have them, and a restart after a crash restores them. Nodes on which commands
+    cannot be run are left out.
     """
     users = {state.name: state.users for state in snapshot.nodes if acl.has_deleted(state.info)}
 
@@ -184,7 +184,7 @@ def rewrite_config(client: redis.Redis, differing: ConfigDrift, node: Node) -> N
         Unwritable: it cannot write its file.
         redis.RedisError: it does not answer, or refuses.
     """
-    # A change of this one would end the append-only file, or begin a new one.
+    # Changing this one would stop the append-only file, or start a new one.
     differing = {name: values for name, values in differing.items() if name != "appendonly"}
     pipeline = client.pipeline(transaction=bool(differing))
     for name, (file_value, _) in differing.items():
@@ -274,12 +274,12 @@ def _persist(environment: Environment, node: Node, process: Process, log: Log) -
     except (ServerRefused, Unreachable) as error:
         if server:
             raise
-        # A server that does not answer is restarted all the same: that may repair it.
+        # A server that does not answer is restarted anyway: that may repair it.
         if isinstance(error, ServerRefused) or node.units.is_active(process.name):
             log(f"{error}; {NOT_SAVED}")
         return []
     if saved:
-        log(f"{server.name}: {', '.join(saved)} was only in memory and is saved now")
+        log(f"{server.name}: saved {', '.join(saved)}, which existed only in memory")
     return saved
 
 
@@ -304,7 +304,7 @@ def _read_server(node: Node, process: Process, client: redis.Redis) -> ServerCon
 
 
 def _user_lines(node: Node, file: ConfigFile) -> list[str]:
-    """Return the lines of the ACL file, or of the configuration file if it names none."""
+    """Return the lines of the ACL file, or of the configuration file if there is no ACL file."""
     path = acl.acl_file(file.text)
     return (read_config_file(node, path) if path else file.text).splitlines()
 
@@ -312,7 +312,7 @@ def _user_lines(node: Node, file: ConfigFile) -> list[str]:
 def _report_deleted(server: ServerConfig, log: Log) -> None:
     if server.deleted:
         names = user_names(server.deleted)
-        log(f"{server.name}: {names} was deleted at run time and is taken out of its file")
+        log(f"{server.name}: removed {names} from its file after a deletion at run time")
 
 
 def _save_redis(server: ServerConfig, log: Log) -> Iterator[str]:
@@ -329,7 +329,7 @@ def _save_redis(server: ServerConfig, log: Log) -> Iterator[str]:
     yield from _added_names(server)
     _report_deleted(server, log)
     if changes := "; ".join(_runtime_changes(differing)):
-        log(f"{server.name}: {changes}, as its file says")
+        log(f"{server.name}: {changes}, to match its file")
 
 
 def _with_append_only(server: ServerConfig, log: Log) -> ServerConfig:
@@ -350,9 +350,8 @@ def _runtime_changes(differing: ConfigDrift) -> Iterator[str]:
         if config_file.SECRET.search(name):
             yield f"{name} was set at run time and will change"
         else:
-            yield f"{name} runs with {memory_value or 'nothing'} and will be " + (
-                file_value or "nothing"
-            )
+            old, new = memory_value or "(empty)", file_value or "(empty)"
+            yield f"{name} will change from {old} to {new}"
 
 
 def _save_sentinel(server: ServerConfig, log: Log) -> Iterator[str]:
@@ -375,8 +374,8 @@ def _save_users(server: ServerConfig) -> Iterator[str]:
         return
     if acl.parse_users(lines).keys() - acl.parse_users(server.users).keys() - server.deleted:
         raise RedisHaError(
-            f"{path} and {server.process.name} have different users: `ACL "
-            "LOAD` there takes those of the file, `ACL SAVE` writes down those in memory",
+            f"{path} and {server.process.name} have different users: run `ACL LOAD` on that "
+            "server to keep the file's users, or `ACL SAVE` to keep the ones in memory",
             node=server.node.name,
         )
     send(server.client, "ACL", "SAVE")
@@ -392,7 +391,7 @@ def _added_names(server: ServerConfig) -> Iterator[str]:
 
 
 def _is_automatic(key: Key) -> bool:
-    """Say whether every rewrite adds this setting, or it is a user, which has its own entry."""
+    """Return True for a setting that every rewrite adds, or a user, which is listed separately."""
     return (
         key in config_file.WRITTEN | config_file.SOMETIMES
         or key[:2] in config_file.LEARNED
@@ -404,7 +403,7 @@ def _require_users(server: ServerConfig) -> None:
     """Check that a server with a changed `aclfile` loses no user by a restart.
 
     Raises:
-        RedisHaError: the new file lacks a user.
+        RedisHaError: a user is missing from the new file.
     """
     users = acl.parse_users(_user_lines(server.node, server.file))
     if lost := acl.parse_users(server.users).keys() - users.keys() - {"default"}:

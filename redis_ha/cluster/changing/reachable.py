@@ -1,4 +1,4 @@
-"""The part of an environment that answers, for commands that do not need every node."""
+"""The reachable part of an environment, for commands that do not need every node."""
 
 from redis_ha.cluster.changing import switchover
 from redis_ha.cluster.reading import query
@@ -35,7 +35,7 @@ def without_application_servers(environment: Environment, log: Log) -> Environme
 
 
 def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.Switchover:
-    """Make another node master, also without the nodes that have a silent server.
+    """Make another node master, leaving out the nodes with a server that does not answer.
 
     Raises:
         CheckFailed: the master or the node `to` does not answer.
@@ -44,7 +44,7 @@ def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.
     master = snapshot.named_master()
     dead = {*reachable.dead, *(server.name for server in snapshot.nodes if server.is_down)}
     if master and master in dead:
-        fix = f"the Sentinels replace a master that is down; `{CMD} status` shows how far they are"
+        fix = f"the Sentinels will replace it; `{CMD} status` shows their progress"
         raise CheckFailed("is master and does not answer", server=master, fix=fix)
     if to and to in dead:
         raise CheckFailed("does not answer, and cannot be made master", server=to)
@@ -58,5 +58,5 @@ def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.
 
 def _without(environment: Environment, names: set[str], log: Log) -> Environment:
     for name in sorted(names):
-        log(f"{name} does not answer: this command goes on without it")
+        log(f"{name} does not answer; continuing without it")
     return environment.without(names)

@@ -115,7 +115,7 @@ def report_remaining_nodes(node: Node, remaining: Collection[Node]) -> Iterator[
     except RedisHaError as error:
         error.revise(lambda item: replace(item, node="") if item.node == node.name else item)
         names = ", ".join(node.name for node in remaining)
-        unchanged = f"; left alone: {names}" if names else ""
+        unchanged = f"; left unchanged: {names}" if names else ""
         raise CheckFailed(f"stopped at {node.name}: {error}{unchanged}") from None
 
 
@@ -168,7 +168,7 @@ REBOOT_WAITS = 0
 """The period with which Sentinels wait until a master has loaded its data."""
 DOWN_AFTER = "down-after-milliseconds"
 IN_PLACE_MS = 60_000
-"""How long a master may be down that restarts in place. Redis has 30 s to stop."""
+"""How long a master may be down during an in-place restart. Redis has 30 s to stop."""
 
 
 @contextmanager
@@ -223,9 +223,9 @@ def set_periods(environment: Environment, node: Node, reboot_ms: int, down_after
 
 
 def reboot_period_changed(environment: Environment, node: Node) -> bool:
-    """Say whether a Sentinel of a node has another period than the inventory, by its file.
+    """Return True if a Sentinel's file on a node has a different period than the inventory.
 
-    No command of Sentinel shows the period.
+    No Sentinel command shows the period.
     """
     expected = str(environment.topology.sentinel.reboot_ms)
     key = ("sentinel", PERIOD, environment.topology.sentinel.master_name)
@@ -270,7 +270,7 @@ def _reset(
         if not can_reset(snapshot):
             break
         if outdated := find(snapshot).get(name):
-            log(f"Sentinel {name} forgets {outdated}")
+            log(f"resetting Sentinel {name} to forget {outdated}")
             _reset_one(
                 environment,
                 next(sentinel for sentinel in snapshot.sentinels if sentinel.name == name),
@@ -293,7 +293,7 @@ def _outdated(snapshot: Snapshot) -> dict[str, str]:
 
 
 def can_reset(snapshot: Snapshot) -> bool:
-    """Say whether a Sentinel would find all other servers again after a reset."""
+    """Return True if a Sentinel would rediscover all other servers after a reset."""
     return health.all_servers_up(snapshot) and all(
         sentinel.master_seen and sentinel.master_seen.flags == CALM
         for sentinel in snapshot.sentinels

@@ -3,7 +3,7 @@
 After `SENTINEL FAILOVER` alone the old master still acknowledges writes for a second or more, and
 the new one never gets them. So writes are paused first (`CLIENT PAUSE … WRITE`), until the replica
 has all data. As soon as it is master, the old one becomes its replica, and the pause ends: the
-waiting writes fail, and clients repeat them on the new master. When every Sentinel names the new
+waiting writes fail, and clients retry them on the new master. Once every Sentinel reports the new
 master, the old one closes the connections of its clients: some do not look for a new master before
 that.
 
@@ -41,7 +41,7 @@ def prefer(environment: Environment, before: Snapshot, new: RedisState) -> Itera
     """
     others = peers.unexpected_candidates(before)
     if first := [server.address for server in others if server.priority <= PREFERRED]:
-        raise CheckFailed(f"{first[0]} would be promoted, which is not in the inventory: stop it")
+        raise CheckFailed(f"{first[0]} would be promoted, but is not in the inventory: stop it")
 
     def restore() -> None:
         _set_priority(environment, new, CANDIDATE)
@@ -94,7 +94,7 @@ MOMENT_WITHIN_S = 11.0
 """Sentinel sends INFO every 10 s at least, and notes the reply in its next tick."""
 NAMED_WITHIN_S = 4.0
 POLL_S = 0.01
-NONE_AGREES = "no Sentinel agrees with the others on the master"
+NONE_AGREES = "the Sentinels do not agree on the master"
 
 
 @dataclass(frozen=True)
@@ -130,11 +130,11 @@ class Switchover:
     def __str__(self) -> str:
         timing = self.timing
         text = (
-            f"{self.new_master} is master, it was {self.old_master}; "
+            f"switched the master from {self.old_master} to {self.new_master}; "
             f"writes were paused for {timing.held_s:.2f} s"
         )
         if timing.named_s is not None:
-            text += f"; all Sentinels named it after {timing.named_s:.2f} s"
+            text += f"; all Sentinels reported the new master after {timing.named_s:.2f} s"
         if timing.was_asked_early:
             text += "; the Sentinel had read its role just before the promotion"
         if timing.declined:
@@ -170,7 +170,7 @@ def switch_over(
         TimedOut: a step took too long; writes are not paused any more.
     """
     if to and not environment.node(to).spec.priority:
-        raise CheckFailed(f"{to} has `priority = 0` in the inventory: it never becomes master")
+        raise CheckFailed(f"{to} has `priority = 0` in the inventory, so it cannot be master")
     before = wait.wait_settled(environment, wait.LEARNS_S, snapshot=snapshot)
     old, new = before.masters[0], _choose_target(before, to)
     old_node = environment.node(old.name)
@@ -188,7 +188,7 @@ def switch_over(
 
 
 def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
-    """Let the master's guard do it if it can; otherwise a Sentinel."""
+    """Switch through the master's guard if it can hand over, otherwise through a Sentinel."""
     old, declined = before.masters[0], None
     if environment.topology.sentinel.handover:
         start_s = now_s()
@@ -208,7 +208,7 @@ def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timi
 
 
 def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
-    """The guard tells the Sentinels during the pause. It has the times by its node's clock."""
+    """Switch by a hand-over. The guard reports its times by its own node's clock."""
     old = before.masters[0]
     result = handover.request(environment, environment.node(old.name), new.address)
     at_s = now_s() - result.held_s if old.clock_s is None else result.at_s - old.clock_s
@@ -226,7 +226,9 @@ def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
             raise CheckFailed(f"{to} is master already")
     if not candidates:
         if any(node.is_in_maintenance and to in (None, node.name) for node in snapshot.replicas):
-            raise CheckFailed(f"{to or 'the next master'} is in maintenance, and is never promoted")
+            raise CheckFailed(
+                f"{to or 'the next master'} is in maintenance, and cannot be promoted"
+            )
         raise CheckFailed(f"{to} cannot be made master" if to else "no replica can be made master")
     old, ahead = snapshot.masters[0], logs.ahead_s
     new = min(candidates, key=lambda node: (ahead(node, old) > 0, node.priority, node.name))
@@ -251,7 +253,7 @@ def _switch_once(
         _connected(environment, new) as new_client,
         _sentinel(environment, first) as leader,
     ):
-        # No effect. By its count on the new master `monitor` tells this from a failover.
+        # This has no effect, but its call count lets `monitor` tell a switchover from a failover.
         send(new_client, "CLIENT", "UNPAUSE")
         poll(
             lambda: _is_just_before_next_info(leader, new),
@@ -273,7 +275,7 @@ def _switch_once(
 
 
 def _is_just_before_next_info(leader: SentinelClient, new: RedisState) -> bool:
-    """Say whether a failover that begins now promotes the replica just before the next INFO."""
+    """Return True if a failover started now would promote the replica just before the next INFO."""
     start_s = now_s()
     age_ms = leader.last_info_ms(new.address, new.port)
     commands_ms = 2 * (now_s() - start_s) * 1000  # CLIENT PAUSE and SENTINEL FAILOVER come first
@@ -281,7 +283,7 @@ def _is_just_before_next_info(leader: SentinelClient, new: RedisState) -> bool:
 
 
 def _wait_announced(environment: Environment, before: Snapshot, new: RedisState) -> float | None:
-    """Wait until all Sentinels name the new master to clients; return the time, None if late."""
+    """Wait until all Sentinels report the new master; return the time, None if one is late."""
 
     def is_named(state: SentinelState) -> bool:
         with suppress(Unreachable), _sentinel(environment, state) as sentinel:
@@ -308,7 +310,7 @@ def _writes_paused(old_client: redis.Redis, new_client: redis.Redis, name: str) 
             missing_bytes,
             accept=lambda missing: missing == 0,
             show=lambda missing: f"{missing} bytes behind",
-            what=f"{name} has everything",
+            what=f"{name} has caught up",
             timeout_s=CATCH_UP_S,
             interval_s=0.005,
         )
@@ -367,9 +369,9 @@ def _replicate_from(environment: Environment, before: Snapshot, new: RedisState)
 
 
 def _make_replica(environment: Environment, state: RedisState, master: RedisState) -> None:
-    """Release a server and send REPLICAOF: its guard would wait until Sentinels name the master.
+    """Release a server and send REPLICAOF. Its guard would first wait for the Sentinels.
 
-    Retry, for Sentinel does the same and closes every connection.
+    Retry, because Sentinel does the same and closes every connection.
     """
     for attempts_left in reversed(range(ATTEMPTS)):
         try:

@@ -26,7 +26,7 @@ def failover_limit_s(environment: Environment) -> float:
 def failover_finished(
     environment: Environment, master: str, lost_s: float, unsure_s: float = 0.0
 ) -> bool:
-    """Say whether a lost master may return: its failover is over, or has not begun and will not.
+    """Return True if a lost master may return: its failover is over, or is not going to start.
 
     Args:
         lost_s: the time of the loss.
@@ -51,7 +51,7 @@ def wait_for_failover_end(
 
 
 def _failover_state(environment: Environment) -> Iterator[tuple[str | None, bool]]:
-    """Yield the master of each Sentinel that answers, and whether it considers that down."""
+    """Yield the master of each Sentinel that answers, and whether it considers that master down."""
     for other in all_sentinels(environment):
         with (
             suppress(RedisHaError),
@@ -63,13 +63,13 @@ def _failover_state(environment: Environment) -> Iterator[tuple[str | None, bool
 
 
 SETTLE_S = 60.0
-"""The time that a cluster needs after a restart or a change of master: a node loads its data or
-copies all of it, and Sentinels read the state of a returned replica every 10 s."""
+"""The time that a set needs after a restart or a change of master: a node loads its data or
+does a full sync, and Sentinels read the state of a returned replica every 10 s."""
 PROGRESS = ("current_save_keys_processed", "master_sync_read_bytes", "loading_loaded_bytes")
 """The fields of INFO that grow while a full sync is written, received and loaded."""
-UNFINISHED_SYNC = f"`{CMD} logs.redis` shows the sync: repeat the command when it has ended"
+UNFINISHED_SYNC = f"`{CMD} logs.redis` shows the sync; repeat the command when it has finished"
 STUCK_S = 5.0
-"""The time for an operator to fix a problem that does not end by itself."""
+"""The time allowed for an operator to fix a problem that will not clear by itself."""
 LEARNS_S = 15.0
 """The time until all Sentinels have read a replica's priority: they do it every 10 s."""
 FAILOVER_END_S = 15
@@ -84,11 +84,11 @@ def wait_healthy(
     """Return the first snapshot in which all servers work, even with old versions.
 
     Args:
-        snapshot: the state after the last change. If it is good enough, no server gets a query.
+        snapshot: the state after the last change. If it is good enough, no server is queried.
 
     Raises:
         TimedOut: it took too long; the message has the last problems.
-        CheckFailed: a problem does not end by itself.
+        CheckFailed: a problem will not clear by itself.
     """
     return _wait_for_goal(environment, "healthy", health.all_servers_up, timeout_s, snapshot)
 
@@ -127,9 +127,9 @@ def wait_while_syncing(
     *,
     snapshot: Snapshot | None = None,
 ) -> Snapshot:
-    """Like `wait_for`, but the timeout starts again while a server copies or loads more data.
+    """Like `wait_for`, but the timeout restarts whenever a sync or a load makes progress.
 
-    Only a new maximum counts as progress, so a copy that fails again and again ends the wait.
+    Only a new maximum counts as progress, so the wait still times out if a sync keeps failing.
     """
     reached: Progress = Counter()
 
@@ -204,12 +204,12 @@ def _wait_for_goal(
         return snapshot
     reasons = explain(environment, snapshot)
     if health.needs_intervention(snapshot):
-        raise CheckFailed(f"the set does not get {goal} by itself: {reasons}")
+        raise CheckFailed(f"the set will not become {goal} by itself: {reasons}")
     raise timed_out(f"the set is {goal}", timeout_s, reasons)
 
 
 def explain(environment: Environment, snapshot: Snapshot) -> str:
-    """Return in words why not all servers work, or why the Sentinels have not settled."""
+    """Explain why some servers do not work, or why the Sentinels have not settled."""
     problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
     guarded = guards.read_guarded(environment, snapshot)
     disks, waits = storage.full_disks(snapshot, guarded.reports), guards.wait_reasons(guarded)

@@ -1,4 +1,4 @@
-"""Existing servers: a set that another tool installed. It is found through Sentinel and only read.
+"""Existing servers: a set that another tool installed, discovered through Sentinel and only read.
 
 The password goes to the master that the Sentinels agree on and to the replicas that this master
 lists as connected. No other server gets it.
@@ -61,8 +61,8 @@ class Endpoint:
         """Parse `ADDRESS[:PORT]` of a Sentinel.
 
         Raises:
-            RedisHaError: it has another form. The message omits the text, which may be a URL with
-                a password.
+            RedisHaError: it has the wrong format. The message omits the text, which may be a URL
+                with a password.
         """
         match = _ENDPOINT.fullmatch(text.strip())
         if not match or not 0 < (port := int(match[3] or SENTINEL_PORT)) <= LAST_PORT:
@@ -96,7 +96,8 @@ class ExistingLogin:
     def options(self, role: str) -> dict[str, Any]:
         """Return the options for connections to the servers of a role.
 
-        With a user name a server without a password accepts any. CLIENT SETNAME needs a right.
+        A server without a password accepts any password if a user name is sent. The connections
+        have no name, because CLIENT SETNAME needs a permission.
         """
         user = (self.users.get(role) or DEFAULT) if self.secrets[role] else None
         return {"name": None, "user": user, "tls": self.tls}
@@ -141,7 +142,7 @@ class ExistingNode(LimitedNode):
 
 
 class ExistingProvider(Provider):
-    """Stands for the tool that runs the servers."""
+    """A stand-in for the tool that runs the servers."""
 
     name = EXISTING
 
@@ -176,7 +177,7 @@ class ExistingSet(Environment):
 
     @property
     def phase(self) -> Phase:
-        """Return the phase of servers without users of this tool."""
+        """Return the phase of servers that have none of this tool's ACL users."""
         return Phase.ONE_PASSWORD
 
     def client_options(self, role: str) -> Mapping[str, Any]:
@@ -207,7 +208,7 @@ def discover(
     Raises:
         PasswordNeeded: a server asks for a password.
         RedisHaError: no Sentinel answers, or they monitor several masters.
-        CheckFailed: the Sentinels name different masters.
+        CheckFailed: the Sentinels report different masters.
     """
     master_name = master_name or _only_master(sentinels, login)
     replies = _ask_sentinels(sentinels, master_name, login)
@@ -263,7 +264,7 @@ def _only_master(sentinels: Collection[Endpoint], login: ExistingLogin) -> str:
         {name for reply in replies.values() if isinstance(reply, list) for name in reply}
     )
     if not found:
-        raise RedisHaError(f"{', '.join(replies)} monitor no master")
+        raise RedisHaError(f"no master is monitored by {', '.join(replies)}")
     if len(found) > 1:
         raise RedisHaError(
             f"these Sentinels monitor several masters: {', '.join(found)}; select one with --master"
@@ -277,7 +278,7 @@ Replies = dict[Endpoint, SentinelInfo | RedisHaError]
 def _ask_sentinels(
     sentinels: Collection[Endpoint], master_name: str, login: ExistingLogin
 ) -> Replies:
-    """Query the given Sentinels, and those that one of them reaches."""
+    """Query the given Sentinels, and every other Sentinel that one of them can reach."""
 
     def info(server: Endpoint) -> SentinelInfo:
         with _connect(server, "sentinel", login) as client:
@@ -309,17 +310,17 @@ def _usable_peers(replies: Iterable[object]) -> set[Endpoint]:
 
 
 def _agreed_master(answers: Mapping[Endpoint, SentinelInfo]) -> Endpoint:
-    """Return the master that more than half of the Sentinels name."""
+    """Return the master that more than half of the Sentinels report."""
     votes = Counter(Endpoint.of(reply.master) for reply in answers.values())
     master, count = votes.most_common(1)[0]
     if 2 * count <= len(answers):
         named = ", ".join(
-            f"{server.name} names {Endpoint.of(reply.master).name}"
+            f"{server.name} reports {Endpoint.of(reply.master).name}"
             for server, reply in answers.items()
         )
         raise CheckFailed(
-            f"the Sentinels name different masters, so no Redis got the password: {named}; "
-            "repeat the command in some seconds, a failover may be under way"
+            f"the Sentinels disagree about the master, so the password was not sent to any Redis: "
+            f"{named}; a failover may be in progress, so try again in a few seconds"
         )
     return master
 
@@ -342,7 +343,7 @@ def _connected_replicas(master: Endpoint, login: ExistingLogin) -> list[Endpoint
 def _announced(
     replies: Collection[Endpoint], answers: Mapping[Endpoint, SentinelInfo]
 ) -> list[Endpoint]:
-    """Return the Sentinels by the addresses under which the others know them."""
+    """Return the Sentinels with the addresses that they announce to each other."""
     known = {peer["runid"]: Endpoint.of(peer) for reply in answers.values() for peer in reply.peers}
     others = set(replies)
 
@@ -418,31 +419,31 @@ def _as_reported(node: RedisState, master: RedisState | None) -> RedisState:
 
 ADD_TLS = "add --tls or --ca FILE"
 BY_HAND = {
-    Kind.BUSY: "SCRIPT KILL or FUNCTION KILL ends it if it has not written",
-    Kind.CERTIFICATE: "replace it there",
-    Kind.CERTIFICATE_ENDS: "replace it there",
+    Kind.BUSY: "stop it with SCRIPT KILL or FUNCTION KILL, unless it has already written",
+    Kind.CERTIFICATE: "replace it on that server",
+    Kind.CERTIFICATE_ENDS: "replace it on that server",
     Kind.CLOCK_SET_BACK: "correct the clock, or restart that Sentinel",
     "no_limit": "the value that `memory` with the same options recommends",
-    Kind.OLD_VOTES: "`SENTINEL RESET` on one Sentinel after the other, some seconds apart",
+    Kind.OLD_VOTES: "run `SENTINEL RESET` on each Sentinel in turn, a few seconds apart",
     Kind.SETTING_DIFFERS: "`CONFIG SET` with the same value on all nodes",
-    Kind.UNREACHABLE: "check that they run, and look at the network and its firewalls",
+    Kind.UNREACHABLE: "check that the servers are running, and check the network and firewalls",
     Kind.UNTRUSTED: "check --ca, --cert and --key",
     Kind.VERSION_DIFFERS: "the same version on all nodes",
     Kind.FEW_REPLICAS: "start the missing replicas",
     Kind.MEMORY: "raise `maxmemory` or delete keys",
-    Kind.NETWORK: "look at the network and its firewalls",
+    Kind.NETWORK: "check the network and firewalls",
     Kind.REPLICA_LOGIN: (
-        "set `masteruser` and `masterauth` there, for a user with the right to PSYNC"
+        "set `masteruser` and `masterauth` on that server to a user that may run PSYNC"
     ),
-    Kind.STANDBY_SETTING: "set it as on the master",
-    Kind.OWN_RIGHTS: "log in as a user who has it (--user, --sentinel-user)",
+    Kind.STANDBY_SETTING: "set it to the master's value",
+    Kind.OWN_RIGHTS: "log in as a user with that permission (--user, --sentinel-user)",
     Kind.PASSWORD: "",
-    Kind.PROTECTED_MODE: "set a password there, or run this command on that machine",
-    Kind.SENTINEL_LOGIN: "set the right one there",
-    Kind.SENTINEL_RIGHTS: "ACL SETUSER there allows it",
+    Kind.PROTECTED_MODE: "set a password on that server, or run this command on its machine",
+    Kind.SENTINEL_LOGIN: "set the correct password on that server",
+    Kind.SENTINEL_RIGHTS: "grant the permission with ACL SETUSER on that server",
     Kind.TLS: ADD_TLS,
 }
-"""The fixes for existing servers, by the kinds of problems whose fix needs an inventory."""
+"""The fixes for existing servers, for each kind of problem whose usual fix needs an inventory."""
 
 
 def by_hand(diagnosis: Diagnosis, fixes: Mapping[str, str] = BY_HAND) -> Diagnosis:
@@ -477,7 +478,7 @@ def _no_candidate(snapshot: Snapshot) -> Iterator[Diagnosis]:
     known = [server for server in peers.unexpected_servers(snapshot) if server.kind == "replica"]
     if not snapshot.master and known:
         names = ", ".join(server.address for server in known)
-        problem = f"{names} were not asked: only the master tells which replicas are connected"
+        problem = f"did not query {names}: only the master shows which replicas are connected"
     elif snapshot.master and not replicas:
         problem = f"{snapshot.master} has no replica that could replace it"
     elif replicas and not any(replica.priority for replica in replicas):
@@ -490,21 +491,21 @@ def _no_candidate(snapshot: Snapshot) -> Iterator[Diagnosis]:
 
 
 def _remembered(existing: ExistingSet, snapshot: Snapshot) -> Iterator[Diagnosis]:
-    """Yield the servers that Sentinels know and that are not connected to the master."""
+    """Yield the servers that Sentinels still list, but that are not connected to the master."""
     reset = (
-        f"start it, or send `SENTINEL RESET {existing.topology.name}` to one Sentinel after the "
-        "other, 30 s apart, while the master runs"
+        f"start it, or send `SENTINEL RESET {existing.topology.name}` to each Sentinel in turn, "
+        "30 s apart, while the master is up"
     )
     for server in peers.unexpected_servers(snapshot):
         is_replica = server.kind == "replica"
-        if is_replica and not snapshot.master:  # only the master tells which are connected
+        if is_replica and not snapshot.master:  # only the master shows which are connected
             continue
-        problem, fix = "is remembered, does not answer", reset
+        problem, fix = "is still listed by Sentinel, but does not answer", reset
         if server.lives:
             problem, fix = "answers the Sentinels, but the master does not list it as connected", ""
             if is_replica and (cause := replication.master_cause(snapshot.masters[0])):
                 problem += f": {cause}"
         elif not is_replica:
-            problem += f" and counts in the majority ({peers.describe_votes(snapshot)})"
+            problem += f", and counts toward the majority ({peers.describe_votes(snapshot)})"
         kind = Kind.REMEMBERED_REPLICA if is_replica else Kind.REMEMBERED_SENTINEL
         yield Diagnosis(problem, f"{server.kind} {server.address}", fix=fix, kind=kind)

@@ -1,7 +1,7 @@
 """Predict from a snapshot what happens if the master fails now. Nothing here connects to a server.
 
 A failover works if a majority of the Sentinels can elect a leader, the leader can promote a
-replica, the other replicas can follow it, and it then takes writes.
+replica, the other replicas can follow it, and it then accepts writes.
 """
 
 from collections.abc import Collection, Iterator
@@ -20,7 +20,7 @@ class Failover:
     """The failover that the loss of the master would cause.
 
     Args:
-        min_replicas: `min-replicas-to-write` of a server that does not tell its settings.
+        min_replicas: the assumed `min-replicas-to-write` of a server that hides its settings.
         held: the servers that cannot join a new master, because no guard releases them.
     """
 
@@ -31,7 +31,7 @@ class Failover:
     def obstacles(self) -> list[Diagnosis]:
         """Return why it would not work; an empty list if it would."""
         if self.snapshot.master is None:
-            return [Diagnosis("there is no master that answers", kind=Kind.NO_MASTER)]
+            return [Diagnosis("no master answers", kind=Kind.NO_MASTER)]
         found = [*self._election_obstacles()]
         if not any(node.link == "up" for node in self._candidates()):
             problem = "no replica is connected, in sync and allowed to become master"
@@ -40,7 +40,7 @@ class Failover:
 
     @property
     def successors(self) -> tuple[str, ...]:
-        """Return the replicas that could become master. The last writes decide between them."""
+        """Return the replicas that could become master. Their offsets decide among them."""
         favourites = self._favourites() if self.snapshot.master else []
         in_sync = [node for node in favourites if node.is_in_sync]
         return tuple(node.name for node in in_sync or favourites)
@@ -59,11 +59,11 @@ class Failover:
         known = max([len(sentinels), *(sentinel.known_sentinels for sentinel in sentinels)])
         needed = max([known // 2 + 1, *map(self._needed, sentinels)])
         votes = max((_votes(leader, voters) for leader in leaders), default=0)
-        problem = f"it takes {needed} of {known} Sentinels, and {votes} can take part"
+        problem = f"it needs {needed} of {known} Sentinels, but only {votes} can vote"
         yield Diagnosis(problem, kind=Kind.NO_MAJORITY)
 
     def _can_vote(self, sentinel: SentinelState) -> bool:
-        """Say whether a Sentinel answers, names the master, and can use a Redis."""
+        """Return True if a Sentinel answers, reports the current master, and can reach a Redis."""
         return (
             not sentinel.error
             and not (sentinel.is_in_tilt or sentinel.set_back_s > health.TILT_S)
@@ -76,7 +76,7 @@ class Failover:
         return max(leader.known_sentinels // 2 + 1, quorum)
 
     def _replicas(self) -> list[RedisState]:
-        """Return the replicas with a link, and servers that do not tell whether they have one."""
+        """Return the replicas whose link is up, and the servers whose state is unknown."""
         return [node for node in self.snapshot.nodes if node.link == "up" or node.role == "unknown"]
 
     def _is_usable(self, node: RedisState) -> bool:
@@ -87,9 +87,9 @@ class Failover:
         return [node for node in self._replicas() if _priority(node) and self._is_usable(node)]
 
     def _favourites(self) -> list[RedisState]:
-        """Return the replicas with the best priority. The last writes decide between them.
+        """Return the replicas with the best priority. Their offsets decide among them.
 
-        Sentinel selects the same replica again after a promotion that has failed.
+        After a failed promotion, Sentinel selects the same replica again.
         """
         best = min(map(_priority, candidates := self._candidates()), default=0)
         return [node for node in candidates if _priority(node) == best]
@@ -105,11 +105,11 @@ class Failover:
         elif refusal:
             kind, problem = Kind.NO_WRITES, refusal.problem
         elif stranded:
-            kind, problem = Kind.NO_FOLLOWER, f"{', '.join(stranded)} could not follow"
+            kind, problem = Kind.NO_FOLLOWER, f"{', '.join(stranded)} could not replicate from it"
         elif len(others) < needed:
             kind = Kind.NO_WRITES
             problem = (
-                f"would take no writes: `min-replicas-to-write` is {needed}, and {len(others)} "
+                f"would reject writes: `min-replicas-to-write` is {needed}, and {len(others)} "
                 "replicas would be left"
             )
         else:
@@ -117,7 +117,10 @@ class Failover:
         return Diagnosis(f"may become master, but {problem}", new.name, new.name, kind=kind)
 
     def _can_follow(self, node: RedisState, new: RedisState) -> bool:
-        """Sentinel does not wait for a replica that it considers down, and may leave it out."""
+        """Return True if a replica would be able to replicate from the new master.
+
+        Sentinel does not wait for a replica that it considers down, and may leave it out.
+        """
         return (
             self._is_usable(node)
             and node.name not in self.held
@@ -139,7 +142,7 @@ def _priority(node: RedisState) -> int:
 
 
 def _votes(leader: SentinelState, voters: list[SentinelState]) -> int:
-    """Return the votes that a Sentinel can get. Sentinels with the same id have one."""
+    """Return the votes that a Sentinel can get. Sentinels with the same ID count once."""
     unheard = {(peer.node, peer.port) for peer in leader.peers_seen if not peer.is_heard}
     ids = {
         voter.myid or voter.name

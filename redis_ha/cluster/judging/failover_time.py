@@ -4,8 +4,8 @@ Sentinel pings once in each period, and counts from the first ping without a rep
 connections break (a killed process), every Sentinel counts from that moment. If they stay open (a
 hang, a cut cable, a machine without power), each counts from its own last ping, anywhere within
 one ping interval P: of m remaining Sentinels the k-th agrees after P·k/(m+1) on average. A master
-that restarts at once and loads its data answers: each Sentinel learns of the restart by its next
-INFO after it has reconnected, and counts `master-reboot-down-after-period` from there. The other
+that restarts at once still answers while it loads: each Sentinel detects the restart with its first
+INFO after reconnecting, and counts `master-reboot-down-after-period` from then on. The other
 values are medians of loopback sets of three Redis 7.0.15 and 8.0.2 with three Sentinels.
 """
 
@@ -36,12 +36,12 @@ the promotion, INFO, the new master of the other replica, the hello message to t
 replica (5): connection, PING, AUTH, REPLCONF, PSYNC. The client (8): a Sentinel, the connection,
 AUTH, twice CLIENT SETINFO, ROLE, the write, its confirmation."""
 COPY_TRIPS = 50
-"""The duration of a full copy in round trips. The other replica needs one if it was ahead of the
-new master: a fork, the copy written, sent and loaded (0.7 s with round trips of 14 ms)."""
+"""The duration of a full sync in round trips. The other replica needs one if it was ahead of the
+new master: a fork, then writing, sending and loading the snapshot (0.7 s at 14 ms a round trip)."""
 SLACK_S = 0.35
 """The tolerance for each phase around its median, for the timers of a busy machine."""
 TAKE_OVER_S = 0.2
-"""From half of `down-after` until a guard promotes its server: it sees the loss late, and ticks."""
+"""From half of `down-after` until a guard promotes its server: the detection delay and a tick."""
 JOIN_S = 0.1
 """From there until the guard of another replica has joined."""
 REQUEST_S = 0.3
@@ -51,7 +51,7 @@ SHOWN_S = 0.4
 HANDOVER_S = {"elected_s": 0.02, "promoted_s": 0.04, "visible_s": 0.05, "first_write_s": 0.1}
 """When each phase of a hand-over is reached, in seconds after the crash or the pause."""
 HANDOVER_TRIPS = 30
-"""Its round trips in sequence: those of two guards, a replica and a client."""
+"""The sequential round trips of a hand-over, among two guards, a replica and a client."""
 
 
 @dataclass(frozen=True, kw_only=True)

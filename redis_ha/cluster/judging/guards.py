@@ -1,6 +1,6 @@
 """The set as its guards see it: whose data are newest, why it waits, which data were replaced.
 
-The rules are those of the guard itself.
+This module applies the guard's own rules.
 """
 
 import re
@@ -27,13 +27,13 @@ from redis_ha.roles.guard import REPLACED
 from redis_ha.text import printable
 from redis_ha.wait import poll
 
-ACKNOWLEDGE = f"check, then `{CMD} heal --acknowledge`"
+ACKNOWLEDGE = f"review the saved data, then run `{CMD} heal --acknowledge`"
 HANG_S = 5
-"""A guard that has sent no command for this long hangs. It sends several in a second."""
+"""A guard that is silent for this long is hung: it normally sends several commands a second."""
 CONNECTS_S, STARTS_S = 2.0, 15.0
 """The time that a guard needs to connect to its Redis: after a failover, and after its start."""
 FULL_PROXY = "redis-ha-full-proxy:"
-"""A proxy that accepts no more clients keeps a connection with this name, followed by its node."""
+"""A proxy at its connection limit keeps a connection with this name, followed by its node."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ class GuardedSet:
 
     @property
     def unguarded(self) -> list[str]:
-        """Return the servers that answer, and whose guard is not connected or hangs."""
+        """Return the servers that answer, but whose guard is not connected or is hung."""
         names = (name for name in self.servers if name not in self.guardless)
         return [name for name in names if self.idle_s.get(name, HANG_S) >= HANG_S]
 
@@ -77,7 +77,7 @@ class GuardedSet:
 
     @property
     def has_master(self) -> bool:
-        """Say whether there is a master that the guards accept."""
+        """Return True if there is a master that the guards accept."""
         return any(
             server.is_master and (server.replicas or rules.may_lead(self.view, server))
             for server in self.view.servers
@@ -85,7 +85,7 @@ class GuardedSet:
 
     @property
     def successor(self) -> str | None:
-        """Return the node that takes over by itself."""
+        """Return the node that will take over without an operator."""
         best = compare.successor(self.view)
         return next((name for name, server in self.servers.items() if server is best), None)
 
@@ -107,21 +107,21 @@ class GuardedSet:
 
     @property
     def is_waiting(self) -> bool:
-        """Say whether no server is master, and none will take over."""
+        """Return True if no server is master, and none will take over."""
         return not self.has_master and self.successor is None
 
     @property
     def is_stuck(self) -> bool:
-        """Say whether it waits although all nodes have compared their data."""
+        """Return True if the set is still waiting although all nodes have compared their data."""
         return self.is_waiting and not self.missing
 
     def describe(self, name: str) -> str:
-        """Return what a node that answers has."""
+        """Describe the data of a node that answers."""
         server = self.servers[name]
         (info,) = (state.info for state in self.snapshot.nodes if state.name == name)
-        age = f" of {utc(server.mark.time_ms / 1000)}" if server.mark else ""
+        age = f" as of {utc(server.mark.time_ms / 1000)}" if server.mark else ""
         lost = server.lost_mark
-        loss = f", and has lost data of {utc(lost.time_ms / 1000)}" if lost else ""
+        loss = f", but has lost data as recent as {utc(lost.time_ms / 1000)}" if lost else ""
         return f"{name} has {key_count(info, 'keys')} keys{age}{loss}"
 
     @property
@@ -131,13 +131,13 @@ class GuardedSet:
 
 
 def data_choices(descriptions: Mapping[str, str]) -> str:
-    """Return the commands that select the data of a node, each with what the node has."""
+    """Return the commands that select a node's data, each with a description of those data."""
     commands = (f"`{CMD} up --data-from {name}` ({text})" for name, text in descriptions.items())
-    return f"select the node that the others copy: {', '.join(commands)}"
+    return f"choose the node whose data to keep: {', '.join(commands)}"
 
 
 def utc(epoch_s: float) -> str:
-    """Return a time for a message."""
+    """Format a time for a message."""
     return f"{datetime.fromtimestamp(epoch_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
@@ -186,7 +186,7 @@ def _read_server(
 def read_connected(
     environment: Environment, snapshot: Snapshot, running: set[str], timeout_s: float = CONNECTS_S
 ) -> GuardedSet:
-    """Read the set with its guards, after those on the `running` nodes had time to connect."""
+    """Read the set with its guards, giving the guards on the `running` nodes time to connect."""
     return poll(
         lambda: read_guarded(environment, snapshot),
         accept=lambda guarded: running.isdisjoint(guarded.unguarded),
@@ -195,13 +195,13 @@ def read_connected(
 
 
 def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
-    """Yield guards that do not work, the reason for a wait, and what guards and proxies report."""
+    """Yield failed guards, why the set is waiting, and what guards and proxies report."""
     for name in guarded.unguarded:
-        problem = "guard does not watch its Redis"
-        fix = f"`{CMD} logs.guard` has the reason, and `{CMD} up` repairs and starts it"
+        problem = "guard is not connected to its Redis"
+        fix = f"`{CMD} logs.guard` shows why, and `{CMD} up` repairs and starts it"
         if name in guarded.idle_s:
-            problem = f"guard hangs: it has sent no command for {guarded.idle_s[name]} s"
-            fix = "its watchdog restarts it within seconds"
+            problem = f"guard is hung: it has sent no command for {guarded.idle_s[name]} s"
+            fix = "its watchdog will restart it within seconds"
         yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNGUARDED)
     yield from map(_full_proxy, guarded.full_proxies)
     yield from (Diagnosis(reason, kind=Kind.WAITING) for reason in wait_reasons(guarded))
@@ -211,48 +211,48 @@ def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
     excluded = {name for name, report in guarded.reports.items() if not report.is_eligible}
     for replica in guarded.snapshot.replicas:
         if replica.priority and replica.name in excluded and not replica.is_in_maintenance:
-            problem = "runs with `replica-priority` 0, and is never promoted"
-            fix = "`CONFIG SET replica-priority 100` there ends that"
+            problem = "runs with `replica-priority` 0, so it is never promoted"
+            fix = "run `CONFIG SET replica-priority 100` on it"
             yield Diagnosis(problem, replica.name, replica.name, fix, Kind.EXCLUDED)
 
 
 def _diagnose_files(name: str, report: Report) -> Iterator[Diagnosis]:
     if report.alarms:
-        problem = "a copy of the master has replaced data: confirmed writes may be among them"
+        problem = "a full sync replaced data that may include confirmed writes"
         yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
     if report.holds_undo_files:
-        problem = "an unfinished undo holds append-only files, which take disk space"
-        fix = f"`{CMD} status` says how to finish it, or to release them"
+        problem = "an unfinished undo is keeping append-only files, which take up disk space"
+        fix = f"`{CMD} status` shows how to finish it or release the files"
         yield Diagnosis(problem, node=name, fix=fix, kind=Kind.UNDO_FILES)
 
 
 def _full_proxy(node: str) -> Diagnosis:
     problem = "the proxy is full, so new connections hang"
-    fix = "raise `proxy.max_connections`, or close connections of the application"
+    fix = "raise `proxy.max_connections`, or close some of the application's connections"
     return Diagnosis(problem, node=node, fix=fix, kind=Kind.PROXY_FULL)
 
 
 def wait_reasons(guarded: GuardedSet) -> Iterator[str]:
-    """Yield for which nodes the set waits, and how an operator ends the wait."""
+    """Yield which nodes the set is waiting for, and how an operator can end the wait."""
     if guarded.guardless or not guarded.servers or not guarded.is_waiting:
         return
     if newest := guarded.newest:
-        yield f"{newest} has the newest data and does not take over: `{CMD} up` makes it master"
+        yield f"{newest} has the newest data, but is not taking over; run `{CMD} up` to promote it"
     elif missing := ", ".join(guarded.missing):
         yield (
-            f"the set waits for {missing}, whose data may be newer: `{CMD} up` starts all servers "
-            f"and guards; if these data are gone for good, {guarded.choices}"
+            f"the set is waiting for {missing}, whose data may be newer; run `{CMD} up` to start "
+            f"all servers and guards; if those data are gone for good, {guarded.choices}"
         )
     else:
-        yield f"the set waits, because no node has all data for certain; {guarded.choices}"
+        yield f"the set is waiting, because no node is certain to have all data; {guarded.choices}"
 
 
 @dataclass(frozen=True)
 class ReplacedData:
-    """Data that a guard has kept before a copy replaced them.
+    """Data that a guard saved before a full sync replaced them.
 
     Args:
-        name: that of their file or folder in the data folder.
+        name: the name of their file or folder in the data directory.
         is_alarm: confirmed writes may be among them, and no operator has acknowledged that.
     """
 
@@ -262,13 +262,13 @@ class ReplacedData:
 
     @property
     def alarm(self) -> Diagnosis:
-        problem = f"a copy of the master has replaced data, which are kept as {self.name}"
-        problem += ": confirmed writes may be among them"
+        problem = "a full sync replaced data that may include confirmed writes"
+        problem += f" (saved as {self.name})"
         return Diagnosis(problem, node=self.node, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
 
 
 def read_replaced(environment: Environment) -> list[ReplacedData]:
-    """Return the replaced data of the nodes that take commands."""
+    """Return the replaced data of the nodes on which commands can be run."""
     results = run_each(environment.redis_nodes, _records)
     return [
         ReplacedData(node, printable(name), f"{name}{ALARM}" in names)
@@ -284,7 +284,7 @@ def _records(node: Node) -> list[str]:
 
 
 def acknowledge(environment: Environment) -> None:
-    """End the alarms about replaced data. The guards remove these files later."""
+    """Clear the alarms about replaced data. The guards delete these files later."""
 
     def remove(node: Node) -> None:
         for name in _records(node):

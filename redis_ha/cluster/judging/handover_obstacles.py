@@ -1,4 +1,4 @@
-"""The lasting reasons for which a hand-over that the inventory asks for does not work."""
+"""Lasting conditions that keep a configured hand-over from working."""
 
 from collections.abc import Iterator
 
@@ -19,7 +19,7 @@ from redis_ha.roles import guard, users
 from redis_ha.roles.adopted import is_adopted
 
 MIN_SENTINELS = 2
-"""The guard announces the new master to a Sentinel in the name of another one."""
+"""The guard announces the new master to one Sentinel on behalf of another."""
 RIGHTS = {
     "redis": {"+client|pause": "CLIENT PAUSE 1 WRITE", "+client|unpause": "CLIENT UNPAUSE"},
     "sentinel": {
@@ -48,10 +48,10 @@ def read_obstacles(environment: Environment, guarded: GuardedSet) -> list[Diagno
 
 
 def _unconfigured(environment: Environment) -> list[Diagnosis]:
-    """Return the guards whose configuration lacks the hand-over."""
+    """Return an obstacle for each guard that is configured without the hand-over."""
     configs = run_each(environment.redis_nodes, _read_config)
     return [
-        _obstacle(f"the guard of {name} lacks it", f"`{CMD} provision` turns it on")
+        _obstacle(f"it is off in the guard of {name}", f"`{CMD} provision` turns it on")
         for name, config in configs.items()
         if isinstance(config, str) and not is_configured(config)
     ]
@@ -67,10 +67,10 @@ def _refusals(environment: Environment, snapshot: Snapshot) -> Iterator[Diagnosi
     accounts = environment.accounts
     names = {role: accounts.of(role, users.GUARD).user or users.DEFAULT for role in RIGHTS}
     for server, rules in rights.missing_rules(environment, snapshot, names, RIGHTS):
-        fix = f"`{CMD} provision` gives the guard its rights"
+        fix = f"`{CMD} provision` grants the guard its permissions"
         if is_adopted(environment.topology):
-            fix = f"send it `ACL SETUSER {names[server.role]} {rules}`"
-        yield _obstacle(f"{server.name} refuses commands of the guard", fix)
+            fix = f"run `ACL SETUSER {names[server.role]} {rules}` on it"
+        yield _obstacle(f"{server.name} refuses the guard's commands", fix)
 
 
 def _obstacle(problem: str, fix: str) -> Diagnosis:

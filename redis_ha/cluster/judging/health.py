@@ -1,4 +1,4 @@
-"""Find the problems in a snapshot of the cluster. Nothing here connects to a server."""
+"""Find the problems in a snapshot of the set. Nothing here connects to a server."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -24,21 +24,24 @@ RECONNECTS_S = 15.0
 """The time that all Sentinels need to reconnect after a start."""
 PROVISION = f"`{CMD} provision` sets it"
 STALE_FACTOR = 10
-"""Sentinel promotes no replica that lost its master this many down-after before Sentinel did."""
+"""Sentinel skips a replica whose link broke this many down-after periods before it noticed."""
 TILT_S = 30
-"""TILT covers a shorter step of a Sentinel's clock."""
+"""TILT absorbs a clock jump that is shorter than this."""
 CLIENT_SHARE = 0.8
 """A server gets a warning when this share of `maxclients` is in use."""
-SEE_LOG = "its log says why, most often it lacks disk space, or memory for a fork"
+SEE_LOG = "check its log: the usual cause is a full disk, or too little memory to fork"
 INFO_FAILURES = {
     "rdb_last_bgsave_status": ("could not write its last snapshot", SEE_LOG),
-    "aof_last_bgrewrite_status": ("could not rewrite its append-only file, which grows", SEE_LOG),
+    "aof_last_bgrewrite_status": (
+        "could not rewrite its append-only file, which keeps growing",
+        SEE_LOG,
+    ),
     "unexpected_error_replies": (
-        "has failed to run commands of its master or its append-only file, so its data may differ",
-        "its log names them; `CONFIG RESETSTAT` there ends this warning",
+        "failed to run commands from its master or its append-only file, so its data may differ",
+        "its log lists them; run `CONFIG RESETSTAT` on it to clear this warning",
     ),
 }
-"""The fields of INFO for failures that stop no write, each with the problem and the fix."""
+"""The INFO fields for failures that do not block writes, each with the problem and the fix."""
 ServerState = RedisState | SentinelState
 
 
@@ -53,7 +56,7 @@ def diagnose(snapshot: Snapshot) -> list[Diagnosis]:
 
 
 def failures(snapshot: Snapshot) -> list[Diagnosis]:
-    """Return why not all servers work. Commands wait for the end of these problems."""
+    """Return the problems that keep servers from working. Commands wait for these to clear."""
     if len(snapshot.silent) == len(snapshot.nodes) + len(snapshot.sentinels):
         return [Diagnosis("no Redis and no Sentinel answers", kind=Kind.DOWN)]
     sentinels = (_sentinel_problem(sentinel, snapshot) for sentinel in snapshot.sentinels)
@@ -71,7 +74,7 @@ def failures(snapshot: Snapshot) -> list[Diagnosis]:
 
 
 def connectivity_problem(snapshot: Snapshot) -> Diagnosis | None:
-    """Return why this machine sees no Redis, unless it is known that they are down.
+    """Return why this machine cannot reach any Redis, unless they are known to be down.
 
     From outside, a firewall that rejects connections looks like a server that has stopped.
     """
@@ -80,14 +83,15 @@ def connectivity_problem(snapshot: Snapshot) -> Diagnosis | None:
     errors = [sentinel.error for sentinel in snapshot.sentinels if sentinel.error]
     if refused := [error.problem for error in errors if error.kind == Kind.UNTRUSTED]:
         problem = f"a certificate is refused:{refused[0].partition(':')[2]}"
-        fix = f"this machine needs the present CA; for services, `{CMD} monitor.services` writes it"
+        fix = f"this machine needs the current CA; `{CMD} monitor.services` writes it for services"
         return Diagnosis(problem, fix=fix, kind=Kind.UNTRUSTED)
     masters = [sentinel.master_seen for sentinel in snapshot.sentinels if sentinel.master_seen]
     if masters and not all(map(witnesses.is_heard, masters)):
         return None
     servers = "Redis, although the Sentinels reach the master" if masters else "Redis or Sentinel"
     fix = (
-        "check that they run, that the network works, and that `access.allow_from` has its address"
+        "check that the servers are running, that the network works, and that "
+        "`access.allow_from` includes this machine"
     )
     return Diagnosis(
         f"this machine cannot connect to any {servers}", fix=fix, kind=Kind.UNREACHABLE
@@ -95,7 +99,7 @@ def connectivity_problem(snapshot: Snapshot) -> Diagnosis | None:
 
 
 def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
-    """Yield failures in INFO, crowded servers, replicas of replicas, and renamed commands."""
+    """Yield failures in INFO, servers near `maxclients`, chained replicas, and renamed commands."""
     yield from map(_many_clients, crowded_servers(snapshot))
     known = {f"{node.address}:{node.port}" for node in snapshot.nodes}
     for node in snapshot.nodes:
@@ -105,14 +109,14 @@ def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
         if renamed := [denial for denial in node.denials if denial not in denials(node, snapshot)]:
             fix = "check that each sentinel.conf has `sentinel rename-command` for it"
             yield _about(
-                node, Kind.RENAMED_COMMAND, f"has no {_commands(renamed)} under this name", fix
+                node, Kind.RENAMED_COMMAND, f"has renamed or disabled {_commands(renamed)}", fix
             )
         if node.role != "replica":
             continue
         for address in node.serves:
             if address not in known and not address.endswith(":0"):  # a backup announces no port
-                problem = f"replicates from the replica {node.name}, and confirms no writes"
-                fix = "let it replicate from the master, where Sentinel discovers it, or stop it"
+                problem = f"replicates from the replica {node.name}, so it does not confirm writes"
+                fix = "point it at the master, where Sentinel can discover it, or stop it"
                 yield Diagnosis(problem, f"replica {address}", node.name, fix, Kind.CHAINED_REPLICA)
 
 
@@ -124,24 +128,24 @@ def crowded_servers(snapshot: Snapshot) -> list[ServerState]:
 
 def _many_clients(server: ServerState) -> Diagnosis:
     problem = f"has {server.clients} connections, and `maxclients` is {server.max_clients}"
-    fix = "`CLIENT LIST` there shows where they come from; close leaked ones, or raise the limit"
+    fix = "`CLIENT LIST` shows where they come from; close leaked connections, or raise the limit"
     return _about(server, Kind.MANY_CLIENTS, problem, fix)
 
 
 def _wrong_sentinels(snapshot: Snapshot) -> Iterator[Diagnosis]:
-    """Yield Sentinels with the same ID, and those with other settings than the inventory."""
+    """Yield Sentinels that share an ID, or whose settings differ from the inventory."""
     for sentinels in _with_same_myid(snapshot):
         yield Diagnosis(
             "have the same myid and count as one",
             f"Sentinels {' and '.join(sentinel.name for sentinel in sentinels)}",
-            fix="on one of them, stop Sentinel, take the lines `sentinel myid` and "
-            "`sentinel known-sentinel` out of its sentinel.conf, and start it",
+            fix="on one of them, stop Sentinel, remove the lines `sentinel myid` and "
+            "`sentinel known-sentinel` from its sentinel.conf, and start it again",
             kind=Kind.SAME_MYID,
         )
     for sentinel in snapshot.sentinels:
         for name, value in sentinel.settings.items():
             if value != (expected := snapshot.watched.get(name, value)):
-                problem = f"runs with {name} {value}, the inventory has {expected}"
+                problem = f"runs with {name} {value}, but the inventory has {expected}"
                 yield _about(sentinel, Kind.SENTINEL_SETTING, problem, PROVISION)
 
 
@@ -153,28 +157,31 @@ def _about(state: ServerState, kind: Kind, problem: str, fix: str = "") -> Diagn
 
 
 def denials(node: RedisState, snapshot: Snapshot) -> list[MissingPermission]:
-    """Return the commands that Sentinels cannot run on a Redis for certain.
+    """Return the commands that Sentinels definitely cannot run on a Redis.
 
-    Existing Sentinels may have the new name of a renamed command, and no reply tells that.
+    Existing Sentinels may be configured with a renamed command's new name, but no reply shows that.
     """
     return [denial for denial in node.denials if snapshot.is_managed or not denial.is_unknown]
 
 
 def _missing_rights(node: RedisState, missing: list[MissingPermission]) -> Iterator[Diagnosis]:
     if unknown := [permission for permission in missing if permission.is_unknown]:
-        problem = f"has no {_commands(unknown)} for Sentinel, and takes part in no failover"
-        fix = "take `rename-command` out of its redis.conf and restart it"
+        problem = (
+            f"has renamed or disabled {_commands(unknown)}, which Sentinel needs, "
+            "and cannot take part in a failover"
+        )
+        fix = "remove `rename-command` from its redis.conf and restart it"
         yield _about(node, Kind.MISSING_COMMAND, problem, fix)
     by_effect = defaultdict(list)
     for permission in missing:
         if not permission.is_unknown:
             by_effect[permission.user, permission.effect].append(permission)
     for (user, result), denied in by_effect.items():
-        problem = f"denies Sentinel's user {user} {_commands(denied)}, and {result}"
+        problem = f"denies {_commands(denied)} to Sentinel's user {user}, and {result}"
         rules = " ".join(permission.rule for permission in denied)
-        kind, fix = Kind.USER_RIGHTS, f"`ACL SETUSER {user} {rules}` there allows it"
+        kind, fix = Kind.USER_RIGHTS, f"run `ACL SETUSER {user} {rules}` on it"
         if user == DEFAULT or denied[0].is_managed:
-            kind, fix = Kind.SENTINEL_RIGHTS, f"`{CMD} provision` gives it all rights again"
+            kind, fix = Kind.SENTINEL_RIGHTS, f"`{CMD} provision` restores its permissions"
         yield _about(node, kind, problem, fix)
 
 
@@ -199,11 +206,14 @@ def _lost_redis(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         and not (entry.is_usable or node.has_error or denials(node, snapshot))
     ]
     if protected := ", ".join(node.name for node, _ in lost if _is_protected(node)):
-        problem = f"cannot use {protected}: protected mode refuses other machines"
-        return _about(sentinel, Kind.PROTECTED, problem, "set a password there")
-    no_login = "cannot log in to {}: its `auth-pass` is wrong there"
-    no_route = "cannot use {}, which answers: the network between them is cut, or a command that "
-    return _lost_connection(sentinel, lost, no_login, f"{no_route}it needs is denied")
+        problem = f"cannot use {protected}: protected mode blocks remote connections"
+        return _about(sentinel, Kind.PROTECTED, problem, "set a password to allow them")
+    no_login = "cannot log in to {}: its `auth-pass` is rejected"
+    no_route = (
+        "cannot use {}, which is up: the network between them is cut, or a command that it needs "
+        "is denied"
+    )
+    return _lost_connection(sentinel, lost, no_login, no_route)
 
 
 def _is_protected(node: RedisState) -> bool:
@@ -211,7 +221,7 @@ def _is_protected(node: RedisState) -> bool:
 
 
 def _lost_peers(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
-    """Return why a Sentinel cannot use other ones that answer."""
+    """Return why a Sentinel cannot use other Sentinels that answer."""
     duplicates = {peer.name for group in _with_same_myid(snapshot) for peer in group}
     lost = [
         (peer, entry)
@@ -221,7 +231,7 @@ def _lost_peers(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         if not (entry.is_usable or peer.error or peer.name in duplicates)
     ]
     no_login = "cannot log in to Sentinels {}: its `sentinel-pass` is wrong"
-    no_route = "cannot reach Sentinels {}, which answer: the network between them is cut"
+    no_route = "cannot reach Sentinels {}, which are up: the network between them is cut"
     if any(acl.is_open(peer.users) for peer, _ in lost):
         no_route += ", or they are in protected mode"
     return _lost_connection(sentinel, lost, no_login, no_route)
@@ -233,7 +243,7 @@ def _lost_connection(
     no_login: str,
     no_route: str,
 ) -> Diagnosis | None:
-    """Return why a Sentinel has lost servers, with one of two messages that take their names."""
+    """Return why a Sentinel lost servers. `no_login` and `no_route` are message templates."""
     if not lost:
         return None
     if refusing := ", ".join(
@@ -242,8 +252,8 @@ def _lost_connection(
         return _about(sentinel, Kind.SENTINEL_LOGIN, no_login.format(refusing), PROVISION)
     names = ", ".join(server.name for server, _ in lost)
     if _has_just_started(sentinel) or all(_has_just_started(server) for server, _ in lost):
-        problem = f"has not reconnected to {names} yet after a start"
-        return _about(sentinel, Kind.RECONNECTING, problem, "it does within seconds")
+        problem = f"has not yet reconnected to {names} after a restart"
+        return _about(sentinel, Kind.RECONNECTING, problem, "this takes a few seconds")
     return _about(
         sentinel, Kind.NETWORK, no_route.format(names), f"`{CMD} heal` repairs the network"
     )
@@ -255,7 +265,7 @@ def _has_just_started(server: ServerState) -> bool:
 
 
 def _has_refused_login(server: ServerState, entry: KnownServer) -> bool:
-    """Say whether a server has refused a login since the Sentinel lost it, or just before."""
+    """Return True if a server refused a login since the Sentinel lost it, or just before."""
     age_s = server.refused_login_s
     return age_s is not None and age_s <= entry.unheard_s + SOON_S
 
@@ -263,7 +273,8 @@ def _has_refused_login(server: ServerState, entry: KnownServer) -> bool:
 def _hidden_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
     """Yield the problems that clients notice only after the loss of the master.
 
-    No wait depends on them: all servers work, and the command that repairs them has to run.
+    Commands do not wait for these to clear: all servers work, and the command that repairs them
+    must be able to run.
     """
     for node in snapshot.nodes:
         others = [other for other in snapshot.nodes if other.priority or other.role == "master"]
@@ -271,21 +282,21 @@ def _hidden_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
             other.name for other in others if other is not node and refuses_login(other, node)
         ]
         if masters := ", ".join(refusing):
-            problem = f"could not replicate from {masters}: its `masterauth` is refused there"
+            problem = f"could not replicate from {masters}: its `masterauth` is rejected"
             yield _about(node, Kind.REPLICA_LOGIN, problem, PROVISION)
     for replica in snapshot.replicas:
         if snapshot.master and (setting := _standby_setting(replica, snapshot)):
-            problem = f"would take no writes as master, because of its `{setting}`"
+            problem = f"would reject writes as master, because of its `{setting}`"
             yield _about(replica, Kind.STANDBY_SETTING, problem, PROVISION)
     for sentinel in snapshot.sentinels:
         if any(acl.denies_vote(sentinel.users, peer.running) for peer in snapshot.sentinels):
-            fix = f"`{CMD} provision` gives their user all rights again"
-            problem = f"denies the other Sentinels `{acl.VOTE}`, and gives no vote"
+            fix = f"`{CMD} provision` restores their user's permissions"
+            problem = f"denies `{acl.VOTE}` to the other Sentinels, so it cannot vote"
             yield _about(sentinel, Kind.SENTINEL_RIGHTS, problem, fix)
 
 
 def refuses_login(master: RedisState, replica: RedisState) -> bool:
-    """Say whether it is certain that one server would not let another one copy."""
+    """Return True if `master` is certain to reject the replication login of `replica`."""
     is_known = bool(master.users) and "masterauth" in replica.settings
     return is_known and not acl.accepts(master.users, replica.settings)
 
@@ -303,7 +314,7 @@ def _standby_setting(replica: RedisState, snapshot: Snapshot) -> str | None:
 
 
 def problems(snapshot: Snapshot) -> list[str]:
-    """Return the result of `diagnose` in words."""
+    """Return the result of `diagnose` as sentences."""
     return [*map(str, diagnose(snapshot))]
 
 
@@ -319,12 +330,12 @@ def require_master(snapshot: Snapshot) -> str:
 
 
 def all_servers_up(snapshot: Snapshot) -> bool:
-    """Say whether all servers work, even with old versions or unexpected servers."""
+    """Return True if all servers work. Old versions and unexpected servers are ignored."""
     return not failures(snapshot)
 
 
 def priorities_known(snapshot: Snapshot) -> bool:
-    """Say whether all servers work and every Sentinel knows every replica's priority.
+    """Return True if all servers work, and every Sentinel has read every replica's priority.
 
     A replica has priority 0 until it has synced, and Sentinel reads it every 10 s.
     """
@@ -339,7 +350,7 @@ def unsettled_servers(snapshot: Snapshot) -> list[str]:
         if replica.is_priority_pending
     ]
     return pending + [
-        f"Sentinel {sentinel.name} has read {known} as {name}'s `replica-priority`, which is {real}"
+        f"Sentinel {sentinel.name} still has {known} as {name}'s `replica-priority`, not {real}"
         for sentinel in snapshot.sentinels
         for name, real in snapshot.replicas_of(sentinel)
         if (known := dict(sentinel.replicas).get(name, "no priority")) != real
@@ -353,14 +364,14 @@ def silent_servers(snapshot: Snapshot) -> list[str]:
 
 
 def needs_intervention(snapshot: Snapshot) -> bool:
-    """Say whether a problem does not end by itself."""
+    """Return True if there is a problem that will not clear by itself."""
     return any(node.stays_refused for node in snapshot.nodes) or any(
         problem.kind.effect is Effect.FAILOVER for problem in failures(snapshot)
     )
 
 
 def sentinels_agree(snapshot: Snapshot) -> bool:
-    """Say whether every Sentinel that answers names the current master."""
+    """Return True if every Sentinel that answers reports the current master."""
     masters = {sentinel.master for sentinel in snapshot.sentinels if not sentinel.error}
     return snapshot.master is not None and masters == {snapshot.master}
 
@@ -373,7 +384,7 @@ def _master_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
     is_unknown = not masters and any(node.role == "unknown" for node in snapshot.nodes)
     if len(masters) != 1 and not is_unknown:
         names = ", ".join(node.name for node in masters) or "none"
-        problem = f"there must be one master, there are {len(masters)} ({names})"
+        problem = f"expected one master, but found {len(masters)} ({names})"
         yield Diagnosis(problem, kind=Kind.MASTERS)
 
 
@@ -381,19 +392,19 @@ def _replica_problems(snapshot: Snapshot) -> Iterator[Diagnosis]:
     replicas = snapshot.replicas
     for replica in replicas:
         yield from _replica_problem(replica, snapshot)
-    # The inventory or maintenance may exclude every replica from a promotion. That is no problem.
+    # The inventory or maintenance may exclude every replica from a promotion. That is intended.
     candidates = ", ".join(
         replica.name for replica in replicas if replica.priority and not replica.is_in_maintenance
     )
     are_blocked = all(replica.running_priority == 0 for replica in replicas)
     if candidates and are_blocked and any(replica.follows for replica in replicas):
-        problem = f"no replica can be promoted: {candidates} must not run with `replica-priority` 0"
+        problem = f"no replica can be promoted: `replica-priority` is 0 on {candidates}"
         yield Diagnosis(problem, kind=Kind.NO_CANDIDATE)
 
 
 def _replica_problem(replica: RedisState, snapshot: Snapshot) -> Iterator[Diagnosis]:
     if replica.follows is None and not replica.refusal:
-        yield _about(replica, Kind.HELD, "has started, and waits until its guard admits it")
+        yield _about(replica, Kind.HELD, "has started, and is waiting for its guard to admit it")
         return
     master = snapshot.masters[0] if len(snapshot.masters) == 1 else None
     if master and replica.follows and replica.follows != master.address:
@@ -415,14 +426,14 @@ def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis 
         return sentinel.error
     fix = ""
     if sentinel.master is None or (snapshot.master and sentinel.master != snapshot.master):
-        kind, problem = Kind.OTHER_MASTER, f"names {_master_name(sentinel, snapshot)} as master"
+        kind, problem = Kind.OTHER_MASTER, f"reports {_master_name(sentinel, snapshot)} as master"
     elif sentinel.set_back_s > TILT_S:
         kind, fix = Kind.CLOCK_SET_BACK, f"correct the clock, or restart it with `{CMD} heal`"
         problem = (
-            f"checks no server for {sentinel.set_back_s:.0f} s, because its clock was set back"
+            f"will not check any server for {sentinel.set_back_s:.0f} s: its clock was set back"
         )
     elif sentinel.is_in_tilt:
-        kind, problem = Kind.TILT, "is in TILT: it watches and does not act"
+        kind, problem = Kind.TILT, "is in TILT mode: it keeps monitoring, but takes no action"
     elif (
         blocker := _lost_redis(sentinel, snapshot)
         or _lost_peers(sentinel, snapshot)
@@ -430,18 +441,18 @@ def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis 
     ):
         return blocker
     elif not sentinel.quorum_ok and not peers.outnumber(sentinel):
-        kind, problem = Kind.NO_QUORUM, "sees no quorum"
+        kind, problem = Kind.NO_QUORUM, "cannot reach a quorum"
     elif missing := [*_missing_servers(sentinel, snapshot)]:
-        kind, problem = Kind.UNKNOWN_SERVERS, f"does not know {', '.join(missing)}"
+        kind, problem = Kind.UNKNOWN_SERVERS, f"has not discovered {', '.join(missing)}"
     else:
         return None
     return _about(sentinel, kind, problem, fix)
 
 
 def _stale_replicas(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None:
-    """Return why a Sentinel that has noticed the loss of the master late never replaces it.
+    """Return why a Sentinel that noticed the loss of the master late will never replace it.
 
-    Guards end this state by themselves.
+    Sets with guards recover from this state by themselves.
     """
     master, name = sentinel.master_seen, sentinel.running.get("name")
     ages_s = [replica.unlinked_s for replica in sentinel.replicas_seen if replica.is_usable]
@@ -451,18 +462,19 @@ def _stale_replicas(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | 
     if late_s * 1000 <= STALE_FACTOR * sentinel.settings["down-after-milliseconds"]:
         return None
     problem = (
-        f"promotes no replica: it noticed the loss of the master {late_s:.0f} s after them, as "
-        f"after TILT, and allows {STALE_FACTOR} times `down-after-milliseconds`"
+        f"will not promote any replica: it noticed the loss of the master {late_s:.0f} s after "
+        f"they did, as can happen after TILT, and the limit is {STALE_FACTOR} times "
+        "`down-after-milliseconds`"
     )
     fix = (
         f"send it `SENTINEL SET {name} down-after-milliseconds {round(late_s * 200)}` and "
-        f"`SENTINEL FAILOVER {name}`, then set the old value"
+        f"`SENTINEL FAILOVER {name}`, then restore the old value"
     )
     return _about(sentinel, Kind.STALE_REPLICAS, problem, fix)
 
 
 def _master_name(sentinel: SentinelState, snapshot: Snapshot) -> str:
-    """Return the node that a Sentinel names as master, or the address of an unknown server."""
+    """Return the node that a Sentinel reports as master, or the address of an unknown server."""
     server = sentinel.master_seen
     if sentinel.master or not server:
         return sentinel.master or "no server"
@@ -471,7 +483,7 @@ def _master_name(sentinel: SentinelState, snapshot: Snapshot) -> str:
 
 
 def _missing_servers(sentinel: SentinelState, snapshot: Snapshot) -> Iterator[str]:
-    """Yield the servers of the inventory that a Sentinel does not know."""
+    """Yield the servers of the inventory that a Sentinel has not discovered."""
     known = {*dict(sentinel.replicas), sentinel.master}
     yield from (node.name for node in snapshot.nodes if node.name not in known)
     if sentinel.known_sentinels < len(snapshot.sentinels) + len(sentinel.strangers_of("Sentinel")):

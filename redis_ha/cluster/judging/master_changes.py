@@ -11,14 +11,14 @@ BEFORE_S = 60
 AFTER_S = 2
 """A guard logs its hand-over after the Sentinels have logged the new master."""
 CAUSES = {
-    "guard-hands": "its Redis ended, and its guard handed over",
-    "guard-takes": "it was away, and the guard of the new master took over",
+    "guard-hands": "its Redis exited, and its guard handed over",
+    "guard-takes": "it was unreachable, and the guard of the new master took over",
     "+sdown": "it did not answer, and the Sentinels replaced it",
     "+try-failover": "a Sentinel was asked for a failover",
     "guard-announces": "a guard corrected the Sentinels",
     "+vote-for-leader": "a planned hand-over, for a switchover or a stop",
 }
-"""By the event that shows it. The first one that occurs counts."""
+"""The causes, by the event that shows each. The first entry whose event occurred wins."""
 DETAILS = ("slow-command", "guard-leaves")
 """The events of the old master that add to the cause."""
 
@@ -70,7 +70,7 @@ def _before_failover(events: list[SentinelEvent]) -> list[SentinelEvent]:
 
 
 def _was_down(events: list[SentinelEvent]) -> bool:
-    """Say whether the last word of the Sentinels on the master was that it does not answer."""
+    """Return True if the Sentinels' last report on the master was that it does not answer."""
     of_master = (event.event for event in events if event.detail.startswith("master "))
     return [name for name in of_master if name in ("+sdown", "-sdown")][-1:] == ["+sdown"]
 

@@ -1,4 +1,4 @@
-"""Sentinels of Valkey that keep the votes of the last failover.
+"""Valkey Sentinels that keep the votes of the last failover.
 
 Such a Sentinel still counts the others as considering the master down. So it reaches the quorum
 alone if it loses its own connection to the next master. A reset or a restart clears the votes.
@@ -35,7 +35,7 @@ def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
     """Yield one warning for all such Sentinels."""
     if names := [sentinel.name for sentinel in sentinels_with_old_votes(snapshot)]:
         problem = (
-            f"Sentinel {', '.join(names)}: Valkey has kept the votes of the last failover, so one "
-            "Sentinel that loses its connection can replace a healthy master"
+            f"Sentinel {', '.join(names)}: Valkey has kept the votes of the last failover, so a "
+            "single Sentinel that loses its connection can replace a healthy master"
         )
         yield Diagnosis(problem, fix=f"`{CMD} heal` clears them", kind=Kind.OLD_VOTES)

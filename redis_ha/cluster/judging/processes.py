@@ -1,4 +1,4 @@
-"""Processes on the nodes: their state and version, and why they do not run, copy or write."""
+"""Processes on the nodes: their state and version, and why they cannot run, sync or write."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
@@ -71,7 +71,7 @@ class ProcessState:
             )
         if self.state == RUNNING or roles.registry()[self.role].optional:
             return None
-        word = "does not run" if self.state == STOPPED else "is not known to run"
+        word = "is not running" if self.state == STOPPED else "is in an unknown state"
         fix = f"`{CMD} provision.{self.role}` starts it"
         return Diagnosis(f"{self.process} {word}", node=self.node, fix=fix, kind=Kind.PROCESS_DOWN)
 
@@ -90,7 +90,7 @@ class ProcessState:
 def read_processes(
     environment: Environment, snapshot: Snapshot | None = None
 ) -> list[ProcessState]:
-    """Return the state of all processes except Redis and Sentinel, which a snapshot has.
+    """Return the state of all processes except Redis and Sentinel, which the snapshot covers.
 
     Args:
         snapshot: the cluster, for roles that compare their own view with it.
@@ -130,7 +130,7 @@ def follow_processes(
 
 
 def diagnose(states: Iterable[ProcessState]) -> list[Diagnosis]:
-    """Return the problems of processes. Those of one role on a node may have the same one."""
+    """Return the distinct problems. The processes of one role on a node may share one."""
     return list(dict.fromkeys(state.diagnosis for state in states if state.diagnosis))
 
 
@@ -199,7 +199,7 @@ def require_supported_versions(environment: Environment, versions: Mapping[str, 
     """Check that no server is too old.
 
     Raises:
-        UnsupportedVersion: the message names each old version with its nodes.
+        UnsupportedVersion: the message lists each old version with its nodes.
     """
     if old := version.too_old(versions):
         raise UnsupportedVersion(f"{'; '.join(old)}: {upgrade_hint(environment)}")
@@ -208,14 +208,14 @@ def require_supported_versions(environment: Environment, versions: Mapping[str, 
 def upgrade_hint(environment: Environment) -> str:
     """Return how to replace a server that is too old."""
     if all(node.is_machine for node in environment.nodes.values()):
-        return f"`{CMD} upgrade` installs what the distribution has, else it takes a newer release"
+        return f"`{CMD} upgrade` installs the OS's package; if that is too old, upgrade the OS"
     return f"`{CMD} up` starts a newer one"
 
 
 def diagnose_stops(environment: Environment, snapshot: Snapshot) -> list[Diagnosis]:
-    """Return why servers do not run and why links of replicas are down.
+    """Return why servers are not running, and why replication links are down.
 
-    The result leaves out servers that run but do not answer, and nodes that take no commands.
+    The result leaves out servers that run but do not answer, and nodes that cannot run commands.
     """
 
     def stop_reason(server: Server) -> Diagnosis | None:
@@ -235,7 +235,7 @@ def diagnose_stops(environment: Environment, snapshot: Snapshot) -> list[Diagnos
 
 
 LINES = 200
-"""The log lines to read. A replica tries every second and writes a few lines each time."""
+"""The number of log lines to read. A replica retries every second, with a few lines each time."""
 REFUSED = f"its master refuses its `masterauth`; `{CMD} provision` sets it"
 """The log cannot show this: the login of a held server fails as well."""
 
@@ -256,12 +256,12 @@ def _copy_problem(
         cause = REFUSED if is_refused else replication.replica_log_cause(log(name))
     if master and not cause:
         cause = replication.master_log_cause(log(master), replica)
-    problem = f"cannot copy its master's data: {cause}"
+    problem = f"cannot sync with its master: {cause}"
     return Diagnosis(problem, name, name, kind=Kind.COPY) if cause else None
 
 
 def as_redis(node: Node) -> tuple[str, ...]:
-    """Return the words before a command for the account of a machine's servers."""
+    """Return the prefix that runs a command as the system user of a machine's servers."""
     owner = node.servers.adopted or Adopted()
     return ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups", "--")
 
@@ -270,7 +270,7 @@ def unwritable_on(node: Node) -> tuple[str, ...]:
     """Return the configuration folder and files of a node that its servers cannot write.
 
     Raises:
-        Unreachable: the node does not take commands.
+        Unreachable: commands cannot be run on the node.
     """
     files = [process.config for process in node.servers]
     folders = (file.rpartition("/")[0] for file in files)
@@ -284,9 +284,9 @@ def unwritable_on(node: Node) -> tuple[str, ...]:
 def diagnose_files(environment: Environment) -> list[Diagnosis]:
     """Return a problem for each node with files that its servers cannot write."""
     account = environment.topology.table(Adopted).account
-    fix = f"`{CMD} provision` gives them back to Redis"
+    fix = f"`{CMD} provision` restores their ownership"
     if is_adopted(environment.topology):
-        fix = f"`chown {account}` repairs that"
+        fix = f"fix that with `chown {account}`"
     problem = "Redis or Sentinel cannot write {}, so a restart undoes the next failover"
     return [
         Diagnosis(problem.format(", ".join(paths)), node=name, fix=fix, kind=Kind.UNWRITABLE)

@@ -1,4 +1,4 @@
-"""Ask the servers whether their ACL users have the rights that they need."""
+"""Check that the servers' ACL users have the permissions that they need."""
 
 from collections.abc import Iterator, Mapping
 
@@ -25,7 +25,7 @@ OF_SERVERS: Rights = {
 def missing_rules(
     environment: Environment, snapshot: Snapshot, users: Mapping[str, str], rights: Rights
 ) -> Iterator[tuple[Server, str]]:
-    """Yield each server that answers and denies a right to the user of its role, with the rules."""
+    """Yield each responding server whose user is missing permissions, with the missing rules."""
 
     def ask(server: Server) -> str:
         with server_connection(environment, server) as client:
@@ -42,16 +42,16 @@ def missing_rules(
 
 
 def diagnose(environment: Environment, snapshot: Snapshot) -> list[Diagnosis]:
-    """Return the servers that deny commands of other servers; none with one password."""
+    """Return the servers that deny commands to other servers; none without ACL users."""
     if not environment.accounts.has_users:
         return []
     users, fix = (
         {"redis": REPLICA, "sentinel": PEER},
-        f"`{CMD} provision` gives it all rights again",
+        f"`{CMD} provision` restores its permissions",
     )
     return [
         Diagnosis(
-            f"denies the user {users[server.role]} {rules}",
+            f"denies {rules} to the user {users[server.role]}",
             server.name,
             server.node.name,
             fix,

@@ -90,7 +90,7 @@ def _low_disk(node: RedisState, report: Report, snapshot: Snapshot) -> Iterator[
 
 
 def full_disks(snapshot: Snapshot, reports: Mapping[str, Report]) -> Iterator[Diagnosis]:
-    """Yield the disks whose lack of space explains a failed write or a link that is down."""
+    """Yield the full disks that explain a failed write or a replication link that is down."""
     masters = {master.address for master in snapshot.masters}
     for node in snapshot.nodes:
         if not (report := reports.get(node.name)):

@@ -1,6 +1,6 @@
-"""Files in the data folder that no Redis loads, and that only an operator can judge.
+"""Files in the data directory that no Redis loads, and that an operator has to review.
 
-No command removes them: another Redis may share the folder, and a cut file may hold good data.
+No command deletes them: another Redis may share the directory, and a cut file may hold good data.
 """
 
 import re
@@ -22,7 +22,7 @@ RENAMED_MINUTES = "0.05"
 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:
-    """Return the warnings about the nodes that take commands."""
+    """Return the warnings for the nodes on which commands can be run."""
     results = run_each(environment.redis_nodes, lambda node: [*_warnings(node)]).values()
     return [warning for result in results if isinstance(result, list) for warning in result]
 
@@ -33,20 +33,21 @@ def _warnings(node: Node) -> Iterator[Diagnosis]:
     paths = sorted(_find(node, f"{folder}/", "-maxdepth", "2", "-type", "f", "(", *names, ")"))
     if cut := [path for path in paths if path.endswith(".cut")]:
         yield Diagnosis(
-            f"the repair before a start has moved writes to {printable(', '.join(cut))}, "
-            "and that of redis-ha 0.5.0 may have taken good ones",
+            f"the repair at startup moved writes to {printable(', '.join(cut))}; "
+            "redis-ha 0.5.0 could move valid writes by mistake",
             node=node.name,
-            fix="judge them by docs/troubleshooting.md#cut-files, and then remove the files",
+            fix="review the files as described in docs/troubleshooting.md#cut-files, "
+            "then delete them",
             kind=Kind.CUT_FILES,
         )
     writers = {path: f"/proc/{match['pid']}" for path in paths if (match := TEMPORARY.search(path))}
-    living = _find(node, *writers.values(), "-maxdepth", "0") if writers else []
-    if abandoned := [path for path, writer in writers.items() if writer not in living]:
+    running = _find(node, *writers.values(), "-maxdepth", "0") if writers else []
+    if abandoned := [path for path, writer in writers.items() if writer not in running]:
         command = f"{node.manual_command('rm')} {shlex.join(abandoned)}"
         yield Diagnosis(
-            "a Redis that was killed has left temporary files, which take up disk space",
+            "a Redis that was killed left temporary files behind, which take up disk space",
             node=node.name,
-            fix=f"`{printable(command)}` there removes them",
+            fix=f"delete them on that node with `{printable(command)}`",
             kind=Kind.TEMPORARY_FILES,
         )
 

@@ -11,15 +11,15 @@ from redis_ha.kinds import Kind
 HEARD_S = 2 * PING_S
 """A server that has sent nothing for this long may hang."""
 NOTICED_S = HEARD_S + 0.5
-"""After this time no server vouches for one that hangs."""
-FIX = "check the login and the network from here; the set needs no change for this"
+"""After this time, no other server still reports a hung server as reachable."""
+FIX = "check the login and the network from this machine; the set itself needs no change"
 
 
 def with_unreachable(snapshot: Snapshot, stopped: Collection[str] = ()) -> Snapshot:
     """Return a snapshot in which the state of such servers is unknown.
 
     Args:
-        stopped: the nodes that are down for certain, although others may not have noticed it yet.
+        stopped: the nodes that are known to be down, even if others have not noticed yet.
     """
 
     def redis(server: RedisState) -> RedisState:
@@ -49,7 +49,7 @@ def unreachable(snapshot: Snapshot) -> list[Diagnosis]:
 
 
 def is_heard(entry: KnownServer) -> bool:
-    """Say whether a Sentinel has just had a reply from a server."""
+    """Return True if a Sentinel has just received a reply from a server."""
     return entry.is_usable and 0 <= entry.unheard_s < HEARD_S
 
 
@@ -62,7 +62,7 @@ def _is_heard(snapshot: Snapshot, node: str, port: int) -> bool:
 
 
 def _witness(server: RedisState, snapshot: Snapshot) -> str | None:
-    """Return who reaches a Redis. The link to a frozen master stays up, and carries nothing."""
+    """Return who can reach a Redis. The link to a frozen master stays up, but goes silent."""
     if _is_heard(snapshot, server.name, server.port):
         return "the Sentinels"
     has_replica = any(

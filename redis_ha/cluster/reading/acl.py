@@ -26,7 +26,7 @@ Users = Mapping[str, Rules]
 
 
 def acl_file(text: str) -> str | None:
-    """Return the path of the ACL file that a configuration file names, None without one."""
+    """Return the path of the ACL file set in a configuration file, or None."""
     config = config_file.parse_config(text)
     if not (paths := config.get(("aclfile",))):
         return None
@@ -35,7 +35,7 @@ def acl_file(text: str) -> str | None:
 
 
 def acl_drift(file_lines: Iterable[str], server_lines: Iterable[str]) -> list[str]:
-    """Return the users of a server that its file lacks or has with other rules."""
+    """Return the server's users that are missing from its file, or have different rules there."""
     file_users = parse_users(file_lines)
     return [
         f"user {name}"
@@ -65,14 +65,14 @@ def parse_users(lines: Iterable[str]) -> Users:
 
 
 def has_deleted(info: Mapping[str, object]) -> bool:
-    """Say whether a Redis has run ACL DELUSER since its start, by the command counts of INFO."""
+    """Return True if INFO shows that a Redis has run ACL DELUSER since it started."""
     return "cmdstat_acl|deluser" in info
 
 
 def deleted_users(file_lines: Iterable[str], server_lines: Iterable[str]) -> frozenset[str]:
-    """Return the users that a server wrote to a file and does not have any more.
+    """Return the users that a server wrote to a file, but no longer has.
 
-    A line in another form was written by an operator. The server may not have read it yet.
+    A line in a different format was written by an operator. The server may not have read it yet.
     """
     users = parse_users(server_lines)
     if not users:  # ACL LIST is not permitted: every server has `default`
@@ -88,7 +88,7 @@ def without_users(text: str, names: Collection[str]) -> str:
 
 
 def _is_rewritten_user(line: str) -> bool:
-    """Say whether a server wrote this line: it has password hashes and a rule for channels."""
+    """Return True if a server wrote this line: it has password hashes and a channel rule."""
     words = line.split()
     return bool(CHANNELS & {*words}) and not any(word.startswith(">") for word in words)
 
@@ -99,7 +99,7 @@ def passwords(rules: Rules) -> Rules:
 
 
 def accepts(lines: Iterable[str], settings: Mapping[str, str]) -> bool:
-    """Say whether a server with these users lets a replica with these settings log in and copy.
+    """Return True if a server with these users lets a replica with these settings log in and sync.
 
     Without a password a replica does not log in. AUTH without a user fails if none is needed.
     """
@@ -114,13 +114,13 @@ VOTE = "sentinel|is-master-down-by-addr"
 
 
 def denies_vote(lines: Iterable[str], peer: Mapping[str, str]) -> bool:
-    """Say whether a Sentinel with these users denies its vote to one with these settings."""
+    """Return True if a Sentinel with these users denies its vote to one with these settings."""
     rules = parse_users(lines).get(peer.get("sentinel-user") or DEFAULT_USER[1])
     return bool("sentinel-user" in peer and rules and _denies(rules, VOTE))
 
 
 def _denies(rules: Rules, command: str) -> bool:
-    """Say whether rules deny an administrative command. The most specific rule decides."""
+    """Return True if the rules deny an administrative command. The most specific rule wins."""
     levels = ((command,), command.split("|")[:1], ("@admin", "@dangerous", "@slow"), ("@all",))
     for names in levels:
         if signs := {rule[0] for rule in rules if rule[0] in "+-" and rule[1:] in names}:
@@ -129,7 +129,7 @@ def _denies(rules: Rules, command: str) -> bool:
 
 
 def is_open(lines: Iterable[str]) -> bool:
-    """Say whether a server with these users needs no password."""
+    """Return True if a server with these users needs no password."""
     return parse_users(lines).get(DEFAULT_USER[1], frozenset()) >= LOGIN
 
 
@@ -152,12 +152,12 @@ NEEDED = {
     "+publish": f"PUBLISH {HELLO} 1",
     "+client|setname": "CLIENT SETNAME 1",
 }
-"""The rights of Sentinel's user, each with a command that needs it."""
+"""The permissions that Sentinel's user needs, each with a command that requires it."""
 SMALLER_EFFECTS = {
-    "+publish": "lets no new Sentinel find the others",
+    "+publish": "keeps new Sentinels from discovering the others",
     "+client|setname": "cannot tell Sentinels from clients",
 }
-"""Any other missing right stops a failover, whose commands are one transaction."""
+"""Any other missing permission breaks a failover, whose commands form one transaction."""
 ACL_LOG = 1
 """The index of ACL LOG in the replies to `add_rights`."""
 LOG_LENGTH = "10"
@@ -185,7 +185,7 @@ def read_rights(
     """Return the missing permissions; needs another query if Sentinels use another user.
 
     Args:
-        replies: those to the commands of `add_rights`.
+        replies: the replies to the commands of `add_rights`.
     """
     connections, log, subscribers, *dry_runs = replies
     users = {*_connected_users(connections, subscribers), *_denied_users(log)}
@@ -233,8 +233,8 @@ def _missing_permissions(
 def _connected_users(connections: Any, subscribers: Any) -> Iterator[str]:
     """Yield the users of the Sentinels' connections.
 
-    A Sentinel without the right to CLIENT SETNAME has connections without a name. They count as
-    Sentinels if their number is that of the channel's subscribers without a Sentinel's name.
+    A Sentinel that may not run CLIENT SETNAME has unnamed connections. They count as Sentinels if
+    there are as many of them as the channel has subscribers without a Sentinel's name.
 
     Args:
         subscribers: the reply to PUBSUB NUMSUB.

@@ -24,8 +24,8 @@ Commands = frozenset[str]
 def for_server(line: str, role: str, version: Version | None) -> str:
     """Return the line of a user for a Redis or a Sentinel; an unknown version counts as new.
 
-    Rules for commands that Redis 7.0 does not know stay. They belong to a module, or the server
-    names them in its error.
+    Rules for commands that Redis 7.0 does not have are kept. Either they belong to a module, or the
+    server reports them in its error.
     """
     if version is None or version.numbers >= KEEPS_RULES:
         return line

@@ -1,4 +1,4 @@
-"""The certificates that Redis and the Sentinels show, read from new connections."""
+"""The certificates that Redis and the Sentinels present, read from new connections."""
 
 import ssl
 from collections.abc import Iterable, Iterator
@@ -20,7 +20,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 
 WARN_DAYS = 30
-"""A warning comes this many days before the end of a certificate."""
+"""The warning starts this many days before a certificate expires."""
 RENEW = f"{CMD} certificates.renew"
 
 
@@ -32,7 +32,7 @@ class ServedCertificate:
         server: the name of the server.
         subject: the name in the certificate, empty if there is none.
         issuer: the name of its CA.
-        until: the end of its validity.
+        until: when it expires.
         serial: its serial number in hexadecimal digits.
         diagnosis: why clients cannot use the server with TLS, None if they can.
     """
@@ -46,17 +46,17 @@ class ServedCertificate:
 
     @property
     def days(self) -> int | None:
-        """Return the number of days until its end; negative after it."""
+        """Return the number of days until it expires; negative once it has."""
         return None if self.until is None else (self.until - datetime.now(UTC)).days
 
     @property
     def ends_soon(self) -> bool:
-        """Say whether it should be renewed now."""
+        """Return True if it should be renewed now."""
         return self.days is not None and self.days < WARN_DAYS
 
     @property
     def problem(self) -> str:
-        """Return the diagnosis in words, empty without one."""
+        """Return the diagnosis as a sentence, or an empty string."""
         return str(self.diagnosis or "")
 
     def as_json(self) -> dict[str, Any]:
@@ -97,16 +97,16 @@ def of_answering(environment: Environment, snapshot: Snapshot) -> list[ServedCer
 
 
 def warnings(certificates: Iterable[ServedCertificate]) -> Iterator[Diagnosis]:
-    """Yield the certificates that end soon."""
+    """Yield a warning for each certificate that expires soon."""
     for certificate in certificates:
         if certificate.ends_soon:
-            problem = f"has a certificate that ends on {certificate.until:%Y-%m-%d}"
+            problem = f"has a certificate that expires on {certificate.until:%Y-%m-%d}"
             fix = f"`{RENEW}` replaces it"
             yield Diagnosis(problem, certificate.server, fix=fix, kind=Kind.CERTIFICATE_ENDS)
 
 
 def _parsed(server: Server, certificate: dict[str, Any]) -> ServedCertificate:
-    """Return a certificate from the form of `getpeercert`."""
+    """Convert the result of `getpeercert`."""
     until = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
     expired = Diagnosis("has an expired certificate", server.name, kind=Kind.CERTIFICATE)
     problem = expired if until < datetime.now(UTC) else None

@@ -27,11 +27,11 @@ from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.text import bracketed, endpoint
 
 TLS = "TLS"
-"""Stands for the reply of a server that accepts only TLS."""
+"""The stand-in reply for a server that accepts only TLS."""
 EXPIRED = "certificate has expired"
-"""Stands for that of a server with such a certificate. The library for TLS calls it so."""
+"""The stand-in reply for a server whose certificate has expired, in OpenSSL's words."""
 UNTRUSTED = re.compile(r"certificate verify failed|alert (unknown ca|bad cert|certificate)")
-"""The errors of TLS if one side refuses the certificate of the other."""
+"""The TLS errors that mean that one side rejects the other's certificate."""
 
 WRONG_PASSWORD = Diagnosis(
     "refuses the password",
@@ -41,59 +41,62 @@ WRONG_PASSWORD = Diagnosis(
 )
 HINTS: Mapping[str, Diagnosis] = {
     "OOM": Diagnosis(
-        "has used up its maxmemory and may evict nothing",
+        "has reached `maxmemory` and cannot evict any keys",
         fix="raise `redis.maxmemory` or delete keys",
         kind=Kind.MEMORY,
     ),
     "MISCONF": Diagnosis(
-        "takes no writes because its last save failed",
-        fix="its log says why, most often the disk is full",
+        "rejects writes because its last save failed",
+        fix="check its log: the usual cause is a full disk",
         kind=Kind.DISK,
     ),
     "NOREPLICAS": Diagnosis(
-        "takes no writes because too few replicas are in sync",
-        fix=f"`{CMD} status` names them",
+        "rejects writes because too few replicas are in sync",
+        fix=f"`{CMD} status` shows their state",
         kind=Kind.FEW_REPLICAS,
         is_temporary=True,
     ),
     "READONLY": Diagnosis(
-        "is a replica and takes no writes",
-        fix=f"`{CMD} status` names the master",
+        "is a replica and rejects writes",
+        fix=f"`{CMD} status` shows the master",
         kind=Kind.READ_ONLY,
     ),
     "BUSY": Diagnosis(
         "is busy with a script or function",
-        fix=f"`{CMD} heal` ends it where the server allows that",
+        fix=f"`{CMD} heal` stops it if the server allows that",
         kind=Kind.BUSY,
     ),
     "LOADING": Diagnosis(
-        "loads its data", fix="wait until it has", kind=Kind.LOADING, is_temporary=True
+        "is loading its data",
+        fix="wait until it has finished",
+        kind=Kind.LOADING,
+        is_temporary=True,
     ),
     "MASTERDOWN": Diagnosis(
-        "has lost its master and serves no old data",
+        "has lost its master and does not serve stale data",
         fix=f"`{CMD} status` shows the cause",
         kind=Kind.LINK,
         is_temporary=True,
     ),
     "NOPERM": Diagnosis(
-        "denies this tool's user a right",
-        fix="give that user all rights again (ACL SETUSER)",
+        "denies this tool's user a permission",
+        fix="restore that user's permissions with ACL SETUSER",
         kind=Kind.OWN_RIGHTS,
     ),
     "NOAUTH": WRONG_PASSWORD,
     "WRONGPASS": WRONG_PASSWORD,
     "ERR max number of clients reached": Diagnosis(
         "refuses new connections because `maxclients` is reached",
-        fix="end some or raise `maxclients`",
+        fix="close some connections or raise `maxclients`",
         kind=Kind.MAXCLIENTS,
     ),
     "DENIED": Diagnosis(
         "is in protected mode and accepts only local connections",
-        fix=f"it is not provisioned yet: `{CMD} provision`",
+        fix=f"it is not provisioned yet: run `{CMD} provision`",
         kind=Kind.PROTECTED_MODE,
     ),
     TLS: Diagnosis(
-        "speaks TLS",
+        "uses TLS",
         fix="this environment does not: turn `port` on and `tls-port` off in its redis.conf",
         kind=Kind.TLS,
     ),
@@ -103,8 +106,8 @@ HINTS: Mapping[str, Diagnosis] = {
         kind=Kind.CERTIFICATE,
     ),
 }
-"""The meaning of an error reply, by its beginning."""
-NO_HINT = Diagnosis("refuses", fix="its log may say more", kind=Kind.REFUSAL)
+"""The meaning of an error reply, by its prefix."""
+NO_HINT = Diagnosis("returned an error", fix="its log may say more", kind=Kind.REFUSAL)
 
 
 def server_error(server: str, command: str, reply: str) -> RedisHaError:
@@ -134,7 +137,7 @@ def with_address(server: str, address: str, port: int) -> str:
 def server_reply(error: redis.RedisError) -> str | None:
     """Return the server's reply behind an exception, None if there was no reply.
 
-    redis-py removes the first word of replies that it knows.
+    redis-py strips the first word from the replies that it recognizes.
     """
     text, code = str(error), getattr(error, "status_code", None)
     if code is None:
@@ -181,7 +184,7 @@ HANDSHAKE = 2
 CHUNK = 1000
 """The number of keys in one command: a server does nothing else during a command."""
 OWN_NAME = "redis-ha"
-"""The client name of this tool's connections, which sets them apart from those of clients."""
+"""The client name of this tool's connections, which sets them apart from application clients."""
 UNPROTECTED = "without any password"
 """Part of the reply to AUTH of a server that has no password."""
 TWO_WORDS = frozenset({"ACL", "CLIENT", "CONFIG", "FUNCTION", "SCRIPT", "SENTINEL"})
@@ -192,10 +195,10 @@ class RememberingClient(redis.Redis):
     """Remembers its last command for error messages."""
 
     last_command = ""
-    """Empty before the first command and for a pipeline, whose errors name the command."""
+    """Empty before the first command and for a pipeline, whose errors include the command."""
 
     def execute_command(self, *args: Any, **options: Any) -> Any:
-        """Send a command; remember its name only, for an argument may be a password."""
+        """Send a command. Remember only its name, because an argument may be a password."""
         words = " ".join(map(str, args)).split()
         self.last_command = " ".join(words[: 2 if words[0] in TWO_WORDS else 1])
         return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
@@ -243,7 +246,7 @@ class ServerConnection(redis.Connection):
             raise
 
     def _open(self) -> socket.socket:
-        """Connect without TLS, through SSH if the provider reaches the server only so."""
+        """Connect without TLS, through SSH if that is the provider's only route to the server."""
         through_ssh = routes.connect(self.host, self.port, self.socket_timeout)
         return through_ssh or super()._connect()  # type: ignore[no-untyped-call]
 
@@ -262,9 +265,9 @@ class ServerConnection(redis.Connection):
 
 
 def _speaks_plain(connection: socket.socket) -> bool:
-    """Say whether a server replies without TLS; a port with TLS closes the connection at once.
+    """Return True if a server replies without TLS; a TLS port closes the connection at once.
 
-    The other way round a client would wait: a plain port does not reply to TLS.
+    Trying TLS first would be slow, because a plain port does not reply to the handshake.
     """
     reply = b""
     with suppress(ConnectionError):
@@ -298,7 +301,7 @@ def connect(
     """Return a client that does not retry and waits for a reply for `timeout_s` at most.
 
     Args:
-        name: the client name of its connections; None for those of an application.
+        name: the client name of its connections; None to connect like an application.
         user: the ACL user, None for `default`.
         others: more logins, for a server that refuses the first one.
         tls: None for connections without TLS.
@@ -409,7 +412,7 @@ def connection(
     via: Connect | None = None,
     **options: Any,
 ) -> Iterator[redis.Redis]:
-    """Connect to a server and convert exceptions of redis-py to those of this project.
+    """Connect to a server, and convert redis-py's exceptions to this project's.
 
     Args:
         server: its name in messages, for example "redis1".
@@ -419,7 +422,7 @@ def connection(
     Raises:
         Unreachable: it does not answer, or is not configured by this project.
         ServerRefused: it answers with an error.
-        WrongPassword: it has another password.
+        WrongPassword: it rejects the password.
     """
     client = (via or connect)(address, port, password, **options)
     try:
@@ -442,7 +445,7 @@ def _converted(error: redis.RedisError, client: RememberingClient, server: str) 
         kind = Kind.UNTRUSTED if UNTRUSTED.search(str(error)) else Kind.DOWN
         return Unreachable(Diagnosis(f"does not answer: {reason}", server, kind=kind))
     if UNPROTECTED in reply:
-        return Unreachable("asks for no password: it is not provisioned yet", server=server)
+        return Unreachable("does not require a password: it is not provisioned yet", server=server)
     return server_error(server, client.last_command, reply)
 
 
@@ -453,9 +456,9 @@ LINKS = frozenset("SM")
 
 
 def disconnect_clients(environment: Environment, node: Node) -> int:
-    """Close the connections of clients to a Redis; return their number.
+    """Close the connections of application clients to a Redis; return how many.
 
-    Connections of Sentinels, of guards, of the replication and of this tool stay.
+    The connections of Sentinels, guards, replication and this tool stay open.
 
     Raises:
         Unreachable: it does not answer.
@@ -472,7 +475,7 @@ def client_address(entry: Mapping[str, str]) -> str:
 
 
 def is_client(entry: Mapping[str, str]) -> bool:
-    """Say whether a connection is not of this tool, a guard, Sentinel or the replication."""
+    """Return True unless a connection belongs to this tool, a guard, Sentinel or replication."""
     name = entry["name"]
     is_own = name == OWN_NAME or name.startswith((SENTINELS, GUARDS))
     return not (is_own or LINKS & set(entry["flags"]))

@@ -1,4 +1,4 @@
-"""Find the lines of a configuration file with which no server starts, and disable them."""
+"""Find the lines of a configuration file that keep a server from starting, and disable them."""
 
 import re
 from collections.abc import Collection, Iterator
@@ -19,7 +19,7 @@ SENTINEL_VALUES = {
 
 
 def damaged_lines(text: str) -> list[int]:
-    """Return the numbers of lines that are incomplete, no text, or name a known server again."""
+    """Return the numbers of the lines that are incomplete, binary, or repeat a known server."""
     return list(_damaged_lines(text))
 
 
@@ -54,7 +54,7 @@ def _known_server(words: list[str]) -> tuple[str, ...] | None:
 
 
 def without_lines(text: str, numbers: Collection[int]) -> str:
-    """Return a file in which these lines are comments, without characters that are no text."""
+    """Return the file with these lines commented out and stripped of unprintable characters."""
     return "\n".join(
         DISABLED + re.sub(r"[^ -~]", "", line) if number in numbers else line
         for number, line in enumerate(text.split("\n"), 1)

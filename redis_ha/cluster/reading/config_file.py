@@ -1,9 +1,9 @@
 """Compare and merge configuration files of Redis and Sentinel by their meaning.
 
 Both servers rewrite their file when the topology changes. They quote values, use other units and
-names, omit Sentinel settings at their default, and add their own state. None of that is a
-difference. Lines that an operator added to a file of this project are unmanaged: they stay, and
-are no difference.
+names, omit Sentinel settings at their default, and add their own state. None of that counts as a
+difference. Lines that an operator added to a file of this project are unmanaged: they are kept, and
+do not count either.
 """
 
 import re
@@ -58,12 +58,12 @@ MANAGED = "# Managed by redis-ha"
 PARTIAL = "# Adopted by redis-ha"
 """Starts the rendered settings of an adopted server. They are only a part of its file."""
 INVENTORY = "# Directives of the inventory: "
-"""Starts the list of these directives. One that leaves the inventory leaves the file as well."""
+"""Starts the list of these directives, so that one dropped from the inventory can be removed."""
 MASTER = "# Master of the inventory: "
 """Starts the name of our master in a Sentinel's file. Releases up to 0.5.0 did not write it."""
 FORMER_NAME = "# Former name of that master: "
-"""Starts a name whose settings leave a Sentinel's file. It counts only in the newly rendered text,
-because another set may take the name later."""
+"""Starts a name whose settings are removed from a Sentinel's file. It counts only in the newly
+rendered text, because another set may take the name later."""
 UNKNOWN = "# ??? "
 """A rewrite puts this before a directive that the server ignores, such as an obsolete one."""
 SOMETIMES = frozenset(
@@ -245,7 +245,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
         old = _in_effect(old, new)
     ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
     if DEFAULT_USER in new and any(key[:2] == MONITOR for key in new):
-        # The user's line counts. A Sentinel writes the `requirepass` of its start until it ends.
+        # The user's line wins: a Sentinel keeps writing the `requirepass` that it started with.
         ignored |= {("requirepass",)}
     return [
         SettingDiff(key, new.get(key), old.get(key))
@@ -256,7 +256,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
 
 
 def _in_effect(config: Mapping[Key, Values], keys: Collection[Key]) -> dict[Key, Values]:
-    """Return some settings as a server reads them: the last line counts, or else the default."""
+    """Return some settings as a server reads them: the last line wins, or else the default."""
     defaults: dict[Key, Values] = {
         (name,): (tuple(value.split()),) for name, value in REDIS_DEFAULTS.items()
     }
@@ -307,7 +307,7 @@ def master_names(text: str) -> list[str]:
 
 
 def has_tls(text: str) -> bool:
-    """Say whether a server with this configuration accepts TLS."""
+    """Return True if a server with this configuration accepts TLS."""
     return parse_config(text).get(("tls-port",), (("0",),))[-1] != ("0",)
 
 
@@ -334,7 +334,7 @@ def as_config_set(settings: Iterable[tuple[Key, Values]]) -> dict[str, str]:
 
 
 def user_rules(words: Iterable[str]) -> frozenset[str]:
-    """Return the rules of an ACL user in the form of ACL LIST, without those of a new user."""
+    """Return the rules of an ACL user in the form of ACL LIST, without the default rules."""
     return frozenset(map(_normalize_rule, words)) - NO_RULES
 
 
@@ -359,7 +359,7 @@ def _is_unmanaged(
 
 
 def _is_restricted(rules: tuple[str, ...], password: Values | None) -> bool:
-    """Say whether `default` has the rendered password, but not the rights of a new server."""
+    """Return True if `default` has the rendered password, but not a new server's permissions."""
     login = hashed(" ".join(password[-1])) if password else ""
     return login in rules and {*rules} - IMPLICIT != {login, *ALL_RIGHTS}
 
@@ -441,7 +441,7 @@ def _user_difference(expected: Values | None, current: Values | None) -> str:
     if not (expected and current):
         return "is missing" if expected else "is not in the inventory"
     wanted, found = user_rules(expected[-1]), user_rules(current[-1])
-    parts = {"lacks": wanted - found, "also has": found - wanted}
+    parts = {"is missing": wanted - found, "also has": found - wanted}
     return ", and ".join(f"{verb} {_masked(rules)}" for verb, rules in parts.items() if rules)
 
 
@@ -454,7 +454,7 @@ def merge_config(
 ) -> str:
     """Return the new text of a file: `current` if nothing differs, else `expected` with additions.
 
-    Unmanaged lines stay. Of two lines for one setting the later one counts, so lines above all
+    Unmanaged lines are kept. The later of two lines for one setting wins, so lines above all
     rendered ones stay above, and the others go to the end.
 
     Args:
@@ -480,7 +480,7 @@ def merge_config(
 
 
 def _edit_config(expected: str, current: str, initial_state: str) -> str:
-    """Return the file of an adopted server, with new lines in place of those that differ."""
+    """Return the file of an adopted server, with the differing lines replaced."""
     keys = {difference.key for difference in setting_differences(expected, current)}
     if not keys:
         return current
@@ -570,7 +570,7 @@ def _config_text(lines: Iterable[str]) -> str:
 
 
 def _has_moved(expected: str, current: str) -> bool:
-    """Say whether a monitored master has another address in the new file."""
+    """Return True if a monitored master has a different address in the new file."""
     new, old = parse_config(expected), parse_config(current)
     masters = [key for key in new if key[:2] == MONITOR and key in old]
     return any(new[key][0][:2] != old[key][0][:2] for key in masters)
@@ -581,7 +581,7 @@ def _is_replica(line: str) -> bool:
 
 
 def _is_state(line: str, masters: set[Key]) -> bool:
-    """Say whether a line is Sentinel's own state, of no master or of one of these."""
+    """Return True if a line is Sentinel's own state, either global or for one of these masters."""
     key = read_line(line)
     if key is None or key[:2] not in LEARNED:
         return False

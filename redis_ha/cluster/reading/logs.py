@@ -30,15 +30,13 @@ SAMPLES = 20
 EVERY_S = 0.01
 APART_S = 3.0
 """Smaller differences between clocks do not count: a busy server's reply may be a second old."""
-EARLY_EXPIRY = (
-    "a change of master to the node ahead deletes every key that has less time left than that"
-)
-LATE_EXPIRY = "after a failover to the node behind, keys last that much longer, locks among them"
-SYNC_CLOCKS = "set the clock of the node that is wrong: `timedatectl` there shows whether NTP works"
+EARLY_EXPIRY = "promoting the node that is ahead deletes every key whose TTL is shorter than that"
+LATE_EXPIRY = "after a failover to the node that is behind, keys and locks expire that much later"
+SYNC_CLOCKS = "correct the wrong clock; `timedatectl` on that node shows whether NTP works"
 
 
 def clock_of_info(info: Mapping[str, Any], sent_s: float) -> float | None:
-    """Return a server's time of day when this machine's clock was 0, None if INFO lacks it.
+    """Return a server's time of day when this machine's clock was 0, None if INFO omits it.
 
     Args:
         sent_s: the time of the INFO command, by this machine's clock.
@@ -56,16 +54,16 @@ def ahead_s(node: RedisState, other: RedisState) -> float:
 
 
 def compare_clocks(node: RedisState, other: RedisState) -> str:
-    """Return the difference between the clocks of two nodes in words."""
+    """Describe the difference between the clocks of two nodes."""
     apart_s = ahead_s(node, other)
     side = "ahead of" if apart_s > 0 else "behind"
-    return f"the clock of {node.name} is {abs(apart_s):.0f} s {side} that of {other.name}"
+    return f"{node.name}'s clock is {abs(apart_s):.0f} s {side} {other.name}'s"
 
 
 def clock_offsets_s(environment: Environment) -> dict[str, float]:
-    """Return by node the clock of this machine (`wait.now_s`) minus that of the node (epoch).
+    """Return, by node, this machine's clock (`wait.now_s`) minus the node's clock (Unix time).
 
-    The fastest of several replies counts: its error is at most half of its duration. The result
+    The fastest of several replies is used: its error is at most half its round trip. The result
     has only nodes with Redis or a Sentinel, and only those that answer.
     """
     offsets = run_each(environment.server_nodes, lambda node: _clock_offset(environment, node))
@@ -122,7 +120,7 @@ class LogSource:
     """The log of one process on one node.
 
     Args:
-        is_added: it is read besides the logs of another role.
+        is_added: it is shown together with the logs of another role.
     """
 
     node: Node
@@ -181,7 +179,7 @@ def follow_logs(logs: list[LogSource], on_missing: MissingLog | None = None) -> 
     """Yield new lines until no log can be followed any more.
 
     Args:
-        on_missing: is called for a log that ends; the others go on.
+        on_missing: is called for a log that ends; the others continue.
 
     Raises:
         RedisHaError: the last log has ended, or one has and `on_missing` is None.
@@ -250,7 +248,7 @@ GUARD_LINE = re.compile(
 FORMER_EVENT = re.compile(r"(keeps|removes|resumes|asks|steps|hands|leaves) ")
 """Guards of earlier releases write no name. Their events begin with these words."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
-"""Sentinel's words for servers, and those of this tool."""
+"""Sentinel's words for servers, mapped to this tool's."""
 
 ServerName = Callable[[str, str], str]
 """Returns the name of the server at an address and port."""
@@ -284,7 +282,7 @@ TEXTS: Mapping[str, str] = {
     "+sdown": "{it} does not answer",
     "-sdown": "{it} answers again",
     "+odown": "{it} is down: {agree} Sentinels agree, the quorum is {quorum}",
-    "-odown": "{it} is no longer down for enough Sentinels",
+    "-odown": "{it} is no longer considered down by a quorum",
     "+new-epoch": "election {detail} begins",
     "+try-failover": "starts a failover of {it}",
     "+vote-for-leader": "votes in election {last}",
@@ -295,28 +293,28 @@ TEXTS: Mapping[str, str] = {
     "+failover-state-wait-promotion": "waits until {it} reports that it is master",
     "+promoted-slave": "{it} is master now",
     "+failover-state-reconf-slaves": "reconfigures the other replicas of {it}",
-    "+slave-reconf-sent": "told {it} to follow the new master",
-    "+slave-reconf-inprog": "{it} connects to the new master",
+    "+slave-reconf-sent": "pointed {it} at the new master",
+    "+slave-reconf-inprog": "{it} is connecting to the new master",
     "+slave-reconf-done": "{it} follows the new master",
-    "+failover-detected": "sees that another Sentinel replaces {it}",
+    "+failover-detected": "sees that another Sentinel is replacing {it}",
     "+failover-end": "the failover of {it} is done",
     "+failover-end-for-timeout": "the failover of {it} timed out before every replica followed",
     "-failover-abort-no-good-slave": "aborts the failover of {it}: no replica can be promoted",
     "-failover-abort-not-elected": "aborts the failover of {it}: it was not elected",
     "-failover-abort-slave-timeout": "aborts the failover of {it}: the replica was not promoted",
     "-failover-abort-master-is-back": "aborts the failover of {it}: the master is back",
-    "+switch-master": "names another master: {new}, it was {old}",
+    "+switch-master": "switched the master from {old} to {new}",
     "+config-update-from": "learns the new master from {it}",
     "+slave": "discovered {it}",
     "+sentinel": "discovered {it}",
     "+dup-sentinel": "removes {it}, a duplicate of a Sentinel with another address",
-    "+sentinel-address-switch": "a Sentinel that monitors {it} has another address ({tail})",
-    "+sentinel-invalid-addr": "{it} has no valid address any more",
+    "+sentinel-address-switch": "a Sentinel that monitors {it} has changed its address ({tail})",
+    "+sentinel-invalid-addr": "{it} no longer has a valid address",
     "+convert-to-slave": "makes {it} a replica again",
-    "+fix-slave-config": "corrects {it}, which followed another server",
+    "+fix-slave-config": "corrects {it}, which followed the wrong server",
     "+reboot": "{it} was restarted",
-    "+role-change": "{it} reports another role",
-    "-role-change": "{it} reports the expected role again",
+    "+role-change": "{it} now reports the expected role",
+    "-role-change": "{it} reports an unexpected role",
     "+monitor": "monitors {it}",
     "+reset-master": "resets its list of replicas and Sentinels of {it}",
     "+set": "changed a setting of {it} ({tail})",

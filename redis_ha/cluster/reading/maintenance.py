@@ -20,7 +20,7 @@ def explain_priority(client: redis.Redis, state: RedisState) -> RedisState:
     """Add the guard's reason for a `replica-priority` of 0 to the state of a Redis."""
     pipeline = client.pipeline(transaction=False)
     send(pipeline, "CLIENT", "LIST")
-    (clients,) = pipeline.execute(raise_on_error=False)  # a user may lack the right
+    (clients,) = pipeline.execute(raise_on_error=False)  # the user may not be allowed to
     reports = list(filter(None, map(Report.parse, REPORTS.findall(str(clients)))))
     return replace(
         state,
@@ -30,13 +30,13 @@ def explain_priority(client: redis.Redis, state: RedisState) -> RedisState:
 
 
 def is_paused(snapshot: Snapshot) -> bool:
-    """Say whether maintenance leaves no replica that may become master."""
+    """Return True if maintenance leaves no replica that may become master."""
     candidates = [replica for replica in snapshot.replicas if replica.priority]
     return bool(candidates) and all(replica.is_in_maintenance for replica in candidates)
 
 
 def summary(snapshot: Snapshot) -> str:
-    """Return what a verdict has to add; nothing without maintenance."""
+    """Return the suffix for the verdict's summary; empty without maintenance."""
     if is_paused(snapshot):
         return f"; {PAUSED} for maintenance"
     names = ", ".join(node.name for node in snapshot.nodes if node.is_in_maintenance)
@@ -57,9 +57,9 @@ def warnings(snapshot: Snapshot, reports: Mapping[str, Report]) -> Iterator[Diag
         own = reports[node.name].in_maintenance if node.name in reports else agreed
         if node.address in own or ALL in own - agreed:
             fix = _end(node.name if node.address in own else ALL)
-            problem = "is in maintenance, and is never promoted"
+            problem = "is in maintenance, and will not be promoted"
             yield Diagnosis(problem, node.name, node.name, fix, Kind.MAINTENANCE)
 
 
 def _end(target: str) -> str:
-    return f"`{CMD} maintenance {target} off` ends that"
+    return f"run `{CMD} maintenance {target} off` when you are done"

@@ -32,8 +32,8 @@ class OwnMaster:
     """The names of our master in one Sentinel.
 
     Args:
-        former_names: those that it has besides the name in the inventory.
-        doubt: why it is not certain which master is ours; then there are no former names.
+        former_names: its names other than the one in the inventory.
+        doubt: why it is not certain which master is ours; if set, there are no former names.
     """
 
     former_names: tuple[str, ...] = ()
@@ -41,7 +41,7 @@ class OwnMaster:
 
 
 def identify(own: OwnServers, masters: Masters, recorded_name: str = "") -> OwnMaster:
-    """Find our master among those of a Sentinel.
+    """Find our master among the masters that a Sentinel monitors.
 
     Args:
         recorded_name: the name for which its file was rendered. It may be out of date, so it can
@@ -58,10 +58,12 @@ def identify(own: OwnServers, masters: Masters, recorded_name: str = "") -> OwnM
         return OwnMaster(doubt=f"the Sentinel already monitors another Redis as {own.name}")
     if matches and not set.intersection(*(ports[name] for name in matches)):
         return OwnMaster(
-            doubt=f"{' and '.join(matches)} both have addresses of its nodes, with different ports"
+            doubt=f"{' and '.join(matches)} both point to this set's nodes, on different ports"
         )
     if not matches and own.name not in masters and recorded_name in masters:
-        return OwnMaster(doubt=f"{recorded_name} was its name, but has another address or port")
+        return OwnMaster(
+            doubt=f"{recorded_name} was its name, but now has a different address or port"
+        )
     return OwnMaster(matches)
 
 

@@ -1,4 +1,4 @@
-"""Servers that Sentinels know and that are not in the inventory.
+"""Servers that Sentinels list, but that are not in the inventory.
 
 `up` and `heal` make the Sentinels forget such a server if it is gone. One that runs stays: an
 operator may need it, and it would return within seconds. It is still a problem: a replica confirms
@@ -44,12 +44,12 @@ class ServerNames:
         )
 
     def known_replicas(self, entries: Iterable[Entry]) -> tuple[tuple[str, int], ...]:
-        """Return the replicas of the inventory by name, with the priorities that Sentinel has."""
+        """Return the inventory's replicas by name, with the priorities that Sentinel has read."""
         found = ((self.known_server(entry).node, entry["slave-priority"]) for entry in entries)
         return tuple(sorted((node, int(priority)) for node, priority in found if node))
 
     def unexpected(self, kind: str, entries: Iterable[Entry]) -> Iterator[UnexpectedServer]:
-        """Yield the servers outside the inventory, also those on another port of a node."""
+        """Yield the servers outside the inventory, including those on another port of a node."""
         for entry in entries:
             server = self.known_server(entry)
             if server.node is None:
@@ -99,7 +99,7 @@ def sentinels_with_entry(snapshot: Snapshot) -> list[SentinelState]:
 
 
 def outnumber(sentinel: SentinelState) -> bool:
-    """Say whether a Sentinel sees no quorum only because it counts Sentinels that are gone."""
+    """Return True if a Sentinel has no quorum only because it counts Sentinels that are gone."""
     dead = sum(not server.lives for server in sentinel.strangers_of("Sentinel"))
     usable = 1 + sum(sentinel.peers.values())
     return dead > 0 and usable > (sentinel.known_sentinels - dead) // 2
@@ -120,18 +120,19 @@ def peer_problems(snapshot: Snapshot) -> list[Diagnosis]:
 
 def _effect(server: UnexpectedServer, snapshot: Snapshot) -> str:
     if server.kind == "Sentinel":
-        effect = " and votes" if server.lives else ", is gone and counts in the majority"
+        effect = ", but votes" if server.lives else " and is gone, but counts toward the majority"
         return f"{effect} ({describe_votes(snapshot)})"
     if not server.lives:
         return " and is gone"
-    return ", confirms writes and may be promoted" if server.priority else ", confirms writes"
+    promotion = " and may be promoted" if server.priority else ""
+    return f", but confirms writes{promotion}"
 
 
 def describe_votes(snapshot: Snapshot) -> str:
-    """Return in words the votes that a failover needs, and the Sentinels that can vote."""
+    """Describe how many votes a failover needs, and how many Sentinels can vote."""
     count = max(sentinel.known_sentinels for sentinel in snapshot.sentinels)
     votes = max(count // 2 + 1, snapshot.quorum)
     voters = sum(not sentinel.error for sentinel in snapshot.sentinels) + sum(
         server.kind == "Sentinel" and server.lives for server in unexpected_servers(snapshot)
     )
-    return f"a failover takes {votes} votes, {voters} Sentinels can vote"
+    return f"a failover needs {votes} votes, and {voters} Sentinels can vote"

@@ -37,7 +37,7 @@ def read_snapshot(
 
     Args:
         running: the nodes that run, None for all. A stopped node gets no connection and no
-            password, for another program may have its address.
+            password, because another program may have its address.
         requires_password: fail if one server refuses the password. Otherwise fail only if no
             Redis or no Sentinel accepts it.
 
@@ -107,7 +107,7 @@ def _read_state(
     if node.name in running:
         return _sentinel_state(environment, node, server.port)
     error = Diagnosis(
-        f"does not answer: {node.name} does not run", server.name, node.name, kind=Kind.DOWN
+        f"does not answer: {node.name} is not running", server.name, node.name, kind=Kind.DOWN
     )
     return SentinelState(node.name, server.port, None, False, error=error)
 
@@ -171,11 +171,11 @@ def _is_held(settings: Mapping[str, str]) -> bool:
 
 
 def _released(environment: Environment, replies: RedisReplies) -> Mapping[str, str]:
-    """Return the settings of a held server with the login that its guard sets for a copy."""
+    """Return a held server's settings with the login that its guard sets when it may sync."""
     if not _is_held(settings := replies.settings):
         return settings
     _, has_user, user = settings["masteruser"].partition(":")
-    if not has_user and environment.choice.name == EXISTING:  # no inventory tells its users
+    if not has_user and environment.choice.name == EXISTING:  # no inventory lists its users
         user = REPLICA if REPLICA in acl.parse_users(replies.users) else ""
     elif not has_user:
         user = environment.accounts.of("redis", REPLICA).user

@@ -29,7 +29,7 @@ class RedisReplies:
     Args:
         info: INFO, parsed by redis-py.
         settings: CONFIG GET, with passwords; empty if it is not permitted.
-        denials: the permissions that Sentinels lack.
+        denials: the permissions that the Sentinels' user is missing.
         refused_login_s: the seconds since the last refused login.
         users: ACL LIST; empty if it is not permitted.
         clock_s: as in `RedisState`.
@@ -77,7 +77,7 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT, user: str | None = No
 
     Args:
         account: the ACL user of the Sentinels.
-        user: that of the client, if it is one of redis-ha. It sends only what it may.
+        user: the client's ACL user, if redis-ha manages it. Only permitted commands are sent.
 
     Raises:
         redis.RedisError: it does not answer, or refuses INFO.
@@ -99,7 +99,7 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT, user: str | None = No
         users = [f"user {name}" for name in users]
     if isinstance(info, redis.RedisError):
         raise info
-    if "role" not in info:  # Redis 5 does not know INFO everything
+    if "role" not in info:  # Redis 5 does not support INFO everything
         info = client.info("all")
     return RedisReplies(
         info,
@@ -138,8 +138,8 @@ def _write_error(client: redis.Redis, info: Mapping[str, Any]) -> str:
 def write_refusal(replies: RedisReplies, replicas: int) -> Diagnosis | None:
     """Return why clients cannot connect or write.
 
-    Of several reasons it is the one that clients get: the rules have the order of the server's own
-    checks. A replica with a full disk has one too, for it would refuse writes as master.
+    With several reasons, return the one that clients get: the rules follow the order of the
+    server's own checks. A replica with a full disk counts too: as master it would reject writes.
 
     Args:
         replicas: the number of replicas of a master if all nodes run.
@@ -163,7 +163,7 @@ def evictable(info: Mapping[str, Any]) -> int:
 
 
 def key_count(info: Mapping[str, Any], field: str) -> int:
-    """Return the number of all `keys`, or of those with an expiry time (`expires`)."""
+    """Return the number of all `keys`, or of the keys with a TTL (`expires`)."""
     databases = [value for key, value in info.items() if key.startswith("db") and key[2:].isdigit()]
     return sum(int(database[field]) for database in databases)
 
@@ -178,7 +178,7 @@ def _loading_error(replies: RedisReplies) -> Diagnosis | None:
         return None
     percent = replies.info.get("loading_loaded_perc", 0)
     return replace(
-        HINTS["LOADING"], problem=f"loads its data, {percent} % so far (LOADING)", fix=""
+        HINTS["LOADING"], problem=f"is loading its data, {percent} % so far (LOADING)", fix=""
     )
 
 
@@ -187,27 +187,28 @@ def _connection_error(replies: RedisReplies) -> Diagnosis | None:
     if not limit or clients < limit:
         return None
     problem = f"refuses new connections: {clients} of `maxclients` {limit} are in use"
-    return Diagnosis(problem, fix="end some or raise it", kind=Kind.MAXCLIENTS)
+    return Diagnosis(problem, fix="close some connections or raise the limit", kind=Kind.MAXCLIENTS)
 
 
 def _replica_error(replicas: int, replies: RedisReplies) -> Diagnosis | None:
     needed = replies.number("min-replicas-to-write") or 0
     good = replies.info.get("min_slaves_good_slaves")
     if replies.write_error.startswith("NOREPLICAS"):
-        reason = f"{good} replicas are in sync, `min-replicas-to-write` is higher"
+        reason = f"{good} replicas are in sync, fewer than `min-replicas-to-write`"
     elif good is not None and good < needed:
         lag_s = replies.number("min-replicas-max-lag")
         reason = (
-            f"{good} replicas have answered within {lag_s} s, `min-replicas-to-write` is {needed}"
+            f"{good} replicas have answered within {lag_s} s, "
+            f"but `min-replicas-to-write` is {needed}"
         )
     else:
         return None
-    problem = f"takes no writes: {reason} (NOREPLICAS)"
+    problem = f"rejects writes: {reason} (NOREPLICAS)"
     if needed > replicas or 0 < replicas <= int(good or 0):
         return Diagnosis(problem, fix=f"set it to {replicas} at most", kind=Kind.MIN_REPLICAS)
     copying = [place for place, state in replica_states(replies.info).items() if state != "online"]
     if copying and int(good or 0) + len(copying) >= needed:
-        fix = f"writes wait for the full copy to {', '.join(copying)}"
+        fix = f"writes resume after the full sync to {', '.join(copying)}"
         return Diagnosis(problem, fix=fix, kind=Kind.WAITS_FOR_COPY, is_temporary=True)
     return replace(HINTS["NOREPLICAS"], problem=problem, fix=f"`{CMD} up` starts missing nodes")
 
@@ -224,8 +225,8 @@ def _disk_error(replies: RedisReplies) -> Diagnosis | None:
         reason = "its last snapshot failed"
     else:
         return None
-    takes = "takes" if info["role"] == "master" else "would take"
-    return replace(HINTS["MISCONF"], problem=f"{takes} no writes: {reason} (MISCONF)")
+    rejects = "rejects" if info["role"] == "master" else "would reject"
+    return replace(HINTS["MISCONF"], problem=f"{rejects} writes: {reason} (MISCONF)")
 
 
 def memory_error(info: Mapping[str, Any]) -> Diagnosis | None:
@@ -236,8 +237,8 @@ def memory_error(info: Mapping[str, Any]) -> Diagnosis | None:
     policy = info.get("maxmemory_policy")
     return replace(
         HINTS["OOM"],
-        problem=f"takes no writes that need memory: {used / MIB:.1f} MiB are in use, `maxmemory` "
-        f"is {limit / MIB:.1f} MiB and nothing may be evicted ({policy}) (OOM)",
+        problem=f"rejects writes that need memory: {used / MIB:.1f} MiB are in use, `maxmemory` "
+        f"is {limit / MIB:.1f} MiB and nothing can be evicted ({policy}) (OOM)",
     )
 
 
@@ -260,7 +261,7 @@ def function_s(environment: Environment, node: Node) -> float:
 def with_busy_time(
     nodes: Iterable[RedisState], sentinels: Iterable[SentinelState]
 ) -> tuple[RedisState, ...]:
-    """Return the nodes, each busy one with the time for which it has been busy at least.
+    """Return the nodes, each busy one with a lower bound for how long it has been busy.
 
     For a script this is the time since its last reply to a Sentinel.
     """
@@ -280,18 +281,16 @@ def with_busy_time(
 
 
 def kill_script(environment: Environment, node: Node) -> bool:
-    """End the script or function that keeps a Redis busy; return False if there is none.
+    """Kill the script or function that keeps a Redis busy; return False if there is none.
 
     Raises:
-        RedisHaError: the server cannot end it; the message has the alternatives.
+        RedisHaError: the server cannot kill it; the message gives the alternatives.
     """
     reply = _ping_error(environment, node)
     if not reply.startswith(BUSY):
         return False
     if MODULE in reply:
-        raise RedisHaError(
-            "is busy with a command of a module: wait until it ends", server=node.name
-        )
+        raise RedisHaError("is busy with a module command: wait for it to finish", server=node.name)
     try:
         with redis_client(environment, node, name=None) as client:
             send(client, *(FUNCTION if FUNCTION in reply else "SCRIPT KILL").split())
@@ -300,9 +299,9 @@ def kill_script(environment: Environment, node: Node) -> bool:
             return False
         if error.reply.startswith(UNKILLABLE):
             raise RedisHaError(
-                f"is busy with a script that has written, which no server ends: wait "
-                "until it is done, or send SHUTDOWN NOSAVE, which drops the writes of the script "
-                f"and all others that are not on disk yet, then `{CMD} heal` again",
+                "is busy with a script that has already written, so it cannot be killed: wait for "
+                "it to finish, or send SHUTDOWN NOSAVE, which discards the script's writes and all "
+                f"others that are not on disk yet, then run `{CMD} heal` again",
                 server=node.name,
             ) from None
         raise

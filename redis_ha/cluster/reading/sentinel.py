@@ -88,7 +88,9 @@ class SentinelClient:
         master, replicas, peers, quorum, myid, info, log, *private = replies
         settings, users = private or (None, None)
         if isinstance(master, redis.ResponseError) and "No such master" in str(master):
-            raise Unreachable(f"watches no `{self._master_name}`: {master}", server=self._name)
+            raise Unreachable(
+                f"does not monitor `{self._master_name}`: {master}", server=self._name
+            )
         if isinstance(myid, redis.ResponseError) and "unknown" in str(myid).lower():
             myid = ""  # before Redis 6.2
         for reply in (master, replicas, peers, myid, info):
@@ -127,12 +129,12 @@ class SentinelClient:
         """Return its entry for a replica (SENTINEL REPLICAS).
 
         Raises:
-            Unreachable: this Sentinel does not know it.
+            Unreachable: this Sentinel has not discovered it.
         """
         for replica in map(pairs, self._send("REPLICAS", self._master_name)):
             if (replica["ip"], replica["port"]) == (address, str(port)):
                 return replica
-        raise Unreachable(f"does not know {address}:{port}", server=self._name)
+        raise Unreachable(f"has not discovered {address}:{port}", server=self._name)
 
     def failover(self) -> None:
         """Start a failover without the agreement of the others (SENTINEL FAILOVER).
@@ -143,7 +145,7 @@ class SentinelClient:
         try:
             self._send("FAILOVER", self._master_name)
         except redis.ResponseError as error:
-            raise CheckFailed(f"refuses: {error}", server=self._name) from None
+            raise CheckFailed(f"refused the failover: {error}", server=self._name) from None
 
     def _send(self, *words: str) -> Any:
         return send(self._client, "SENTINEL", *words)
@@ -163,7 +165,7 @@ def sentinel_client(environment: Environment, node: Node, port: int) -> Iterator
 
 
 def own_user(environment: Environment, role: str) -> str | None:
-    """Return the user of this tool if it is one of redis-ha, whose rights are known."""
+    """Return this tool's ACL user if redis-ha manages it, so that its permissions are known."""
     return environment.client_options(role).get("user") if environment.accounts.has_users else None
 
 

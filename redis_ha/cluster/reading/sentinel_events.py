@@ -23,7 +23,7 @@ def _event(sentinel: str, age_ms: str, event: str, detail: str, text: str = "") 
 
 
 def lasting_events(environment: Environment) -> list[SentinelEvent]:
-    """Return since when each Sentinel does not reach a server, and its last failover.
+    """Return an event for each server that a Sentinel cannot reach, and for its last failover.
 
     Raises:
         RedisHaError: no Sentinel answers.
@@ -52,7 +52,7 @@ def _events_in(sentinel: str, reply: SentinelInfo) -> Iterator[SentinelEvent]:
     age_ms = reply.master["role-reported-time"]
     if reply.master["config-epoch"] != "0" and int(age_ms) / 1000 + 1 < (reply.uptime_s or 0):
         address = endpoint(reply.master["ip"], reply.master["port"])
-        text = f"names {address} as master after a failover"  # it does not keep the old one
+        text = f"reports {address} as master after a failover"  # it does not keep the old one
         yield _event(sentinel, age_ms, SWITCH_MASTER, master, text)
 
 

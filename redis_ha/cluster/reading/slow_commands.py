@@ -13,7 +13,7 @@ SLOW_S = 0.5
 
 
 def read_events(environment: Environment) -> list[SentinelEvent]:
-    """Return the slow commands in the SLOWLOG of each Redis that shows it, each at its end."""
+    """Return the slow commands in each readable SLOWLOG, dated by when they finished."""
     results = run_each(environment.redis_nodes, lambda node: _read(environment, node))
     return [event for events in results.values() if isinstance(events, list) for event in events]
 
@@ -38,7 +38,7 @@ def _read(environment: Environment, node: Node) -> list[SentinelEvent]:
 
 
 def _time_zone(node: Node) -> tzinfo | None:
-    """Return the time zone of a node's logs, None for that of this machine."""
+    """Return the time zone of a node's logs, None if it is this machine's."""
     if not node.is_machine:
         return None
     return datetime.strptime(node.run("date", "+%z").stdout.strip(), "%z").tzinfo

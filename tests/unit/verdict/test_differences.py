@@ -81,32 +81,32 @@ OTHER_RIGHTS = SHOP.replace("+@read", "+@write")
         (
             {},
             {"users": (DEFAULT, OTHER_PASSWORD)},
-            "wrong user shop: password not the same on redis2 as on redis1",
+            "wrong user shop: password mismatch between redis1 and redis2",
         ),
         (
             {},
             {"users": (DEFAULT, OTHER_RIGHTS)},
-            "wrong user shop: rights not the same on redis2 as on redis1",
+            "wrong user shop: rights mismatch between redis1 and redis2",
         ),
         (
             {},
             {"settings": SETTINGS | {"notify-keyspace-events": ""}},
-            "risky notify-keyspace-events: redis1 AKE, redis2 nothing",
+            "risky notify-keyspace-events: redis1 AKE, redis2 (empty)",
         ),
         (
             {},
             {"settings": SETTINGS | {"masteruser": "a-secret"}},
-            "risky masteruser: not the same on redis1, redis2",
+            "risky masteruser: differs between redis1, redis2",
         ),
         (
             {},
             {"clock_s": 1000.0 + HOUR_S},
-            "wrong clock: the clock of redis2 is 3600 s ahead of that of redis1",
+            "wrong clock: redis2's clock is 3600 s ahead of redis1's",
         ),
         (
             {},
             {"clock_s": 1000.0 - HOUR_S},
-            "risky clock: the clock of redis2 is 3600 s behind that of redis1",
+            "risky clock: redis2's clock is 3600 s behind redis1's",
         ),
     ],
 )

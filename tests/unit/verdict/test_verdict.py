@@ -47,12 +47,14 @@ def test_replica_that_is_no_equal_candidate_is_not_named(change) -> None:
     assert found.failover_text == "redis2 would replace redis1"
 
 
-@pytest.mark.parametrize(("idle_s", "text"), [(HANG_S, "guard hangs"), (None, "does not watch")])
+@pytest.mark.parametrize(
+    ("idle_s", "text"), [(HANG_S, "guard is hung"), (None, "is not connected")]
+)
 def test_held_replica_without_a_working_guard_cannot_follow(idle_s, text: str) -> None:
     found = judged(idle_s=idle_s)
     assert kinds(found.problems) == [("unguarded", "redis3")]
     assert text in str(found.problems[0])
-    assert found.failover_text == "redis2 may become master, but redis3 could not follow"
+    assert found.failover_text == "redis2 may become master, but redis3 could not replicate from it"
 
 
 def test_replica_that_its_guard_has_released_can_follow() -> None:
@@ -154,7 +156,7 @@ COPYING = {"connected_slaves": 1, "slave0": {"ip": "10.0.0.2", "port": 6379, "st
 
 def test_writes_wait_for_the_copy() -> None:
     replies = RedisReplies({"role": "master", **LIMITED, **COPYING}, {"min-replicas-to-write": "1"})
-    assert "writes wait for the full copy to 10.0.0.2" in str(
+    assert "writes resume after the full sync to 10.0.0.2" in str(
         redis_replies.write_refusal(replies, 1)
     )
 
@@ -168,14 +170,14 @@ def test_writes_wait_for_the_copy() -> None:
             "`client-output-buffer-limit replica`, a failing fork or `repl-timeout`",
         ),
         ({"sync_full": 9, "client_output_buffer_limit_disconnections": 8}, "on all nodes"),
-        ({"rdb_last_bgsave_status": "err"}, "disk space, or memory for a fork"),
+        ({"rdb_last_bgsave_status": "err"}, "too little memory to fork"),
         (
             {
                 "rdb_current_bgsave_time_sec": 70,
                 "current_save_keys_processed": 0,
                 "current_save_keys_total": 9,
             },
-            "snapshot has run for 70 s, and has 0 of 9 keys",
+            "snapshot has been running for 70 s (0 of 9 keys)",
         ),
     ],
 )

@@ -107,7 +107,7 @@ def test_saved_settings_are_logged_without_values(
     servers["redis"].rewritten = f"{text}{DEFAULT}\n{APP}\nmasterauth pw\nreplicaof a 1\n"
     log: list[str] = []
     assert save(environment, log) == ["user app", "masterauth"]
-    assert log == ["redis2: redis: user app, masterauth was only in memory and is saved now"]
+    assert log == ["redis2: redis: saved user app, masterauth, which existed only in memory"]
     assert ("SENTINEL", "FLUSHCONFIG") not in servers["sentinel"].sent
 
 
@@ -121,8 +121,8 @@ def test_log_has_settings_that_the_restart_changes_back(
     assert save(environment, log) == []
     assert log == [
         "redis2: redis: masterauth was set at run time and will change; "
-        "maxmemory runs with 6 and will be 5; save runs with nothing and will be 1 2, "
-        "as its file says"
+        "maxmemory will change from 6 to 5; save will change from (empty) to 1 2, "
+        "to match its file"
     ]
 
 
@@ -165,7 +165,7 @@ def test_deleted_user_is_removed_from_the_file(
     log: list[str] = []
     assert save(environment, log) == []
     assert [line in server.path.read_text() for line in (APP, OPS)] == [stays, True]
-    message = f"redis2: {name}: user app was deleted at run time and is taken out of its file"
+    message = f"redis2: {name}: removed user app from its file after a deletion at run time"
     assert log == [message] * (not stays)
 
 
@@ -202,7 +202,7 @@ def test_acl_file_gets_the_users_in_memory(
     server.users, server.settings["aclfile"] = (APP, OPS), str(path)
     server.commands = DELETED
     if saved is None:
-        with pytest.raises(RedisHaError, match="different users: `ACL LOAD`"):
+        with pytest.raises(RedisHaError, match="different users: run `ACL LOAD`"):
             save(environment)
     else:
         assert save(environment) == saved
@@ -229,8 +229,12 @@ def test_error_if_a_changed_acl_file_lacks_users(
     ("error", "is_active", "errors"),
     [
         (Unreachable("it is silent"), False, []),
-        (Unreachable("it is silent"), True, ["it is silent; what it"]),
-        (ServerRefused("it is busy", reply="BUSY running"), False, ["it is busy; what it"]),
+        (Unreachable("it is silent"), True, ["it is silent; settings and users"]),
+        (
+            ServerRefused("it is busy", reply="BUSY running"),
+            False,
+            ["it is busy; settings and users"],
+        ),
     ],
     ids=["down", "hung", "busy"],
 )
@@ -244,7 +248,9 @@ def test_server_without_an_answer_is_no_error(
     log: list[str] = []
     monkeypatch.setattr(SupervisorUnits, "is_active", lambda *_: is_active)
     assert save(failing_to_connect(environment, error), log) == []
-    expected = [f"{error_text} has only in memory is not saved" for error_text in errors * 2]
+    expected = [
+        f"{error_text} that exist only in memory were not saved" for error_text in errors * 2
+    ]
     assert log == expected
 
 
@@ -270,7 +276,10 @@ def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
     log: list[str] = []
     persist.persist_all(environment, log.append)
     assert len(log) == len(environment.server_nodes)
-    assert all(line.endswith("; what it has only in memory is not saved") for line in log)
+    assert all(
+        line.endswith("; settings and users that exist only in memory were not saved")
+        for line in log
+    )
 
 
 def failing_to_connect(environment: Environment, error: RedisHaError) -> Environment:

@@ -51,8 +51,8 @@ def test_preferred_replica_is_chosen(nodes: list[RedisState], to: str | None, na
         ([MASTER, redis_view("redis2", lag_bytes=FAR), THREE], None, f"redis2 is {FAR} bytes"),
         ([MASTER, redis_view("redis2", link="down"), THREE], None, "redis2 is 0 bytes behind"),
         ([MASTER, redis_view("redis2", is_syncing=True), THREE], None, "redis2 is 0 bytes behind"),
-        ([ON_TIME, AHEAD, THREE], "redis2", "clock of redis2 is 3600 s ahead .* deletes every key"),
-        ([ON_TIME, AHEAD], None, "clock of redis2 is 3600 s ahead .* `timedatectl`"),
+        ([ON_TIME, AHEAD, THREE], "redis2", "redis2's clock is 3600 s ahead .* deletes every key"),
+        ([ON_TIME, AHEAD], None, "redis2's clock is 3600 s ahead .* `timedatectl`"),
     ],
     ids=[
         *(
@@ -80,7 +80,9 @@ def test_node_that_the_inventory_excludes_is_refused(tmp_path: Path) -> None:
         replace(node, priority=0) if node.name == "redis3" else node for node in topology.nodes
     )
     environment = builders.folders(tmp_path, builders.changed(topology, nodes=excluded))
-    with pytest.raises(CheckFailed, match=r"^redis3 has `priority = 0` in the inventory: it never"):
+    with pytest.raises(
+        CheckFailed, match=r"^redis3 has `priority = 0` in the inventory, so it cannot"
+    ):
         switchover.switch_over(environment, "redis3")
 
 
@@ -108,7 +110,7 @@ def test_sentinel_that_agrees_with_the_others_gets_the_request(
 
 
 def test_error_if_no_sentinel_agrees(tmp_path: Path) -> None:
-    with pytest.raises(CheckFailed, match="no Sentinel agrees"):
+    with pytest.raises(CheckFailed, match="the Sentinels do not agree"):
         switchover.ask_sentinel(builders.folders(tmp_path), snapshot(sentinels=[]))
 
 

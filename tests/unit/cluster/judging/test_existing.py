@@ -71,5 +71,7 @@ def test_master_is_the_one_that_most_sentinels_name() -> None:
 
 @pytest.mark.parametrize("masters", [("a", "b"), ("a", "b", "c"), ("a", "a", "b", "b")])
 def test_without_agreement_no_redis_gets_the_password(masters: tuple[str, ...]) -> None:
-    with pytest.raises(CheckFailed, match="name different masters, so no Redis got the password"):
+    with pytest.raises(
+        CheckFailed, match="disagree about the master, so the password was not sent"
+    ):
         existing._agreed_master(answers(*masters))

@@ -163,7 +163,7 @@ def test_cluster_is_settled_when_sentinels_know_all_priorities() -> None:
     assert health.diagnose(unsettled) == []
     assert not health.priorities_known(unsettled)
     assert health.unsettled_servers(unsettled) == [
-        "Sentinel redis3:26379 has read 0 as redis2's `replica-priority`, which is 100"
+        "Sentinel redis3:26379 still has 0 as redis2's `replica-priority`, not 100"
     ]
 
 

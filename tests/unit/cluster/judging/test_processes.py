@@ -15,8 +15,12 @@ from tests.unit.builders import folders, redis_view, snapshot
         ("commander", "running", None),
         ("commander", "stopped", None),
         ("redis", "running", None),
-        ("redis", "stopped", "web1: redis does not run; `./inv provision.redis` starts it"),
-        ("redis", "unknown", "web1: redis is not known to run; `./inv provision.redis` starts it"),
+        ("redis", "stopped", "web1: redis is not running; `./inv provision.redis` starts it"),
+        (
+            "redis",
+            "unknown",
+            "web1: redis is in an unknown state; `./inv provision.redis` starts it",
+        ),
     ],
 )
 def test_stopped_process_is_a_problem_unless_it_is_optional(
@@ -44,7 +48,7 @@ DONE = "1:S 19 Dec 2026 00:00:00.002 * MASTER <-> REPLICA sync: Finished with su
     ("lines", "text"),
     [
         ([FULL, STARTS, NO_LOGIN], "its disk is full"),  # the guard holds it again
-        ([NO_LOGIN, OLD_FORMAT, STARTS], "its server is older than its master"),
+        ([NO_LOGIN, OLD_FORMAT, STARTS], "it is older than its master"),
         ([OLD_FORMAT, FULL], "its disk is full"),
     ],
 )

@@ -36,7 +36,7 @@ def test_cut_file_is_named(data: Path) -> None:
     name = "appendonlydir/appendonly.aof.1.incr.aof.2026-01-01-120000-23.cut"
     (warning,) = warnings(data, name, "appendonlydir/appendonly.aof.1.incr.aof")
     assert (warning.kind, warning.node) == ("cut_files", "redis1")
-    assert f" {data / name}, " in warning.problem
+    assert f" {data / name}; " in warning.problem
 
 
 def test_advice_removes_only_the_files_of_ended_processes(data: Path) -> None:

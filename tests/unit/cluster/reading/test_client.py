@@ -68,7 +68,7 @@ def test_refused_password_has_its_own_error(refusal: str) -> None:
 def test_server_without_password_is_not_provisioned_yet() -> None:
     with (
         resp.served(lambda words: resp.error(NO_PASSWORD)) as port,
-        pytest.raises(Unreachable, match="asks for no password: it is not provisioned yet"),
+        pytest.raises(Unreachable, match="does not require a password: it is not provisioned yet"),
     ):
         echo(port)
 
@@ -111,16 +111,16 @@ def test_timeout_is_not_retried() -> None:
 @pytest.mark.parametrize(
     ("reply", "message"),
     [
-        ("OOM command not allowed when used memory > 'maxmemory'.", "has used up its maxmemory"),
-        ("MISCONF Errors writing to the AOF file: No space left on device", "takes no writes"),
-        ("NOREPLICAS Not enough good replicas to write.", "takes no writes"),
+        ("OOM command not allowed when used memory > 'maxmemory'.", "has reached `maxmemory`"),
+        ("MISCONF Errors writing to the AOF file: No space left on device", "rejects writes"),
+        ("NOREPLICAS Not enough good replicas to write.", "rejects writes"),
         ("READONLY You can't write against a read only replica.", "is a replica"),
         ("BUSY Redis is busy running a script. You can only call SCRIPT KILL", "is busy with a"),
-        ("LOADING Redis is loading the dataset in memory", "loads its data"),
+        ("LOADING Redis is loading the dataset in memory", "is loading its data"),
         ("MASTERDOWN Link with MASTER is down", "has lost its master"),
         ("NOPERM this user has no permissions to run the 'echo' command", "denies this tool's"),
         ("ERR max number of clients reached", "refuses new connections"),
-        ("ERR unknown command 'ECHO'", "refuses"),
+        ("ERR unknown command 'ECHO'", "returned an error"),
     ],
     ids=lambda text: text.split(" ")[0] if text[:3].isupper() else "",
 )
@@ -279,7 +279,7 @@ def test_expired_certificate_is_named_with_its_fix(
 def test_error_names_tls(tmp_path: Path) -> None:
     with (
         tls_server(tmp_path) as port,
-        pytest.raises(ServerRefused, match="speaks TLS; this environment does not"),
+        pytest.raises(ServerRefused, match="uses TLS; this environment does not"),
         connection("redis1", "127.0.0.1", port, "secret") as connected,
     ):
         send(connected, "PING")

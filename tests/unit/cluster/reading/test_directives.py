@@ -156,12 +156,12 @@ DIFFERENT = {
     "a user": (
         "user shop on >Abc ~*",
         "user shop on >Abcd ~* <Abc",
-        "user shop: lacks #********, and also has #******** <********",
+        "user shop: is missing #********, and also has #******** <********",
     ),
     "rights of a user": (
         "user shop on ~* +get +set +restore",
         "user shop on ~* +flushall +set +get",
-        "user shop: lacks +restore, and also has +flushall",
+        "user shop: is missing +restore, and also has +flushall",
     ),
     "a missing user": ("user shop on ~* +get", "", "user shop: is missing"),
     "not the default": (

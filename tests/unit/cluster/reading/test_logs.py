@@ -154,13 +154,13 @@ LINES = {
     "+vote-for-leader 5f2a 7": "votes in election 7",
     f"+selected-slave {REPLICA} 10.0.0.1 6379": "selected replica redis2",
     "+switch-master mymaster 10.0.0.1 6379 10.0.0.2 6379": (
-        "names another master: redis2, it was redis1"
+        "switched the master from redis1 to redis2"
     ),
     "+sentinel sentinel 5f2a 10.0.0.9 26379 @ mymaster 10.0.0.1 6379": (
         "discovered Sentinel 10.0.0.9:26379"
     ),
     f"+sentinel-address-switch {MASTER} ip 10.0.0.9 port 26379 for 5f2a": (
-        "a Sentinel that monitors master redis1 has another address "
+        "a Sentinel that monitors master redis1 has changed its address "
         "(ip 10.0.0.9 port 26379 for 5f2a)"
     ),
     f"+set {MASTER} quorum 3": "changed a setting of master redis1 (quorum 3)",

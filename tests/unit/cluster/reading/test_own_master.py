@@ -35,7 +35,7 @@ CERTAIN = {
 UNCERTAIN = {
     "another Redis as new": monitor("new", port=7000) + monitor("old"),
     "different ports": monitor("one") + monitor("two", port=6380),
-    "another address or port": f"{MASTER}old\n" + monitor("old", "10.9.0.1"),
+    "a different address or port": f"{MASTER}old\n" + monitor("old", "10.9.0.1"),
 }
 
 

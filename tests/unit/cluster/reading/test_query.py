@@ -228,7 +228,7 @@ ERRORS: dict[str, tuple[bytes | None, str]] = {
     ),
     "another master": (
         resp.error("ERR No such master with that name"),
-        "Sentinel redis1:{port} watches no `mymaster`: No such master",
+        "Sentinel redis1:{port} does not monitor `mymaster`: No such master",
     ),
 }
 

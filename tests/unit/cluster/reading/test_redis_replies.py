@@ -52,18 +52,18 @@ def test_master_at_its_limits_accepts_writes() -> None:
 @pytest.mark.parametrize(
     ("info", "message"),
     [
-        ({"loading": 1, "loading_loaded_perc": 12.5}, "loads its data, 12.5 % so far"),
+        ({"loading": 1, "loading_loaded_perc": 12.5}, "is loading its data, 12.5 % so far"),
         ({"connected_clients": 10000}, "10000 of `maxclients` 10000"),
         (
             {"min_slaves_good_slaves": 0},
-            "0 replicas have answered within 1 s, `min-replicas-to-write` is 1 (NOREPLICAS); "
+            "0 replicas have answered within 1 s, but `min-replicas-to-write` is 1 (NOREPLICAS); "
             "`./inv up` starts missing nodes",
         ),
         ({"aof_last_write_status": "err"}, "could not write its append-only file (MISCONF)"),
         ({"used_memory": 6 << 20}, "5.0 MiB are in use, `maxmemory` is 4.0 MiB"),
         (
             {"used_memory": 6 << 20, "maxmemory_policy": "noeviction", "db0": {"expires": 3}},
-            "nothing may be evicted (noeviction)",
+            "nothing can be evicted (noeviction)",
         ),
     ],
     ids=["loading", "maxclients", "replicas", "append-only file", "memory", "noeviction"],
@@ -74,7 +74,7 @@ def test_reason_has_the_figures_of_the_server(info: dict[str, Any], message: str
 
 def test_replica_with_a_full_disk_has_a_reason() -> None:
     message = str(refused({"role": "slave", "aof_last_write_status": "err"}))
-    assert "would take no writes: it could not write its append-only file" in message
+    assert "would reject writes: it could not write its append-only file" in message
 
 
 def test_reason_is_the_one_that_clients_get() -> None:
@@ -106,7 +106,7 @@ def test_full_memory_is_no_reason_if_keys_can_be_evicted(policy: str, keys: int)
 def test_limits_for_writes_do_not_apply_to_a_replica() -> None:
     info: dict[str, Any] = {"role": "slave", "used_memory": 6 << 20}
     assert refused(info) is None
-    assert "loads its data" in str(refused(info | {"loading": 1}))
+    assert "is loading its data" in str(refused(info | {"loading": 1}))
 
 
 def test_unknown_settings_are_no_reason() -> None:
@@ -199,9 +199,9 @@ def test_finished_script_is_no_error(busy: Busy) -> None:
         (
             SCRIPT,
             {"SCRIPT KILL": HAS_WRITTEN},
-            "a script that has written, .* SHUTDOWN NOSAVE, which",
+            "a script that has already written, .* SHUTDOWN NOSAVE, which",
         ),
-        (MODULE, {}, "a command of a module: wait until it ends"),
+        (MODULE, {}, "a module command: wait for it to finish"),
     ],
     ids=["has written", "module"],
 )
@@ -219,7 +219,7 @@ def test_busy_time_of_a_function_is_its_run_time(busy: Busy) -> None:
     assert (view.role, view.busy_s, view.stays_refused) == ("unknown", 61.5, True)
     assert str(view.refusal) == (
         "redis1 is busy with a script or function for at least 61 s (BUSY); "
-        "`./inv heal` ends it where the server allows that"
+        "`./inv heal` stops it if the server allows that"
     )
 
 

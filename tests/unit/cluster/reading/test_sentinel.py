@@ -68,7 +68,7 @@ def test_replies_are_converted_to_dictionaries(sentinel: Connect) -> None:
 def test_error_if_sentinel_does_not_monitor_the_master(sentinel: Connect) -> None:
     client = sentinel(HEALTHY | {"MASTER": resp.error("ERR No such master with that name")})
     with pytest.raises(
-        Unreachable, match=r"^Sentinel redis1:26379 watches no `mymaster`: No such master"
+        Unreachable, match=r"^Sentinel redis1:26379 does not monitor `mymaster`: No such master"
     ):
         client.info()
 

@@ -35,26 +35,28 @@ MESSAGES = {
     ),
     "it lives": (
         with_unexpected(DEAD_REPLICA, REPLICA),
-        "replica 10.0.0.9:6379 is not in the inventory, confirms writes and may be promoted; "
+        "replica 10.0.0.9:6379 is not in the inventory, but confirms writes and may be promoted; "
         f"stop it, then {FORGET}",
     ),
     "never promoted": (
         with_unexpected(replace(REPLICA, priority=0)),
-        f"replica 10.0.0.9:6379 is not in the inventory, confirms writes; stop it, then {FORGET}",
+        "replica 10.0.0.9:6379 is not in the inventory, but confirms writes; "
+        f"stop it, then {FORGET}",
     ),
     "no Sentinel reaches it, and its master does": (
         with_unexpected(DEAD_REPLICA, serves=("10.0.0.9:6379",)),
-        f"replica 10.0.0.9:6379 is not in the inventory, confirms writes; stop it, then {FORGET}",
+        "replica 10.0.0.9:6379 is not in the inventory, but confirms writes; "
+        f"stop it, then {FORGET}",
     ),
     "a dead Sentinel counts": (
         with_unexpected(DEAD_SENTINEL, DEAD_SENTINEL),
-        "Sentinel 10.0.0.9:26379 is not in the inventory, is gone and counts in the majority "
-        f"(a failover takes 3 votes, 3 Sentinels can vote); {FORGET}",
+        "Sentinel 10.0.0.9:26379 is not in the inventory and is gone, but counts toward the "
+        f"majority (a failover needs 3 votes, and 3 Sentinels can vote); {FORGET}",
     ),
     "a Sentinel that votes": (
         with_unexpected(replace(DEAD_SENTINEL, lives=True)),
-        "Sentinel 10.0.0.9:26379 is not in the inventory and votes "
-        f"(a failover takes 3 votes, 4 Sentinels can vote); stop it, then {FORGET}",
+        "Sentinel 10.0.0.9:26379 is not in the inventory, but votes "
+        f"(a failover needs 3 votes, and 4 Sentinels can vote); stop it, then {FORGET}",
     ),
 }
 
