@@ -281,7 +281,7 @@ def _unknown_tables(data: Document) -> list[Problem]:
     names = [NODES, *INHERITANCE_HEADER, *tables()]
     allowed = ", ".join(sorted(names))
     return [
-        Problem((key,), f"unknown key{_key_hint((key,), names)}; allowed are {allowed}")
+        Problem((key,), f"unknown key{_key_hint((key,), names)}; valid keys are {allowed}")
         for key in data
         if key not in names
     ]

@@ -307,7 +307,7 @@ def test_password_file_is_read_as_an_editor_saves_it(servers: Servers, tmp_path:
     assert result.status == 0, result.err
     file.write_text(PASSWORD, encoding="utf-8-sig")
     result = run(*words, "--password-file", str(file))
-    assert result.error.endswith(f"asks for a password: write it in line 2 of {file}")
+    assert result.error.endswith(f"asks for a password: put it on line 2 of {file}")
 
 
 def test_without_a_password_the_error_names_the_ways(servers: Servers) -> None:
@@ -325,7 +325,7 @@ def test_a_terminal_is_asked_for_the_password(servers: Servers) -> None:
         variables = environment(REDIS_HA_SENTINEL_PASSWORD=SENTINEL_PASSWORD)
         os.execve(sys.executable, [*COMMAND, *words], variables)
     output = b""
-    while b"Password of default on" not in output:
+    while b"Password for default on" not in output:
         output += os.read(terminal, 1000)
     os.write(terminal, f"{PASSWORD}\n".encode())
     while b"healthy" not in output:

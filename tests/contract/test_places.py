@@ -85,7 +85,7 @@ def test_changes_fail_in_a_read_only_checkout(
 ) -> None:
     result = read_only(*words, *idle_options)
     assert (result.status, result.out) == (2, "")
-    assert "Permission denied" in result.error or "do not run" in result.error
+    assert "Permission denied" in result.error or "are not running" in result.error
     assert not (read_only.root / ".state").exists()
 
 

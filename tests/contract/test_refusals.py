@@ -65,19 +65,19 @@ def test_an_invalid_inventory_is_an_error_with_the_key(
 
 
 ARGUMENTS = {
-    "unknown task": (("nope",), "no task `nope`; `./inv` shows all"),
-    "misspelt task": (("stauts",), "no task `stauts` (did you mean `status`?)"),
-    "--help for an unknown task": (("--help", "nope"), "no task `nope`"),
-    "help for an unknown task": (("help", "nope"), "no task `nope`"),
+    "unknown task": (("nope",), "unknown task `nope`; `./inv` lists all tasks"),
+    "misspelt task": (("stauts",), "unknown task `stauts` (did you mean `status`?)"),
+    "--help for an unknown task": (("--help", "nope"), "unknown task `nope`"),
+    "help for an unknown task": (("help", "nope"), "unknown task `nope`"),
     "incomplete task": (
         ("logs",),
         "`logs` needs a second word: redis or sentinel or guard or commander or proxy or web "
         "or typo3",
     ),
-    "judge without a folder": (("judge",), "name a folder: `./inv judge reports`"),
+    "judge without a folder": (("judge",), "specify a directory: `./inv judge reports`"),
     "judge without records": (("judge", "files"), "files: no recorded drills"),
     "unknown option": (("status", "--nope"), "`status` has no option `--nope`"),
-    "unknown option before a task": (("--nope",), "no option `--nope` before a task"),
+    "unknown option before a task": (("--nope",), "unknown global option `--nope`"),
     "option without a value": (("failover", "--fault"), "`--fault` needs a value: --fault FAULT"),
     "option without a value before a task": (("--list-format",), "`--list-format` needs a value"),
     "not a number before a task": (("--list", "--list-depth", "x"), "invalid literal"),
@@ -87,13 +87,13 @@ ARGUMENTS = {
     ),
     "unknown group of tasks": (
         ("--list", "log"),
-        "no family of tasks `log` (did you mean `logs`?)",
+        "unknown task family `log` (did you mean `logs`?)",
     ),
-    "unknown list format": (("--list", "--list-format", "x"), "no format of lists `x`"),
-    "unknown shell": (("--print-completion-script", "tcsh"), "no completion for the shell `tcsh`"),
+    "unknown list format": (("--list", "--list-format", "x"), "unknown list format `x`"),
+    "unknown shell": (("--print-completion-script", "tcsh"), "unknown shell `tcsh`"),
     "unknown provider": (
         ("status", "--provider", "nope"),
-        "no provider `nope`; there are auto, docker",
+        "unknown provider `nope`; choose from auto, docker",
     ),
     "unknown inventory": (
         ("status", "--inventory", "nope"),
@@ -185,8 +185,8 @@ RUNNING_ENVIRONMENT = {
         ("shell", "--node", "nope"),
         "no node `nope` in inventory `contract`; it has redis1",
     ),
-    "unknown fault": (("failover", "--fault", "nope"), "no fault `nope`; there are"),
-    "misspelt fault": (("failover", "hnag"), "no fault `hnag` (did you mean `hang`?)"),
+    "unknown fault": (("failover", "--fault", "nope"), "unknown fault `nope`; choose from"),
+    "misspelt fault": (("failover", "hnag"), "unknown fault `hnag` (did you mean `hang`?)"),
     "misspelt node": (("shell", "redi1"), "(did you mean `redis1`?)"),
     "unknown target": (("failover", "--target", "nope"), "no node `nope`"),
     "target without Redis": (
@@ -209,7 +209,10 @@ RUNNING_ENVIRONMENT = {
         ("drill", "--load", "half"),
         "--load: takes a share above 0 and up to 1, such as 0.2, not `half`",
     ),
-    "unknown fault in a list": (("drill", "--faults", "kill,nope"), "no fault `nope`; there are"),
+    "unknown fault in a list": (
+        ("drill", "--faults", "kill,nope"),
+        "unknown fault `nope`; choose from",
+    ),
     "zero rounds": (
         ("failover", "--rounds", "0"),
         "--rounds: takes a whole number from 1 to 1000, not `0`",
@@ -222,7 +225,7 @@ RUNNING_ENVIRONMENT = {
         ("failover", "--min-replicas", "3"),
         "--min-replicas: at most 2 here (the number of replicas)",
     ),
-    "run without a command": (("run",), "no command; write it after `--`"),
+    "run without a command": (("run",), "no command given; put it after `--`"),
     "JSON file in a missing folder": (
         ("provision", "--json", "/proc/no/file"),
         "--json /proc/no/file: No such",

@@ -79,7 +79,7 @@ def test_report_compare_exits_with_1_if_the_second_run_is_slower(
 def test_report_compare_needs_two_folders() -> None:
     result = run("report.compare", "reports")
     assert result.status == 2
-    assert "name two" in result.error
+    assert "specify two" in result.error
 
 
 def test_judge_confirms_the_reference_run() -> None:

@@ -47,7 +47,8 @@ def test_plan_is_applied_only_while_nothing_else_has_changed(bare: Inv, tmp_path
 
 
 @pytest.mark.parametrize(
-    ("option", "message"), [("--save", "add --check"), ("--plan", "is not a complete plan")]
+    ("option", "message"),
+    [("--save", "only works with --check"), ("--plan", "is not a complete plan")],
 )
 def test_wrong_use_is_explained(bare: Inv, option: str, message: str) -> None:
     result = bare("provision", option, str(bare.inventory))

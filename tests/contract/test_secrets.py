@@ -56,7 +56,8 @@ def test_errors_mask_a_password_that_redis_quotes_from_its_file(inv: Inv) -> Non
         assert inv("up").status == 0
     assert result.status == 2
     assert (
-        "redis3: redis does not run, its log ends: Reading the configuration file" in result.error
+        "redis3: redis is not running; its log ends with: Reading the configuration file"
+        in result.error
     )
     assert "requirepass ********" in result.error
     assert not [secret for secret in inv.secrets if secret in result.out + result.err]

@@ -151,7 +151,7 @@ def test_inventory_keys_of_the_role_are_validated(inv: Inv, tmp_path: Path) -> N
     (table,) = (table_ for kind, table_ in loaded.tables.items() if kind.__name__ == "Greeter")
     assert (table.port, table.whom) == (8099, "visitors")
     for old, new, message in (
-        ("whom =", "who =", "greeter.who: unknown key (did you mean `whom`?); allowed are port"),
+        ("whom =", "who =", "greeter.who: unknown key (did you mean `whom`?); valid keys are port"),
         ('whom = "visitors"', 'whom = "nobody"', "greeter.whom: nobody is no name"),
         ("[greeter]", "[greeter]\nport = 0", "greeter.port: input should be greater"),
     ):
@@ -174,5 +174,5 @@ def test_without_the_folder_of_roles_the_inventory_is_invalid(inv: Inv) -> None:
     missing = Inv(INVENTORY, inv.provider, {templates.EXTRA_ROLES: "/nowhere"})("status")
     assert (missing.status, missing.error) == (
         2,
-        "redis-ha: REDIS_HA_ROLES: no such folder: /nowhere",
+        "redis-ha: REDIS_HA_ROLES: no such directory: /nowhere",
     )

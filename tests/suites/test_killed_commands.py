@@ -100,7 +100,7 @@ def test_an_old_upload_folder_is_reported_and_provision_deletes_it(
     node.run("mkdir", folder)
     node.run("touch", "-d", "2 hours ago", folder)
     (change,) = inv("status", "--json").record["left"]
-    assert change.startswith(f"{node.name}: has the upload folder {folder}; left of 2")
+    assert change.startswith(f"{node.name}: has the upload directory {folder}; left at 2")
     assert inv("provision").status == 0
     assert inv("status", "--json").record["left"] == []
 

@@ -141,7 +141,7 @@ def test_second_set_is_refused_and_opens_no_port(site):
     second = site.inventory(more="[redis]\nport = 6380", name=SECOND, port=26380)
     for command in ("up", "secrets.recover"):
         result = second(command)
-        assert (result.status, "takes only one set" in result.error) == (2, True), result.err
+        assert (result.status, "can host only one set" in result.error) == (2, True), result.err
         assert "secrets.recover" not in result.error
     assert not any(site.is_open(number, port) for number in (1, 2, 3) for port in (6379, 26379))
     assert " 0 changed" in succeeded(site.inventory()("provision")).out

@@ -76,7 +76,7 @@ def succeed(inv: Inv, *words: str) -> None:
 
 def test_firewall_that_leaves_only_ssh_stops_only_drills(inv: Inv, machines: Machines) -> None:
     succeed(inv, "doctor")
-    assert "without SSH, which is refused" in inv("failover", "--confirm", NAME).error
+    assert ", which is refused" in inv("failover", "--confirm", NAME).error
     own_address = ports.own_address(machines.addresses[JUMP])
     inv.inventory.write_text(inv.inventory.read_text().replace("192.0.2.0/24", own_address))
     succeed(inv, "provision")

@@ -249,7 +249,7 @@ def test_damaged_data_are_reported_with_the_error_of_redis_and_the_fix(
     environment: Environment, command: str, error: str, fix: str, tasks: tuple[Task, ...]
 ) -> None:
     node = damage_replica(environment, command)
-    with pytest.raises(NotStarted, match=f"^{node.name}: redis does not run, "):
+    with pytest.raises(NotStarted, match=f"^{node.name}: redis is not running; "):
         node.units.start("redis")
     (message,) = wait_until(  # systemd tries a few times, and the log is written with a delay
         lambda: [

@@ -86,7 +86,7 @@ def asking(nodes: LocalSet, *words: str) -> Iterator[tuple[subprocess.Popen[str]
 def decline(nodes: LocalSet, *words: str) -> str:
     with asking(nodes, *words) as (process, text, keyboard):
         os.write(keyboard, b"n\n")
-        assert "stopped for the undo" in process.communicate()[1]
+        assert "stopped to protect the undo" in process.communicate()[1]
         assert process.returncode == 2
     return text
 

@@ -132,7 +132,7 @@ def test_up_upgrades_an_environment_of_a_release(
     replace_code(checkout.root)
     before = checkout("status", "--json", *options).record
     assert (before["problems"], before["changed"], before["failover_ready"]) == ([], [], True)
-    assert [line.rpartition("; ")[2] for line in before["warnings"]] == ["`./inv up` is due"]
+    assert [line.rpartition("; ")[2] for line in before["warnings"]] == ["run `./inv up`"]
     restarts = environment.provider.pending_restarts()
     for words in (("provision", "--check"), ("diff",)):
         text = " ".join(checkout(*words, *options).out.split())

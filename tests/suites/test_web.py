@@ -415,7 +415,7 @@ def test_logs_work_while_a_node_is_down(inv: Inv, running: Environment) -> None:
     assert (result.status, up.status) == (0, 0)
     names = {line.split()[0] for line in result.out.splitlines()}
     assert names == {node.name for node in running.sentinel_nodes} - {stopped}
-    assert f"{stopped} does not run: its logs are not shown" in result.err
+    assert f"{stopped} is not running: its logs are not shown" in result.err
 
 
 WATCH_UNIT = "redis-site-watch"

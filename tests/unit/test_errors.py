@@ -34,7 +34,7 @@ def test_errors_have_the_documented_exit_status(error: type[RedisHaError], statu
 
 def test_error_of_a_command_has_node_status_and_last_lines() -> None:
     error = CommandFailed("redis1", ("tar", "-xf", "a.tar"), 3, "one\ntwo\n three \nfour\n\n")
-    assert str(error) == "redis1: `tar -xf a.tar` ended with status 3: two | three | four"
+    assert str(error) == "redis1: `tar -xf a.tar` exited with status 3: two | three | four"
     assert error.exit_status == 2
 
 
@@ -70,7 +70,7 @@ def test_revised_error_keeps_nothing_of_its_old_text() -> None:
 SEVERAL: dict[str, tuple[dict[str, RedisHaError], str]] = {
     "each has its own reason": (
         {"redis1": CommandFailed("redis1", ("tar",), 2, "full"), "redis3": Unreachable("no SSH")},
-        "redis1: `tar` ended with status 2: full; redis3: no SSH",
+        "redis1: `tar` exited with status 2: full; redis3: no SSH",
     ),
     "a server is named once": (
         {

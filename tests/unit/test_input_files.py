@@ -42,7 +42,7 @@ def test_limit_counts_for_pipes_and_after_decompression(tmp_path, monkeypatch):
     (tmp_path / "a.gz").write_bytes(gzip.compress(bytes(SMALL.limit + 1)))
     (tmp_path / "endless").symlink_to("/dev/zero")
     for name in ("a.gz", "endless"):
-        with pytest.raises(TooLarge, match=f"{name}: too large: a note has at most 1 KiB$"):
+        with pytest.raises(TooLarge, match=f"{name}: too large: a note must not exceed 1 KiB$"):
             archive.read_packed(tmp_path / name)
 
 
@@ -102,7 +102,7 @@ def test_other_content_is_no_certificate(tmp_path, content):
 
 
 def test_ca_without_key_usage_gets_a_warning(made):
-    assert "refuse them: CA cert does not include key usage" in strict_warning(made, NODES)
+    assert "reject them: CA cert does not include key usage" in strict_warning(made, NODES)
     assert strict_warning(made / "strict", NODES) is None
 
 
@@ -140,5 +140,5 @@ def test_large_file_beside_records_counts_only_if_it_is_one(tmp_path):
     os.truncate(tmp_path / "foreign.json", 2 << 30)
     assert len(read_drills(tmp_path)) == 1
     os.truncate(tmp_path / "a.json", 2 << 30)
-    with pytest.raises(RedisHaError, match=r"a\.json: too large: a record has at most"):
+    with pytest.raises(RedisHaError, match=r"a\.json: too large: a record must not exceed"):
         read_drills(tmp_path)

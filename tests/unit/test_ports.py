@@ -88,7 +88,9 @@ def test_connection_to_an_unknown_role_is_an_error(
     assert built.nodes
     role = Role("shop", connections=lambda _: (Connection("rediss", "baskets"),))
     monkeypatch.setattr(roles, "registry", lambda: {"shop": role, "redis": role})
-    with pytest.raises(RedisHaError, match=r"role shop: no role `rediss` \(did you mean `redis`"):
+    with pytest.raises(
+        RedisHaError, match=r"role shop: unknown role `rediss` \(did you mean `redis`"
+    ):
         ports.routes(built)
 
 

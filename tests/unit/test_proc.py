@@ -38,7 +38,7 @@ def test_command_has_the_requested_folder_and_environment(tmp_path: Path) -> Non
 
 
 def test_error_has_the_node_and_standard_error() -> None:
-    with pytest.raises(CommandFailed, match=r"redis1: .* ended with status 7: broken$") as caught:
+    with pytest.raises(CommandFailed, match=r"redis1: .* exited with status 7: broken$") as caught:
         proc.run("sh", "-c", "echo fine; echo broken >&2; exit 7", where="redis1")
     assert caught.value.status == 7
 

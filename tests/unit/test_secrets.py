@@ -251,6 +251,6 @@ def test_rotation_keeps_the_old_password_until_its_end(
     after = secrets.load(tmp_path)
     assert (after["user_app"], after.old("user_app")) == (during["user_app"], None)
     monkeypatch.setenv("REDIS_HA_USER_APP_PASSWORD", "from-outside")
-    with pytest.raises(RedisHaError, match="REDIS_HA_USER_APP_PASSWORD sets this password"):
+    with pytest.raises(RedisHaError, match="REDIS_HA_USER_APP_PASSWORD overrides this password"):
         secrets.prepare_rotation(tmp_path, ["user_app"])
     assert secrets.load(tmp_path).rotating == ()

@@ -75,7 +75,7 @@ def test_second_command_is_refused(tmp_path: Path) -> None:
         thread.start()
         thread.join()
     assert refused == [
-        f"another command is changing this environment ({tmp_path}); wait until it has ended"
+        f"another command is changing this environment ({tmp_path}); wait for it to finish"
     ]
     with state.exclusive(tmp_path):
         pass  # it is free again

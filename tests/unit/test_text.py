@@ -14,7 +14,7 @@ def test_similar_name_is_suggested() -> None:
 
 def test_error_for_an_unknown_name_has_all_names() -> None:
     message = unknown_name("fault", "hnag", iter(["kill", "hang"]))
-    assert message == "no fault `hnag` (did you mean `hang`?); there are kill, hang"
+    assert message == "unknown fault `hnag` (did you mean `hang`?); choose from kill, hang"
 
 
 def test_ipv6_address_with_a_port_has_brackets() -> None:

@@ -74,7 +74,7 @@ def test_error_of_client_program_is_reported(
 
 
 def test_unknown_kind_of_client_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(RedisHaError, match=r"no kind of client `iredis`.*ioredis"):
+    with pytest.raises(RedisHaError, match=r"unknown kind of client `iredis`.*ioredis"):
         load.require_clients(builders.folders(tmp_path), ["iredis"])
 
 

@@ -539,11 +539,11 @@ def test_record_has_documented_fields(tmp_path: Path, stage: Stage) -> None:
 @pytest.mark.parametrize(
     ("plan", "message"),
     [
-        (DrillPlan("fire", Path()), "no fault `fire`"),
+        (DrillPlan("fire", Path()), "unknown fault `fire`"),
         (DrillPlan("kill", Path(), min_replicas=9), "--min-replicas: at most 2 here"),
         (DrillPlan("kill", Path(), "web1"), "--target: `web1` has no redis here"),
         (DrillPlan("never", Path()), "`never` is not possible here: no means here"),
-        (DrillPlan("kill", Path(), clients=("php-sesion",)), "no kind of client `php-sesion`"),
+        (DrillPlan("kill", Path(), clients=("php-sesion",)), "unknown kind of client `php-sesion`"),
     ],
     ids=["fault", "replicas", "no Redis", "no means", "client"],
 )

@@ -250,5 +250,7 @@ def test_fault_works_on_local_processes(name: str) -> None:
 
 
 def test_unknown_fault_lists_known_faults() -> None:
-    with pytest.raises(RedisHaError, match=f"^no fault `fire`; there are {', '.join(FAULTS)}$"):
+    with pytest.raises(
+        RedisHaError, match=f"^unknown fault `fire`; choose from {', '.join(FAULTS)}$"
+    ):
         faults.named("fire")

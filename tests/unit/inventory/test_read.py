@@ -55,22 +55,22 @@ TOP_KEYS = (
 BROKEN = {
     "unknown table": (
         ("[redis]", "[colours]\nred = 1\n[redis]"),
-        f"colours: unknown key; allowed are {TOP_KEYS}",
+        f"colours: unknown key; valid keys are {TOP_KEYS}",
     ),
     "name at the top": (
         ("[redis]", 'name = "other"\n[redis]'),
-        f"name: unknown key; allowed are {TOP_KEYS}",
+        f"name: unknown key; valid keys are {TOP_KEYS}",
     ),
     "unknown key of a table": (
         ("[redis]", "[redis]\ncolour = 1"),
         "redis.colour: unknown key; a directive of the server belongs in `[redis.directives]`; "
-        f"allowed are {REDIS_KEYS}",
+        f"valid keys are {REDIS_KEYS}",
     ),
     "unknown key of a node": (
         ("host = 12", "host = 12\nport = 1"),
         "nodes[1].port: unknown key (did you mean `port` in `[redis]` or `[commander]` or "
         "`[proxy]` or `[web]` or `[hosts]`?); "
-        "allowed are address, host, login, memory_mb, name, priority, "
+        "valid keys are address, host, login, memory_mb, name, priority, "
         "roles, sentinels",
     ),
     "missing key": (("host = 12", ""), "nodes[1].host: is required"),
@@ -103,11 +103,11 @@ BROKEN = {
     ),
     "same name": (
         ('"redis2"', '"redis1"'),
-        "nodes.name: `redis1` is used 2 times, each needs its own",
+        "nodes.name: `redis1` is used 2 times, but must be unique",
     ),
     "same host number": (
         ("host = 12", "host = 11"),
-        "nodes.host: `11` is used 2 times, each needs its own",
+        "nodes.host: `11` is used 2 times, but must be unique",
     ),
     "quorum above the number of Sentinels": (
         ("quorum = 2", "quorum = 3"),
@@ -195,7 +195,7 @@ ROUGHLY = {
     ),
     "a database twice": (
         f"{FINE}\n[commander]\ndatabases = [1, 1]\n",
-        ["commander.databases: names 1 more than once"],
+        ["commander.databases: lists 1 more than once"],
     ),
     "no database": (f"{FINE}\n[commander]\ndatabases = []\n", ["commander.databases: "]),
     "a place to listen that is none": (
@@ -222,7 +222,7 @@ ROUGHLY = {
     ),
     "two Sentinels on one port": (
         FINE.replace("sentinels = [26379]", "sentinels = [26379, 26379]", 1),
-        ["nodes[0].sentinels: names 26379 more than once"],
+        ["nodes[0].sentinels: lists 26379 more than once"],
     ),
     "a Sentinel on the port of Redis": (
         FINE.replace("sentinels = [26379]", "sentinels = [6379]", 1),
@@ -289,7 +289,7 @@ UNSURE = {
 
 @pytest.mark.parametrize("text", UNSURE.values(), ids=UNSURE)
 def test_consequence_of_an_error_is_not_reported(text: str, tmp_path: Path) -> None:
-    assert refusal(tmp_path, text).count("; ") == refusal(tmp_path, text).count("; allowed are")
+    assert refusal(tmp_path, text).count("; ") == refusal(tmp_path, text).count("; valid keys are")
 
 
 @pytest.mark.parametrize(
@@ -351,7 +351,7 @@ def test_invalid_file_name_is_refused(tmp_path: Path) -> None:
 
 def test_invalid_encoding_is_reported_with_its_line(tmp_path: Path) -> None:
     (tmp_path / "mine.toml").write_bytes(f"# Köln\n{FINE}".encode("latin-1"))
-    with pytest.raises(InventoryError, match="line 1 is not in UTF-8; save the file in this enc"):
+    with pytest.raises(InventoryError, match="line 1 is not valid UTF-8; save the file as UTF-8"):
         inventory.load(str(tmp_path / "mine.toml"))
 
 

@@ -33,7 +33,7 @@ def test_script_path_is_relative_to_the_inventory(tmp_path: Path) -> None:
     [
         (None, "told.sh: No such file or directory"),
         (b"echo", "told.sh: the first line must name a program, such as `#!/bin/sh`"),
-        (b"\xff", "told.sh: line 1 is not in UTF-8; save the file in this encoding"),
+        (b"\xff", "told.sh: line 1 is not valid UTF-8; save the file as UTF-8"),
     ],
     ids=["missing", "no interpreter", "no text"],
 )

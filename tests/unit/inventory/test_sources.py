@@ -201,7 +201,7 @@ PLACES = {
     "an unknown key of the base": (
         f"colours = 1\n{SITE}",
         BASE,
-        "base.toml: colours: unknown key; allowed are access, adopted, backup, "
+        "base.toml: colours: unknown key; valid keys are access, adopted, backup, "
         "client, commander, docker, "
         "extends, hosts, local, monitor, nodes, proxy, redis, sentinel, typo3, vagrant, web, "
         "without",
@@ -258,7 +258,7 @@ PLACES = {
         SITE,
         f'{BASE}[[nodes]]\nname = "web1"\nhost = 22\n'
         '[[nodes]]\nname = "web1"\nhost = 23\nroles = ["web"]\n',
-        "mine.toml: nodes.name: `web1` is used 2 times, each needs its own",
+        "mine.toml: nodes.name: `web1` is used 2 times, but must be unique",
     ),
     "nodes that are no list": (SITE, f"nodes = 3\n{BASE}", "mine.toml: nodes: input should be"),
     "a table that is none": (SITE, f"redis = 3\n{BASE}", "mine.toml: redis: input should be"),

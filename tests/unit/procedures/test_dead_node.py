@@ -32,7 +32,7 @@ def test_backup_comes_from_the_remaining_replica(fake, dead):
 
 def test_nothing_goes_on_without_any_node(fake):
     lose(fake, "redis1", "redis2", "redis3")
-    with pytest.raises(Unreachable, match="do not run"):
+    with pytest.raises(Unreachable, match="are not running"):
         reachable.without_dead_nodes(fake.environment, fake.log)
 
 

@@ -148,7 +148,7 @@ def test_status_is_not_healthy_without_a_process(fake, process):
     fake.forget_events()
     status = read_status(fake.environment)
     assert status.as_json(fake.environment)["healthy"] is False
-    assert f"redis2: {process} does not run" in status.verdict
+    assert f"redis2: {process} is not running" in status.verdict
     assert fake.events == []
 
 

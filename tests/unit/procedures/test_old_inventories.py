@@ -566,7 +566,7 @@ def test_second_set_is_refused(team, empty, difference, make):
     ben.folder.mkdir()
     ben.topology = make(ben.topology)
     for command in (ben.up, lambda: ben.run(recover)):
-        with pytest.raises(RedisHaError, match=rf"redis3 \({difference}\), and a machine takes o"):
+        with pytest.raises(RedisHaError, match=rf"redis3 \({difference}\), and a machine can host"):
             command()
         assert empty.events == []
 

@@ -65,11 +65,11 @@ def test_heal_goes_on_after_a_failed_step(fake, fault):
 
 SAYS = {
     "power": ("", "redis1: its power was cut"),
-    "cut": ("192.0.2.12", "redis1: packets from and to 192.0.2.12 are dropped"),
+    "cut": ("192.0.2.12", "redis1: packets to and from 192.0.2.12 are dropped"),
     "stopped": ("redis", "redis1: redis is stopped (SIGSTOP)"),
     "held": ("redis", "redis1: redis was killed and is kept down"),
-    "disk": ("", "redis1: a small file system is mounted over its append-only folder"),
-    "restart": ("redis", "redis1: redis was stopped for a restart and does not run"),
+    "disk": ("", "redis1: a small file system is mounted over its append-only directory"),
+    "restart": ("redis", "redis1: redis was stopped for a restart and is not running"),
     "switchover": (
         "redis2",
         "redis1: writes may be paused for 8 s: a switchover to redis2 was interrupted",
@@ -80,19 +80,22 @@ SAYS = {
     ),
     "min-replicas": (
         "0",
-        "redis1: has `min-replicas-to-write` 0 of an interrupted drill or restore",
+        "redis1: has `min-replicas-to-write` 0 from an interrupted drill or restore",
     ),
     "reboot-period": (
         "",
-        "redis1: its Sentinels wait for a crashed master that loads its data",
+        "redis1: its Sentinels wait for a crashed master that is loading its data",
     ),
     "slow-load": (
         "key-load-delay",
         "redis1: Redis is set to load its data slowly (key-load-delay)",
     ),
-    "load-data": ("", "redis1: the master has data of the drill `crash`"),
-    "setting": ("databases", "redis1: databases has a value of a drill, not of the inventory"),
-    "upload": ("/tmp/redis-ha.1", "redis1: has the upload folder /tmp/redis-ha.1"),
+    "load-data": ("", "redis1: the master still has data from the `crash` drill"),
+    "setting": (
+        "databases",
+        "redis1: databases still has a drill's value instead of the inventory's",
+    ),
+    "upload": ("/tmp/redis-ha.1", "redis1: has the upload directory /tmp/redis-ha.1"),
     "provision": (
         "2-configure.sh",
         "redis1: 2-configure.sh was interrupted; `./inv up` cont",
@@ -173,7 +176,7 @@ def test_unfinished_change_names_its_command_and_is_undone(fake, kind):
     leave(fake, kind)
     (text,) = unfinished(fake)
     assert text.startswith(SAYS[kind][1])
-    assert "; left by `failover --fault hang` of 20" in text
+    assert "; left by `failover --fault hang` at 20" in text
     assert_is_undone(fake, kind)
 
 
@@ -182,7 +185,7 @@ def test_change_that_only_the_node_knows_is_undone(fake, kind):
     CHANGES[kind](fake)
     mark(fake, change_of(kind).as_text())
     (text,) = unfinished(fake)
-    assert text.endswith(", perhaps from another machine")
+    assert text.endswith(", possibly from another machine")
     assert_is_undone(fake, kind)
     assert not marks(fake)
 
@@ -260,7 +263,7 @@ def test_unreadable_mark_stays(fake, text):
 def test_old_upload_without_an_entry_is_deleted(fake):
     CHANGES["upload"](fake)
     (text,) = unfinished(fake)
-    assert text.startswith(f"redis1: has the upload folder {UPLOAD}; left of 20")
+    assert text.startswith(f"redis1: has the upload directory {UPLOAD}; left at 20")
     assert_is_undone(fake, "upload")
 
 

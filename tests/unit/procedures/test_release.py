@@ -39,7 +39,7 @@ def test_older_nodes_are_healthy_with_one_line_until_up(fake, text):
     for server in fake.world.servers():
         server.set_user("app", ["-info"])
     (finding,) = findings(fake)
-    assert (finding.kind, finding.fix) == ("release", "`./inv up` is due")
+    assert (finding.kind, finding.fix) == ("release", "run `./inv up`")
     assert fake.status()["healthy"]
     up(fake)
     assert (findings(fake), fake.restarts()) == ([], [])
@@ -69,7 +69,7 @@ def test_newer_nodes_change_only_with_the_flag(fake, is_running):
         lifecycle.down(fake.environment)
     record(fake, "99.0.0\n")
     fake.forget_events()
-    with pytest.raises(NotApplicable, match=r"redis-ha 99\.0\.0 has installed .* --downgrade"):
+    with pytest.raises(NotApplicable, match=r"redis-ha 99\.0\.0 provisioned .* --downgrade"):
         up(fake)
     assert fake.events == []
     with downgrading(is_wanted=True):

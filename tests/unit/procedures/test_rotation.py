@@ -139,9 +139,9 @@ def test_no_rotation_in_the_middle_of_a_change_of_users(fake):
 
 
 def test_unknown_user_is_refused(fake):
-    with pytest.raises(RedisHaError, match=r"no user `ap` \(did you mean `app`\?\)"):
+    with pytest.raises(RedisHaError, match=r"unknown user `ap` \(did you mean `app`\?\)"):
         rotate(fake, "ap")
-    with pytest.raises(RedisHaError, match="no user `app`"):
+    with pytest.raises(RedisHaError, match="unknown user `app`"):
         rotate(sets.with_one_password(fake))
 
 
@@ -237,7 +237,7 @@ def test_revoking_the_only_password_in_the_middle_of_a_rotation(empty, on_machin
 
 
 def test_output_says_what_was_created_and_removed_and_what_comes_next(fake, on_machines, capsys):
-    with pytest.raises(CheckFailed, match=r"connect env.* makes a request fail"):
+    with pytest.raises(CheckFailed, match=r"connect env.* causes one failed request"):
         task._show_rotation(on_machines("app"))
     assert capsys.readouterr().out == "new passwords: app\nold passwords removed: none\n"
     task._show_rotation(on_machines("app"))

@@ -78,7 +78,7 @@ def test_unconfirmed_change_keeps_the_identity(fake, command):
 def test_refused_rotation_keeps_the_identity(fake, monkeypatch):
     before = known(fake)
     monkeypatch.setenv(VARIABLE, fake.environment.secrets["user_app"])
-    with pytest.raises(RedisHaError, match="sets this password"):
+    with pytest.raises(RedisHaError, match="overrides this password"):
         rotate(fake)
     assert known(fake) == before
 

@@ -155,7 +155,7 @@ def test_own_certificates_do_not_replace_later_ones(team, empty, tmp_path, monke
     anna.provision()
     new = installed(empty)
     anna.edit(certificates=str(tmp_path / "old"))
-    with pytest.raises(RedisHaError, match=r"redis1.crt is older than the certificate on the node"):
+    with pytest.raises(RedisHaError, match=r"redis1.crt is older than the node's certificate"):
         anna.provision()
     assert installed(empty) == new
 

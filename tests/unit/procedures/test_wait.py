@@ -22,7 +22,7 @@ def duration_s(fake, action):
 
 def test_timeout_has_the_last_problem_and_its_reason(fake):
     fake.machine("redis3").stop("redis")
-    message = r"the set is healthy; last seen: redis3 is down; .*redis3: redis does not run"
+    message = r"the set is healthy; last seen: redis3 is down; .*redis3: redis is not running"
     with pytest.raises(TimedOut, match=message):
         wait.wait_healthy(fake.environment)
 

@@ -22,7 +22,7 @@ def test_requested_provider_is_selected(socket_path: Path) -> None:
 
 def test_unknown_provider_is_an_error_with_all_names() -> None:
     names = ", ".join([AUTO, *PROVIDERS])
-    with pytest.raises(ProviderError, match=f"^no provider `cloud`; there are {names}$"):
+    with pytest.raises(ProviderError, match=f"^unknown provider `cloud`; choose from {names}$"):
         choose("cloud", "default")
 
 

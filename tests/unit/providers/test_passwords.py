@@ -40,7 +40,9 @@ def test_command_runs_once(tmp_path: Path) -> None:
 
 def test_file_that_others_can_read_is_refused(file: Path) -> None:
     file.chmod(0o640)
-    with pytest.raises(RedisHaError, match=r"^hosts\.sudo_password: .*others can read it; `chmod"):
+    with pytest.raises(
+        RedisHaError, match=r"^hosts\.sudo_password: .*others can read it; run `chmod"
+    ):
         read(f"file:{file}")
 
 

@@ -34,7 +34,7 @@ def test_single_file_is_read(tmp_path: Path) -> None:
     [
         ("{", "EOF while parsing"),
         ("", "EOF while parsing"),
-        ('{"fault": "\xff"}', "not in UTF-8"),
+        ('{"fault": "\xff"}', "not valid UTF-8"),
         ('{"fault": "\\ud800"}', "hex escape"),
         ('{"fault": NaN}', "expected value"),
         ("[" * 100_000, "recursion"),

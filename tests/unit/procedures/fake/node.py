@@ -189,7 +189,7 @@ class FakeNode(Node):
 
     def why_down(self, process):
         reason = self.machine.log.get(process, "stopped")
-        return Diagnosis(f"{process} does not run: {reason}", node=self.name)
+        return Diagnosis(f"{process} is not running: {reason}", node=self.name)
 
     def mark(self, name, text, *, survives_restart):
         self.machine.files[f"{MARK}{name}"] = text.encode()
