@@ -165,7 +165,7 @@ def test_every_planted_fault_is_found(servers: Servers) -> None:
     assert f"{NETWORK}.33:{PORT} refuses the password that the master accepts" in result.out
     assert "no replica is connected, in sync and allowed" in found["able to fail over"]
     assert "does not answer" in found["remembered_replica"]
-    assert "counts in the majority" in found["remembered_sentinel"]
+    assert "counts toward the majority" in found["remembered_sentinel"]
     assert {"quorum", "appendonly", "replica-priority"} <= found.keys()
     assert "./inv" not in result.out
     assert "a failover would not work now" in result.error
@@ -296,7 +296,7 @@ def test_passwords_come_from_a_private_file(servers: Servers, tmp_path: Path) ->
     result = run(*words, "--password-file", password_file(tmp_path))
     assert result.status == 0, result.err
     result = run(*words, "--password-file", password_file(tmp_path, 0o640))
-    assert (result.status, "others can read it" in result.error) == (2, True)
+    assert (result.status, "other users can read this file" in result.error) == (2, True)
 
 
 def test_password_file_is_read_as_an_editor_saves_it(servers: Servers, tmp_path: Path) -> None:
@@ -391,4 +391,4 @@ def test_without_a_master_the_error_says_so(servers: Servers) -> None:
         result = examine(task, servers.faulty)
         assert (result.status, "./inv" in result.error) == (1, False)
         assert f"{NETWORK}.31 is down" in result.error
-        assert "only the master tells which replicas are connected" in result.error
+        assert "only the master shows which replicas are connected" in result.error

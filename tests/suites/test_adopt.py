@@ -292,7 +292,10 @@ class TestSetOfAnotherTool:
         for node, folder in folders:
             node.run("rmdir", folder, sudo=True)
             assert "\nappendonly no" in str(read_configs(node)["redis"])
-        assert "cannot write its data, so it keeps running, and `appendonly` stays" in result.error
+        assert (
+            "cannot write its data, so it was left running, and `appendonly` is unchanged"
+            in result.error
+        )
 
     @pytest.mark.week
     def test_daily_append_only_file_is_complete_before_a_restart(

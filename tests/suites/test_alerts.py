@@ -160,7 +160,10 @@ def test_single_check_and_text_file(watched, tmp_path):
     assert file.read_text().count("\nredis_ha_certificate_end") == 6
     with conditions.too_few_replicas(watched):
         check = watched.inv("monitor", "--once")
-    assert (check.status, check.out.partition(": ")[0]) == (2, "REDIS-HA CRITICAL - no writes")
+    assert (check.status, check.out.partition(": ")[0]) == (
+        2,
+        "REDIS-HA CRITICAL - not accepting writes",
+    )
     check = watched.inv("monitor", "--once", "--credentials", str(tmp_path / "missing"))
     assert (check.status, check.out.split()[1]) == (3, "UNKNOWN")
 

@@ -127,9 +127,11 @@ def test_a_killed_service_is_reported_and_provision_starts_only_this_service(
     node.units.kill("greeter")
     result = inv("status")
     assert result.status == 1
-    assert result.error.endswith("web1: greeter does not run; `./inv provision.greeter` starts it")
+    assert result.error.endswith(
+        "web1: greeter is not running; `./inv provision.greeter` starts it"
+    )
     doctor = {check["name"]: check for check in inv("doctor", "--json").record}
-    assert doctor["process_down"]["detail"] == "web1: greeter does not run"
+    assert doctor["process_down"]["detail"] == "web1: greeter is not running"
     assert provision(inv, "--check") == {"web1: greeter": "due"}
     assert inv("status").status == 1
     assert provision(inv) == {"web1: greeter": "changed"}

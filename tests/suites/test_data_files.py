@@ -131,7 +131,7 @@ def test_server_that_cannot_rewrite_keeps_running(nodes):
         for command in ("down", "restart"):
             result = nodes.inv(command)
             assert result.status == 1
-            assert f"{node.name} cannot write its data, so it keeps running" in result.error
+            assert f"{node.name} cannot write its data, so it was left running" in result.error
     finally:
         folder.unlink()
     assert {name: run_id for name, (run_id, _) in counters(nodes).items()} == {

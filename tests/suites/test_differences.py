@@ -112,7 +112,7 @@ def test_switchover_refuses_a_node_whose_clock_is_ahead(
         client.set(KEY, "1", ex=TTL_S)
     with an_hour_ahead(environment, ahead, library):
         assert different_settings(environment) == ["clock"]
-        with pytest.raises(CheckFailed, match=f"clock of {ahead.name} is 3600 s ahead .* deletes"):
+        with pytest.raises(CheckFailed, match=f"{ahead.name}'s clock is 3600 s ahead .* deletes"):
             switchover.switch_over(environment, ahead.name)
         assert query.read_snapshot(environment).master == master.name
         assert switchover.switch_over(environment).new_master == on_time.name

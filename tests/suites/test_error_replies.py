@@ -44,7 +44,7 @@ class Case:
 
 
 CASES = {
-    "OOM": Case(server_errors.out_of_memory, "MiB and nothing may be evicted (noeviction) (OOM)"),
+    "OOM": Case(server_errors.out_of_memory, "MiB and nothing can be evicted (noeviction) (OOM)"),
     "MISCONF": Case(server_errors.snapshot_failed, "its last snapshot failed (MISCONF)"),
     "NOREPLICAS": Case(
         server_errors.too_few_replicas,
@@ -52,15 +52,13 @@ CASES = {
     ),
     "BUSY": Case(server_errors.busy, "is busy with a script or function"),
     "BUSY replica": Case(server_errors.busy, "is busy with a script or function", on="replica"),
-    "NOPERM": Case(server_errors.denied, "denies this tool's user a right"),
+    "NOPERM": Case(server_errors.denied, "denies this tool's user a permission"),
     "WRONGPASS": Case(server_errors.another_password, "refuses the password", status=2),
     "max clients": Case(server_errors.too_many_clients, "refuses new connections"),
 }
 
 TLS = {
-    "TLS replica": Case(
-        server_errors.require_tls, "speaks TLS; this environment does not", "replica"
-    )
+    "TLS replica": Case(server_errors.require_tls, "uses TLS; this environment does not", "replica")
 }
 """Only on machines: local servers do not support TLS."""
 
@@ -160,7 +158,7 @@ def test_provision_waits_for_a_replica_that_loads_its_data(environment: Environm
     server_errors.write_keys(environment, str(snapshot.master))
     with server_errors.connected(environment, name) as server, server_errors.loading(server):
         problems = "; ".join(health.problems(query.read_snapshot(environment)))
-        assert f"{name} loads its data" in problems
+        assert f"{name} is loading its data" in problems
         assert not is_reported_down(name, problems)
         assert health.diagnose(provision_required(environment, print)) == []
 
@@ -168,7 +166,7 @@ def test_provision_waits_for_a_replica_that_loads_its_data(environment: Environm
 def test_a_write_to_a_replica_is_explained(environment: Environment) -> None:
     replica = environment.node(query.read_snapshot(environment).replicas[0].name)
     with (
-        pytest.raises(ServerRefused, match=r"is a replica and takes no writes \(SET: READONLY"),
+        pytest.raises(ServerRefused, match=r"is a replica and rejects writes \(SET: READONLY"),
         redis_client(environment, replica) as client,
     ):
         client.set("redis-ha:refusals", "1")
@@ -183,10 +181,11 @@ def test_a_read_from_a_replica_without_a_master_is_explained(environment: Enviro
     ):
         link, login = health.problems(query.read_snapshot(environment))
         assert link.startswith(f"{replica.name}: the link to its master is ")
-        assert "its `masterauth` is refused there" in login
+        assert "its `masterauth` is rejected" in login
         with (
             pytest.raises(
-                ServerRefused, match=r"has lost its master and serves no old data \(GET: MASTERD"
+                ServerRefused,
+                match=r"has lost its master and does not serve stale data \(GET: MASTERD",
             ),
             redis_client(environment, replica) as client,
         ):

@@ -86,10 +86,12 @@ def test_provision_restores_permissions_of_the_sentinels(
     user = environment.accounts.of("redis", "sentinel").user or "default"
     send_to_redis(environment, node, "ACL", "SETUSER", user, "-slaveof", "-exec")
     send_to_redis(environment, node, "CONFIG", "REWRITE")
-    wait_for_problem(environment, f"{node.name} denies Sentinel's user {user} SLAVEOF NO ONE, EXEC")
+    wait_for_problem(
+        environment, f"{node.name} denies SLAVEOF NO ONE, EXEC to Sentinel's user {user}"
+    )
     with monkeypatch.context() as patch:
         patch.setattr(wait, "STUCK_S", 0.5)
-        with pytest.raises(CheckFailed, match="does not get healthy by itself"):
+        with pytest.raises(CheckFailed, match="will not become healthy by itself"):
             wait.wait_healthy(environment)
     provision_and_check(environment)
 
@@ -110,7 +112,8 @@ def test_missing_permissions_of_another_sentinel_user_are_reported(
     with sentinel_user(environment, node, *rules):
         wait_for_problem(
             environment,
-            f"{node.name} denies Sentinel's user watcher {denied}",
+            f"{node.name} denies {denied}",
+            "to Sentinel's user watcher",
             "ACL SETUSER watcher",
         )
 
@@ -122,7 +125,9 @@ def test_a_renamed_command_is_reported(environment: Environment) -> None:
     node.run("sh", "-c", script, "sh", path, sudo=True)
     node.units.restart("redis")
     wait_for_problem(
-        environment, f"{node.name} has no SLAVEOF NO ONE for Sentinel", "rename-command"
+        environment,
+        f"{node.name} has renamed or disabled SLAVEOF NO ONE, which Sentinel needs",
+        "rename-command",
     )
     node.run("sed", "-i", "/^rename-command /d", path, sudo=True)
     node.units.restart("redis")
@@ -134,7 +139,7 @@ def test_wrong_passwords_of_sentinels_are_reported(environment: Environment) -> 
     send_to_sentinel(environment, without_redis, "SET", master, "auth-pass", "another")
     send_to_sentinel(environment, without_peers, "CONFIG", "SET", "sentinel-pass", "another")
     snapshot = wait_for_problem(
-        environment, f"Sentinel {without_redis.name}", "cannot log in to", "`auth-pass` is wrong"
+        environment, f"Sentinel {without_redis.name}", "cannot log in to", "`auth-pass` is rejected"
     )
     assert [view.quorum_ok for view in snapshot.sentinels if view.node == without_redis.name] == [
         True
@@ -188,7 +193,7 @@ def test_a_replica_with_a_wrong_masterauth_is_reported_with_the_reason(
     send_to_redis(environment, node, "CLIENT", "KILL", "TYPE", "master")
     snapshot = wait_for_problem(environment, f"{node.name}: the link to its master is down")
     (reason,) = map(str, processes.diagnose_stops(environment, snapshot))
-    assert reason.startswith(f"{node.name} cannot copy its master's data: its master refuses")
+    assert reason.startswith(f"{node.name} cannot sync with its master: its master refuses")
     provision_and_check(environment)
 
 

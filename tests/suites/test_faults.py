@@ -320,7 +320,7 @@ def test_redis_refuses_writes_while_its_disk_is_full(environment: Environment) -
                 fill(client, "during")
             assert info(environment, node, "persistence")["aof_last_write_status"] == "err"
             assert any(
-                f"{node.name} takes no writes: it could not write its append-only file" in problem
+                f"{node.name} rejects writes: it could not write its append-only file" in problem
                 for problem in health.problems(query.read_snapshot(environment))
             )
         fill(client, "after")

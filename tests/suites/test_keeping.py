@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.usefixtures("quick_sentinels"), pytest.mark.timeout(60
 MODULE = FILES / "others.c"
 PASSWORD = "a-password-of-others"
 RULES = ("on", f">{PASSWORD}", "~app:*", "+@read")
-SAVED = "only in memory and is saved now"
+SAVED = "which existed only in memory"
 VALUE = "7"
 INCLUDED = "maxclients 777"
 UNREAD = "timeout 4242"
@@ -204,7 +204,7 @@ def test_a_restart_keeps_users_and_settings_that_are_only_in_memory(
     )
     assert all(has_user(environment, user))
     for node in environment.redis_nodes:
-        assert f"{node.name}: redis: user {user}, {setting} was {SAVED}" in log
+        assert f"{node.name}: redis: saved user {user}, {setting}, {SAVED}" in log
     assert PASSWORD not in str(log)
 
 
@@ -224,7 +224,7 @@ def test_a_restart_does_not_restore_deleted_users(
     restart.restart_rolling(environment, log.append)
     assert not any(has_user(environment, "revoked"))
     for node in environment.redis_nodes:
-        text = "user revoked was deleted at run time and is taken out of its file"
+        text = "removed user revoked from its file after a deletion at run time"
         assert f"{node.name}: redis: {text}" in log
 
 
@@ -262,7 +262,7 @@ def test_a_restart_applies_new_lines_of_redis_conf(
         assert send(client, "CONFIG", "GET", "timeout")[1] == UNREAD.split()[1]
         assert {"unread", "beside"} <= {*send(client, "ACL", "USERS")}
     expected = (
-        f"{node.name}: redis: timeout runs with 0 and will be {UNREAD.split()[1]}, as its file says"
+        f"{node.name}: redis: timeout will change from 0 to {UNREAD.split()[1]}, to match its file"
     )
     assert expected in log
 
@@ -277,8 +277,8 @@ def test_a_restart_reverts_settings_of_the_inventory_to_their_values(
     restart.restart_all(environment, log.append)
     assert differing_nodes(environment) == []
     assert log == [
-        f"{node.name}: redis: maxmemory runs with {100 << 20} and will be {256 << 20}, "
-        "as its file says"
+        f"{node.name}: redis: maxmemory will change from {100 << 20} to {256 << 20}, "
+        "to match its file"
     ]
 
 
@@ -310,7 +310,7 @@ def test_a_restart_is_refused_if_memory_and_acl_file_have_different_users(
     write_file(extended_node.node, extended_node.users, users, " ".join(("user", "loaded", *RULES)))
     change_memory(environment, "saving")
     run_id = run_ids(environment)[extended_node.node.name]
-    with pytest.raises(RedisHaError, match="have different users: `ACL LOAD`") as error:
+    with pytest.raises(RedisHaError, match="have different users: run `ACL LOAD`") as error:
         restart.restart_all(environment)
     assert PASSWORD not in str(error.value)
     assert run_ids(environment)[extended_node.node.name] == run_id

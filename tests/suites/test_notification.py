@@ -99,6 +99,5 @@ def check_scripts(with_scripts: Environment, *, handover: bool) -> None:
         event for event in logs.read_events(with_scripts, log) if event.event == "+switch-master"
     ]
     assert (
-        switches[-1].says
-        == f"names another master: {round_.new_master}, it was {round_.old_master}"
+        switches[-1].says == f"switched the master from {round_.old_master} to {round_.new_master}"
     )

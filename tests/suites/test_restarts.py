@@ -65,7 +65,7 @@ def test_file_with_half_a_transaction_is_rewritten_first(nodes: LocalSet, tasks)
     for node in nodes.environment.redis_nodes:
         replace_filler(Path(node.path(DATA)), ("SET", "half", 1))
     on_master(nodes, ("MULTI",), ("INCR", "later"), ("INCR", "later"), ("EXEC",))
-    rewrites = [nodes.run(name).err.count("which has half a transaction") for name in tasks]
+    rewrites = [nodes.run(name).err.count("which contains half a transaction") for name in tasks]
     assert rewrites == [3, 0][: len(tasks)]
     assert on_master(nodes, ("MGET", "half", "later")) == [None, "2"]
 

@@ -201,7 +201,7 @@ def test_monitor_sees_whether_the_master_takes_writes(environment: Environment) 
             (problem,) = status_as_monitor(environment).record["problems"]
         finally:
             client.config_set("min-replicas-to-write", 1)
-    assert "takes no writes" in problem
+    assert "rejects writes" in problem
     assert denied(environment, "monitor") == {"config|get", "acl|list", "sentinel|config"}
 
 
@@ -273,7 +273,7 @@ def test_status_names_a_guard_that_hangs_and_an_excluded_replica(environment: En
         try:
             status = wait_until(
                 lambda: read_status(environment),
-                accept=lambda status: any("guard hangs" in text for text in status.problems),
+                accept=lambda status: any("guard is hung" in text for text in status.problems),
                 what="status names the guard",
                 timeout_s=30,
             )

@@ -117,7 +117,7 @@ def test_heal_makes_sentinels_forget_an_unexpected_replica_after_it_has_stopped(
             environment, UnexpectedServer("replica", address, lives=True, priority=60)
         )
         assert health.problems(snapshot) == [
-            f"replica {address} is not in the inventory, confirms writes and may be promoted; "
+            f"replica {address} is not in the inventory, but confirms writes and may be promoted; "
             "stop it, then `./inv heal` makes the Sentinels forget it"
         ]
         assert peers.unexpected_servers(
@@ -128,7 +128,9 @@ def test_heal_makes_sentinels_forget_an_unexpected_replica_after_it_has_stopped(
     wait_for_unexpected(environment, UnexpectedServer("replica", address, lives=False))
     healed = recover.heal(environment, log.append)
     assert health.diagnose(healed) == []
-    assert log == [f"Sentinel {view.name} forgets {address}" for view in healed.sentinels]
+    assert log == [
+        f"resetting Sentinel {view.name} to forget {address}" for view in healed.sentinels
+    ]
 
 
 def test_heal_makes_sentinels_forget_a_dead_sentinel_unless_the_master_is_down(
@@ -148,7 +150,7 @@ def test_heal_makes_sentinels_forget_a_dead_sentinel_unless_the_master_is_down(
     with redis_client(environment, master) as client:
         client.publish("__sentinel__:hello", hello)
     (problem,) = health.problems(wait_for_unexpected(environment, dead_sentinel))
-    assert "is gone and counts in the majority (a failover takes 3 votes, 3 Sentinels" in problem
+    assert "is gone, but counts toward the majority (a failover needs 3 votes, and 3 " in problem
     kill = faults.named("kill")
     target_ = target.make_target(environment, master.name, kill.affects, master.name)
     with faults.inject("kill", target_):

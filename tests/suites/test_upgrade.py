@@ -114,7 +114,9 @@ def test_upgrade_stops_at_a_broken_package_and_continues_with_a_fixed_one(
     repack([first], "offer", suffix, defect)
     repack(others, "offer", suffix)
     steps: list[StepResult] = []
-    with pytest.raises(CheckFailed, match=f"^stopped at {first.name}: .*; left alone: ") as error:
+    with pytest.raises(
+        CheckFailed, match=f"^stopped at {first.name}: .*; left unchanged: "
+    ) as error:
         run_upgrade(environment, steps)
     assert all(node.name in str(error.value) for node in others)
     assert {step.node for step in steps} == {first.name}

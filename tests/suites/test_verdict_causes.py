@@ -70,17 +70,17 @@ def test_copies_that_exceed_the_output_buffer(servers: BareSet) -> None:
         client.config_set("client-output-buffer-limit", "replica 100kb 0 0")
         client.config_set("repl-backlog-size", "16kb")
         client.config_set("min-replicas-to-write", 0)
-        cause = r"begun \d+ full copies.*`client-output-buffer-limit replica`"
+        cause = r"started \d+ full syncs.*`client-output-buffer-limit replica`"
         wait_for_problem(servers, cause, lambda: client.set("large", "x" * 60_000))
     log = Path(servers.info(MASTER)["config_file"]).with_name("log").read_text().splitlines()
     replica = RedisState("follower", servers.addresses[FOLLOWER], "replica", PORT, 100)
-    assert "exceed the master's buffer" in replication.master_log_cause(log, replica)
+    assert "overflow the master's output buffer" in replication.master_log_cause(log, replica)
 
 
 def test_writes_wait_for_a_snapshot_that_hangs(servers: BareSet) -> None:
     begin_slow_copy(servers, FAVOURITE, FOLLOWER, seconds=100)
-    wait_for_problem(servers, r"NOREPLICAS\); writes wait for the full copy to 127")
-    wait_for_problem(servers, r"link to its master is down: .*snapshot has run for \d+ s")
+    wait_for_problem(servers, r"NOREPLICAS\); writes resume after the full sync to 127")
+    wait_for_problem(servers, r"link to its master is down: .*snapshot has been running for \d+ s")
 
 
 def test_replica_of_a_replica(servers: BareSet, tmp_path: Path) -> None:
@@ -125,7 +125,7 @@ def test_sentinels_that_noticed_the_loss_too_late(servers: BareSet) -> None:
     servers.hurry(down_after_ms=500)
     time.sleep(8)  # more than ten times down-after
     servers.to_sentinels(ALL, "SENTINEL", "DEBUG", "TILT-TRIGGER", 600_000)
-    problem = wait_for_problem(servers, "promotes no replica: it noticed the loss")
+    problem = wait_for_problem(servers, "will not promote any replica: it noticed the loss")
     assert not servers.has_failed_over()
     for command in re.findall("`(.+?)`", problem.fix):
         with suppress(redis.ResponseError):  # INPROG: the Sentinel has begun by itself
@@ -161,7 +161,7 @@ def test_commands_read_redis_6_before_and_after_a_failover(tmp_path: Path) -> No
         new = SET.addresses[FAVOURITE]
         wait_until(
             lambda: SET.examine("events").out,
-            accept=lambda text: f"names {new}:{PORT} as master" in text,
+            accept=lambda text: f"reports {new}:{PORT} as master" in text,
             what="events name the new master",
             timeout_s=60,
         )

@@ -223,5 +223,5 @@ def check_reasons(name: str, verdict: Verdict) -> None:
     assert "network" not in kinds, name
     if name.startswith("sound") or case.servers is RENAMED:
         assert kinds == set(), name
-    has_condition = verdict.failover_text.endswith("if the Sentinels know the renamed commands")
+    has_condition = verdict.failover_text.endswith("if the Sentinels use the renamed commands")
     assert has_condition is (case.servers is RENAMED), name

@@ -72,4 +72,4 @@ def test_a_look_contacts_the_nodes_that_run(
     assert result.stopped == environment.nodes.keys() - {"redis2"}
     assert {view.role for view in result.nodes} == {"down"}
     errors = [str(view.error) for view in result.sentinels if view.node != "redis2"]
-    assert errors[0] == "Sentinel redis1:26379 does not answer: redis1 does not run"
+    assert errors[0] == "Sentinel redis1:26379 does not answer: redis1 is not running"

@@ -58,7 +58,7 @@ def test_unhealthy_cluster_is_a_problem() -> None:
     after = snapshot([down, *AFTER.nodes[1:]], AFTER.sentinels)
     assert convergence_problems(BEFORE, after, FAILOVER, GONE) == ["redis1 is down"]
     nobody = snapshot([redis_view(name) for name in ("redis1", "redis2", "redis3")])
-    assert "there must be one master, there are 0 (none)" in convergence_problems(
+    assert "expected one master, but found 0 (none)" in convergence_problems(
         BEFORE, nobody, FAILOVER, GONE
     )
 

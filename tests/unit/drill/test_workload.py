@@ -67,7 +67,7 @@ REPLY = "OOM command not allowed when used memory > 'maxmemory'."
 FAILURES = {
     "a refusal": (
         [(Outcome.FAILED, REPLY), (Outcome.FAILED, NO_MASTER)],
-        "; redis1 has used up its maxmemory and may evict nothing (SET: OOM command not allowed "
+        "; redis1 has reached `maxmemory` and cannot evict any keys (SET: OOM command not allowed "
         "when used memory > 'maxmemory'); raise `redis.maxmemory` or delete keys",
     ),
     "no master": ([(Outcome.FAILED, NO_MASTER)], "; the last write failed: no master"),
@@ -103,7 +103,7 @@ def test_warm_up_error_has_reply_of_redis(tmp_path: Path, monkeypatch: pytest.Mo
     server.set_reply = resp.error(REPLY)
     with server.served(tmp_path) as built, Workload(built, tmp_path / "kill.csv") as load:
         wait_until(load.read_history, what="a refusal", timeout_s=10)
-        with pytest.raises(TimedOut, match=r"; redis1 has used up its maxmemory .*\(SET: OOM "):
+        with pytest.raises(TimedOut, match=r"; redis1 has reached `maxmemory` .*\(SET: OOM "):
             load.wait_warm()
 
 

@@ -187,7 +187,7 @@ DOWN = redis_view("redis3", "down", link=None, follows=None)
 @pytest.mark.parametrize(
     ("nodes", "message"),
     [
-        ([redis_view("redis2"), DOWN], "there must be one master"),
+        ([redis_view("redis2"), DOWN], "expected one master"),
         ([redis_view("redis1", "master")], "there is no replica|knows 2 replicas"),
     ],
     ids=["no master", "no replica"],

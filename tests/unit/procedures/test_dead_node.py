@@ -14,7 +14,7 @@ from tests.unit.procedures import sets
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import lose
 
-WITHOUT = "{} does not answer: this command goes on without it"
+WITHOUT = "{} does not answer; continuing without it"
 
 
 def switch_over(fake, to=None):
@@ -68,7 +68,7 @@ def test_no_switchover_without_a_majority_of_sentinels(fake):
     for name in ("redis2", "redis3"):
         fake.machine(name).stop("sentinel")
     fake.sleep(10)
-    with pytest.raises(CheckFailed, match="sees no quorum"):
+    with pytest.raises(CheckFailed, match="cannot reach a quorum"):
         switch_over(fake)
     assert fake.master.machine.name == "redis1"
 

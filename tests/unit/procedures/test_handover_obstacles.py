@@ -36,7 +36,7 @@ def test_working_handover_has_no_warning(with_handover):
 def test_guard_that_lacks_the_handover_is_a_warning_and_no_problem(with_handover):
     files = with_handover.machine("redis2").files
     files[guard.CONFIG] = files[guard.CONFIG].replace(b"handover yes\n", b"")
-    assert warnings(with_handover) == ["the guard of redis2 lacks it"]
+    assert warnings(with_handover) == ["it is off in the guard of redis2"]
     assert read_status(with_handover.environment).problems == []
 
 
@@ -56,7 +56,7 @@ def test_server_that_refuses_the_guard_is_named(with_handover, name, rule):
     (server,) = (one for one in all_servers(environment) if one.name == name)
     with server_connection(environment, server) as client:
         send(client, "ACL", "SETUSER", "guard", rule)
-    assert warnings(with_handover) == [f"{name} refuses commands of the guard"]
+    assert warnings(with_handover) == [f"{name} refuses the guard's commands"]
 
 
 def test_one_sentinel_allows_no_handover(empty):

@@ -86,8 +86,8 @@ def test_up_tells_sentinels_of_a_successor_that_they_do_not_know(fake):
 def test_status_names_the_nodes_for_which_the_set_waits(fake):
     boot(with_write_on_two(fake), "redis3")
     text = verdict(fake)
-    assert "the set waits for redis1, redis2" in text
-    assert "`./inv up --data-from redis3` (redis3 has 1 keys of " in text
+    assert "the set is waiting for redis1, redis2" in text
+    assert "`./inv up --data-from redis3` (redis3 has 1 keys as of " in text
     up(fake)
     assert fake.keys() == [NEWER] * 3
 
@@ -95,9 +95,9 @@ def test_status_names_the_nodes_for_which_the_set_waits(fake):
 def test_up_asks_if_all_data_have_vanished(fake):
     for machine in with_write_on_two(fake).world.machines.values():
         machine.remove(DATA)
-    with pytest.raises(DataUnclear, match=r"from redis1` \(redis1 has 0 keys, and has lost data"):
+    with pytest.raises(DataUnclear, match=r"from redis1` \(redis1 has 0 keys, but has lost data"):
         up(fake)
-    assert "no node has all data for certain" in verdict(fake)
+    assert "no node is certain to have all data" in verdict(fake)
     assert up(fake, data_from="redis2").snapshot.master == "redis2"
 
 
@@ -122,7 +122,8 @@ def test_status_is_unhealthy_until_replaced_writes_are_acknowledged(fake):
     up(fake)
     status = read_status(fake.environment)
     assert [problem[:6] for problem in status.problems] == ["redis1", "redis2"]
-    assert "confirmed writes may be among them; check, then `./inv heal --ack" in status.verdict
+    assert "data that may include confirmed writes" in status.verdict
+    assert "review the saved data, then run `./inv heal --ack" in status.verdict
     guards.acknowledge(fake.environment)
     record = read_status(fake.environment).as_json(fake.environment)
     assert (record["healthy"], [one["is_alarm"] for one in record["replaced"]]) == (
@@ -134,7 +135,7 @@ def test_status_is_unhealthy_until_replaced_writes_are_acknowledged(fake):
 def test_status_names_a_guard_that_cannot_log_in(fake):
     fake.redis("redis2").set_user("guard", ["off"])
     fake.machine("redis2").restart("guard")
-    assert "redis2: guard does not watch its Redis" in verdict(fake)
+    assert "redis2: guard is not connected to its Redis" in verdict(fake)
     up(fake)
     assert verdict(fake).startswith("healthy")
 
@@ -214,7 +215,7 @@ def test_planned_stop_refuses_if_the_data_cannot_be_written(fake, command):
     master, info = fake.master, fake.master.info
     master.set("appendonly", "no")
     master.info = lambda: {**info(), "aof_last_bgrewrite_status": "err"}
-    with pytest.raises(CheckFailed, match=r"^redis1 cannot write its data, so it keeps running"):
+    with pytest.raises(CheckFailed, match=r"^redis1 cannot write its data, so it was left running"):
         command(fake)
     assert (fake.restarts(), master.settings["appendonly"]) == ([], "no")
 

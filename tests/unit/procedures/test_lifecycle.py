@@ -161,7 +161,7 @@ def test_status_of_stopped_nodes(fake):
 def test_switchover_promotes_no_replica_that_lacks_a_write(fake):
     fake.machine("redis2").is_behind = True
     fake.write(order="paid")
-    with pytest.raises(TimedOut, match="redis2 has everything"):
+    with pytest.raises(TimedOut, match="redis2 has caught up"):
         switchover.switch_over(fake.environment, "redis2")
     assert (fake.master.machine.name, fake.master.paused_until_s) == ("redis1", 0)
     assert fake.redis("redis2").settings["replica-priority"] == "100"
@@ -211,7 +211,9 @@ def test_master_of_a_failover_in_between_is_last(fake, rolling):
 
 def test_node_that_does_not_come_back_stops_the_rest(fake, rolling):
     fake.after("redis2 start sentinel", fake.machine("redis2").stop, "redis")
-    with pytest.raises(CheckFailed, match=r"^stopped at redis2: .*; left alone: redis3, redis1$"):
+    with pytest.raises(
+        CheckFailed, match=r"^stopped at redis2: .*; left unchanged: redis3, redis1$"
+    ):
         rolling()
     assert {*fake.restarts()} == {"redis2"}
 

@@ -19,7 +19,7 @@ def test_node_without_the_handover_leaves_it_to_sentinel(fake, has_program):
         fake.machine("redis1").remove(guard.PROGRAM)
     result = switchover.switch_over(fake.environment)
     assert (result.new_master, fake.keys()) == ("redis2", [KEYS] * 3)
-    assert "redis1 gets the hand-over with" in result.timing.declined
+    assert "redis1 does not have the hand-over yet" in result.timing.declined
 
 
 def assumed(fake, *, is_on):

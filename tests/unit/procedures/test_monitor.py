@@ -165,9 +165,9 @@ def test_no_services_before_up(empty, tmp_path):
 def test_damaged_or_readable_credentials_are_refused_without_their_text(fake, tmp_path):
     file, password = issue(fake, tmp_path), fake.environment.secrets["user_monitor"]
     file.write_text(file.read_text().replace('"phase"', '"other"'))
-    with pytest.raises(RedisHaError, match="no credentials of this version") as caught:
+    with pytest.raises(RedisHaError, match="not a valid credentials file") as caught:
         credentials.read(file)
     assert password not in str(caught.value)
     file.chmod(0o640)
-    with pytest.raises(RedisHaError, match="others can read it"):
+    with pytest.raises(RedisHaError, match="other users can read this file"):
         credentials.read(file)

@@ -17,7 +17,7 @@ def test_old_running_server_is_refused_before_any_change(fake):
         fake.provision()
     assert str(caught.value) == (
         "Redis 6.0.16 on redis1, redis3; this needs Redis 7.0 or Valkey 8 or newer: "
-        "`./inv upgrade` installs what the distribution has, else it takes a newer release"
+        "`./inv upgrade` installs the OS's package; if that is too old, upgrade the OS"
     )
     assert (caught.value.exit_status, fake.events) == (2, [])
 
@@ -64,6 +64,6 @@ def test_upgrade_stops_at_a_node_that_stays_down(fake):
     fake.machine("redis3").stop("redis")
     pending = upgrade.pending(fake.environment)
     fake.machine("redis3").failing.add("redis/upgrade.sh")
-    with pytest.raises(CheckFailed, match=r"^stopped at redis3: .*left; left alone: redis1$"):
+    with pytest.raises(CheckFailed, match=r"^stopped at redis3: .*left; left unchanged: redis1$"):
         upgrade.run(fake.environment, pending, fake.on_step, fake.log)
     assert fake.machine("redis1").has_update

@@ -68,7 +68,7 @@ def test_replica_that_is_not_in_sync_again_stops_the_run(restarting):
 def test_sentinel_without_a_quorum_stops_the_run(restarting):
     restarting.after("redis2 stop redis", restarting.machine("redis1").stop, "sentinel")
     restarting.after("redis2 start redis", restarting.machine("redis3").stop, "sentinel")
-    with pytest.raises(TimedOut, match="Sentinel redis2:26379 sees no quorum"):
+    with pytest.raises(TimedOut, match="Sentinel redis2:26379 cannot reach a quorum"):
         restarting.provision()
     assert restarting.restarts() == ["redis2"]
 

@@ -34,7 +34,7 @@ def test_rolling_restart_logs_each_node_and_the_switchover(fake):
     assert [line.partition(";")[0] for line in fake.lines] == [
         "redis2 is back",
         "redis3 is back",
-        "redis2 is master, it was redis1",
+        "switched the master from redis1 to redis2",
         "redis1 is back",
     ]
 
@@ -50,7 +50,7 @@ def test_failure_at_the_last_node_names_no_others(fake):
     fake.after("redis1 start sentinel", fake.machine("redis1").stop, "redis")
     with pytest.raises(CheckFailed, match=r"^stopped at redis1: ") as caught:
         fake.restart_rolling()
-    assert "left alone" not in str(caught.value)
+    assert "left unchanged" not in str(caught.value)
 
 
 @pytest.mark.parametrize(("in_place", "down_after_ms"), [(False, 2000), (True, 60_000)])
@@ -98,7 +98,7 @@ def remembering(fake):
 def test_sentinels_forget_a_server_one_by_one(remembering):
     reset(remembering)
     assert resets(remembering) == [*NAMES]
-    assert remembering.lines[0] == "Sentinel redis1:26379 forgets 192.0.2.9:6379"
+    assert remembering.lines[0] == "resetting Sentinel redis1:26379 to forget 192.0.2.9:6379"
     assert remembering.problems() == []
 
 

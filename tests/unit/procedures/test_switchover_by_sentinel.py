@@ -26,7 +26,9 @@ def test_refusal_of_a_sentinel_ends_the_pause_and_changes_no_role(plain):
         return answer(client, words)
 
     sentinel.answer = refuse
-    with pytest.raises(CheckFailed, match=r"^Sentinel redis1:26379 refuses: .*No suitable"):
+    with pytest.raises(
+        CheckFailed, match=r"^Sentinel redis1:26379 refused the failover: .*No suitable"
+    ):
         switchover.switch_over(plain.environment)
     assert (plain.master.machine.name, plain.master.paused_until_s) == ("redis1", 0)
     assert plain.redis("redis2").settings["replica-priority"] == "100"

@@ -359,7 +359,7 @@ def test_services_name_their_account_and_a_node_without_the_record(team, empty, 
     empty.machine("redis3").is_reachable = False
     team[0].write_services(tmp_path)
     record, account = empty.lines
-    assert record.startswith("repeat this when redis3 can record the credentials")
+    assert record.startswith("could not record the credentials on redis3")
     assert account == "the units run /usr/bin/redis-ha (--program) as the user ops (--account)"
 
 

@@ -113,11 +113,11 @@ def test_watch_prints_each_change_of_the_verdict(fake):
 
     assert printed() == ""
     machine.stop("guard")
-    assert printed().endswith("redis2: guard does not run; `./inv provision.guard` starts it")
+    assert printed().endswith("redis2: guard is not running; `./inv provision.guard` starts it")
     assert (len(statuses[-1].problems), printed()) == (1, "")
     machine.start("guard")
     assert printed().endswith("\nhealthy: redis1 is master")
     fake.redis("redis2").set("maxmemory", "1gb")
     assert "redis2: redis was changed at run time" in printed()
     machine.files |= {f"{REPLACED}/old": b"", f"{REPLACED}/old{ALARM}": b""}
-    assert "not healthy: redis2: a copy of the master has replaced data" in printed()
+    assert "not healthy: redis2: a full sync replaced data" in printed()

@@ -30,7 +30,9 @@ def test_timeout_has_the_last_problem_and_its_reason(fake):
 def test_lasting_problem_ends_the_wait_early(fake):
     fake.master.set("min-replicas-to-write", "3")
     start_s = fake.world.now_s
-    with pytest.raises(CheckFailed, match=r"does not get healthy by itself: redis1 .*min-replicas"):
+    with pytest.raises(
+        CheckFailed, match=r"will not become healthy by itself: redis1 .*min-replicas"
+    ):
         wait.wait_healthy(fake.environment, timeout_s=600)
     assert fake.world.now_s - start_s < 2 * wait.STUCK_S
 
@@ -53,7 +55,7 @@ def unsettled(fake):
 
 def test_old_priority_is_healthy_but_not_settled(fake, unsettled):
     assert wait.wait_healthy(fake.environment, snapshot=unsettled) is unsettled
-    with pytest.raises(TimedOut, match=r"is settled; last seen: Sentinel redis1:26379 has read 0"):
+    with pytest.raises(TimedOut, match=r"is settled; last seen: Sentinel redis1:26379 still has 0"):
         wait.wait_settled(fake.environment, timeout_s=0, snapshot=unsettled)
     assert health.priorities_known(wait.wait_settled(fake.environment, snapshot=unsettled))
 
@@ -176,5 +178,5 @@ def test_wait_lasts_while_a_restarted_server_loads_for_the_second_time(fake, mon
 )
 def test_sync_that_does_not_advance_ends_the_wait(fake, monkeypatch, received_bytes):
     sync_slowly(fake, monkeypatch, received_bytes, 2 * wait.SETTLE_S)
-    with pytest.raises(TimedOut, match=r"logs\.redis` shows the sync: repeat the command"):
+    with pytest.raises(TimedOut, match=r"logs\.redis` shows the sync; repeat the command"):
         wait.wait_healthy(fake.environment)
