@@ -33,7 +33,7 @@ class Analysis:
 
     @property
     def moves(self) -> bool:
-        """Say whether another node should be master at the end."""
+        """Return True if another node should be master at the end."""
         return self.expected in MOVES
 
     @cached_property
@@ -70,12 +70,12 @@ class Analysis:
 
     @cached_property
     def confirmed_availability(self) -> Availability:
-        """Return the availability for clients with WAIT: the verdict uses theirs."""
+        """Return the availability for clients with WAIT, which decides the verdict."""
         return self.availability(CONFIRMED)
 
     @cached_property
     def web_outage_s(self) -> float:
-        """Return how long the web node could get no write confirmed."""
+        """Return how long the web node could not get a write confirmed."""
         evidence = self.evidence
         is_cut_off = (
             evidence.fault == "partition-web" and self.old_master in evidence.strike.targets
@@ -159,7 +159,7 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
 
 
 def _missing_writes(analysis: Analysis) -> Iterator[str]:
-    """Yield when no write was confirmed although the set should have taken some."""
+    """Yield a problem if no write was confirmed although the set should have accepted writes."""
     evidence, history = analysis.evidence, analysis.history
     reply = _last_refusal(history, evidence.fault_s, evidence.healing_s)
     if analysis.moves:
@@ -199,7 +199,7 @@ def _forbidden_writes(analysis: Analysis) -> Iterator[str]:
 
 
 def _last_refusal(history: History, from_s: float, to_s: float) -> str:
-    """Return the last reply by which a server refused a write in this time."""
+    """Return the last error reply to a write in this period."""
     last = History(write for write in history if write.ended_s <= to_s).last_failure(from_s)
     return f": {last.node} replied {last.error}" if last and last.refused and last.node else ""
 
@@ -222,7 +222,7 @@ def _stranded_clients(analysis: Analysis) -> Iterator[str]:
 
 
 def _replica_problems(analysis: Analysis) -> Iterator[str]:
-    """Yield which writes nodes lack: those of the master, or all acknowledged ones without one."""
+    """Yield the nodes that miss writes: the master's, or without a master any acknowledged ones."""
     evidence = analysis.evidence
     reason = checks.why_undecided(evidence)
     if reason and analysis.surviving.undecided:
@@ -357,7 +357,7 @@ def verdict_of(writes: Writes, problems: Sequence[str]) -> CheckResult:
 
 def _account_for_writes(analysis: Analysis, kind: str) -> Writes:
     surviving, writes = analysis.surviving, analysis.history.writes(kind)
-    if kind.startswith(SITE):  # pages are no keys in Redis; `edits` has lost edits
+    if kind.startswith(SITE):  # pages are not keys in Redis; `edits` counts lost edits
         keys = {write.key for write in writes if write.acknowledged}
         return checks.account_for(writes, keys)
     return checks.account_for(writes, surviving.existing, surviving.undecided)

@@ -138,7 +138,7 @@ def account_for(
     """Compare the results of writes with the keys that exist at the end.
 
     Args:
-        undecided: keys that may exist or not.
+        undecided: keys that may or may not exist.
     """
     existing, possible = set(keys), set(undecided)
     by_outcome: dict[Outcome, list[str]] = {outcome: [] for outcome in Outcome}
@@ -185,7 +185,7 @@ READONLY = "READONLY"
 
 
 def _error_code(write: Operation) -> str | None:
-    """Return the first word of the reply by which a server refused a write, None without one."""
+    """Return the first word of the error reply to a write, None without one."""
     code = (write.error or "").partition(" ")[0]
     return code if write.refused and code.isalpha() and code.isupper() else None
 
@@ -389,7 +389,7 @@ class Pages:
     statuses: dict[str, Count] = field(default_factory=dict)
     """Number of pages by HTTP status, or by error without a response."""
     errors: Count = 0
-    """Pages with another status than 200 or without a response."""
+    """Pages with a status other than 200, or without a response."""
     last_error_s: Seconds = None
     """End of the last error after the fault; null without any."""
     late_errors: Count = 0

@@ -25,7 +25,7 @@ NAIVE_TIMEOUT_S = 5.0
 
 @dataclass(frozen=True)
 class ClientSettings:
-    """The configuration of a client; it has nothing that an application could not know.
+    """The configuration of a client; it has only what an application would have.
 
     Args:
         nodes: the address of every Redis by name.
@@ -33,7 +33,7 @@ class ClientSettings:
         user: its ACL user, empty for `default`.
         trusted: the CAs for TLS as PEM, empty without TLS.
         may_be_plain: with TLS, also use servers without it.
-        sentinel_user: its user in the Sentinels, if that is another one.
+        sentinel_user: its user in the Sentinels, if that differs.
     """
 
     nodes: dict[str, str]
@@ -104,7 +104,7 @@ def client_settings(environment: Environment, only: Sequence[str] = ()) -> Clien
 
 
 class NoMaster(Exception):
-    """The client knows no master.
+    """The client has not found a master.
 
     Args:
         reply: the error that a possible master replied to ROLE.
@@ -137,8 +137,8 @@ class WritingClient(Protocol):
 class SentinelAware:
     """Asks the Sentinels for the master, checks its role, and asks again after a failure.
 
-    After a failure it asks the Sentinel that named the master last: a Sentinel in the same network
-    partition as the old master keeps naming it until the partition ends.
+    After a failure, the Sentinel that reported the old master is asked last: if it is on the old
+    master's side of a partition, it keeps reporting that master until the partition ends.
     """
 
     def __init__(self, settings: ClientSettings) -> None:
@@ -165,7 +165,7 @@ class SentinelAware:
         self._client = None
 
     def _find(self) -> redis.Redis:
-        """Connect to the master; the Sentinel that names it moves to the front."""
+        """Connect to the master; the Sentinel that reports it moves to the front."""
         error = NoMaster()
         for _ in range(len(self._sentinels)):
             with suppress(redis.RedisError):
@@ -182,7 +182,7 @@ class SentinelAware:
         """Connect to a node and check its role.
 
         Raises:
-            NoMaster: the node is no master, or replies with an error.
+            NoMaster: the node is not a master, or replies with an error.
         """
         client, self.node = self._settings.connect(self._settings.nodes[name]), name
         reply = None
@@ -242,7 +242,7 @@ class Naive:
 
 
 def has_master_role(client: redis.Redis) -> bool:
-    """Say whether a node replies to ROLE that it is master.
+    """Return True if a node replies to ROLE that it is master.
 
     Raises:
         redis.RedisError: there is no reply, or an error.

@@ -115,7 +115,7 @@ class Injection:
 
     @property
     def is_total_outage(self) -> bool:
-        """Say whether every node with Redis is a target."""
+        """Return True if every node with Redis is a target."""
         return {member.name for member in self.redis_members} <= set(self.targets)
 
     def sentinels(self, names: tuple[str, ...] | None = None) -> int:

@@ -83,7 +83,7 @@ def stops_s(injection: Injection) -> float:
 def _without_majority(injection: Injection) -> Expected:
     """Return the result of a fault with the targets still running: flapping, packet loss.
 
-    If the master is no target it stays, unless Sentinels among the targets may declare it down.
+    If the master is not a target, it stays, unless Sentinels among the targets may declare it down.
     """
     may_elect = injection.takes_sentinels and _can_elect(
         injection, injection.sentinels(injection.targets)
@@ -143,7 +143,7 @@ def _has_candidate(injection: Injection, names: tuple[str, ...]) -> bool:
 
 
 def _is_writable(injection: Injection, names: tuple[str, ...]) -> bool:
-    """Say whether a master among these nodes has enough replicas for writes."""
+    """Return True if a master among these nodes has enough replicas for writes."""
     return (
         sum(member.name in names for member in injection.redis_members) - 1
         >= injection.min_replicas
@@ -153,7 +153,7 @@ def _is_writable(injection: Injection, names: tuple[str, ...]) -> bool:
 def expected_successor(before: Snapshot, lost: Collection[str]) -> str | None:
     """Return the only possible successor of the master, or None.
 
-    Of several replicas Sentinel takes the one with the most data.
+    Among several replicas, Sentinel picks the one with the most data.
 
     Args:
         lost: nodes that cannot be chosen.
@@ -165,10 +165,10 @@ def expected_successor(before: Snapshot, lost: Collection[str]) -> str | None:
 def convergence_problems(
     before: Snapshot, after: Snapshot, expected: Expected, lost: Collection[str]
 ) -> list[str]:
-    """Return the problems of the cluster at the end.
+    """Return the problems of the set at the end.
 
     Args:
-        lost: nodes that the fault took, among them the old master if it had to change.
+        lost: nodes that the fault took down, including the old master if it had to change.
     """
     problems = [*map(str, health.failures(after))]
     old, new = before.master, after.master
@@ -197,14 +197,14 @@ class SwitchoverResult:
     held_s: float
     """How long writes were paused, at most."""
     named_s: Seconds = None
-    """When all Sentinels named the new master, after `at_s`; null if one did not in time."""
+    """When all Sentinels reported the new master, after `at_s`; null if one did not in time."""
     was_asked_early: bool | None = None
     """The Sentinel read the role of the new master just before the promotion, and again only a
     second later: writes stall for that second. Null after a hand-over."""
     by_handover: bool = False
-    """The guard of the old master has promoted the new one, and no Sentinel."""
+    """The old master's guard promoted the new master, rather than a Sentinel."""
     again_s: dict[str, Seconds] = field(default_factory=dict)
-    """When each kind of client wrote to another node than the old master, after `at_s`; null for
+    """When each kind of client wrote to a node other than the old master, after `at_s`; null for
     never."""
 
 
@@ -299,7 +299,7 @@ def predict(injection: Injection, ping_s: float) -> Prediction | None:
 
 
 def _hands_over(injection: Injection) -> bool:
-    """Say whether the master's guard acts: in a switchover, or if only its own Redis has ended."""
+    """Return True if the master's guard acts: in a switchover, or if only its Redis has died."""
     if not injection.hands_over or remaining_sentinels(injection) <= 1:
         return False
     if injection.leads_to is not None:
@@ -308,14 +308,14 @@ def _hands_over(injection: Injection) -> bool:
 
 
 def predict_handover(ping_s: float) -> Prediction:
-    """Predict a change of master by its guard. No Sentinel has to find it down."""
+    """Predict a change of master by its guard. No Sentinel has to detect the failure."""
     phases = Phases(**failover_time.HANDOVER_S)
     slack_s = failover_time.SLACK_S + failover_time.HANDOVER_TRIPS * ping_s
     return Prediction(phases, 0.0, failover_time.HANDOVER_S["first_write_s"] + slack_s)
 
 
 def _is_asked_first(injection: Injection) -> bool:
-    """Say whether a guard asks for a failover before the Sentinels replace a master that loads."""
+    """Return True if a guard asks for a failover before the Sentinels replace a loading master."""
     sentinels_s = injection.reboot_s + injection.ping_period_s
     return not injection.reboot_s or injection.down_after_s / 2 < sentinels_s
 
@@ -356,7 +356,7 @@ def prediction_of(inputs: FailoverInputs) -> Prediction:
 
 
 def predict_switchover() -> Prediction:
-    """Predict how long writes stall in a switchover: until Sentinels name the new master.
+    """Predict how long writes stall in a switchover: until Sentinels report the new master.
 
     The range includes a switchover in which they read the role of the replica before its promotion,
     and again only a second later.

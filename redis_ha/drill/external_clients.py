@@ -25,7 +25,7 @@ PYTHON, NODE, PHP = "redis-py", "ioredis", "phpredis"
 """Names of the libraries."""
 DETECTOR = "failoverDetector"
 """With this option ioredis subscribes to the Sentinels. If one announces another master while
-ioredis connects, the client stops for good (`Connection is closed`): so in 5.6, 5.11 and 6.0."""
+ioredis connects, the client never recovers (`Connection is closed`). Seen in 5.6, 5.11 and 6.0."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ class ExternalClient:
     def config_line(self, prefix: str) -> str:
         """Return its configuration as JSON in one line.
 
-        It has passwords: it goes to the program through a pipe.
+        It contains passwords, so it is sent to the program through a pipe.
         """
         config = {
             **asdict(self.settings),
@@ -149,7 +149,9 @@ def _client_command(environment: Environment, kind: str, *flags: str) -> tuple[s
 def _find_node_js() -> str:
     if program := tool.locate("node"):
         return program
-    raise RedisHaError("no Node.js on this machine (Debian: `apt-get install nodejs npm`)")
+    raise RedisHaError(
+        "Node.js is not installed on this machine (Debian: `apt-get install nodejs npm`)"
+    )
 
 
 def _php_command(environment: Environment, *flags: str) -> tuple[str, ...]:

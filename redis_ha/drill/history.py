@@ -17,7 +17,7 @@ Seconds = float | None
 
 
 NO_MASTER = "no master"
-"""The error of a write whose client knew no master."""
+"""The error of a write whose client had not found a master."""
 SITE_PAGE = "site-page"
 """The kind of the visitors of `--site`."""
 SITE = ("typo3-", SITE_PAGE)
@@ -25,7 +25,7 @@ SITE = ("typo3-", SITE_PAGE)
 
 
 class Outcome(StrEnum):
-    """The result of an operation as its client knows it."""
+    """The result of an operation as its client sees it."""
 
     ACKNOWLEDGED = "acknowledged"
     FAILED = "failed"
@@ -72,7 +72,7 @@ class Operation:
 
     @property
     def refused(self) -> bool:
-        """Say whether a server refused the operation."""
+        """Return True if a server refused the operation."""
         return self.outcome is Outcome.FAILED and self.error != NO_MASTER
 
 
@@ -139,7 +139,7 @@ class History:
     def acknowledged_elsewhere(
         self, than: str, after_s: float, kinds: Collection[str] = ()
     ) -> Operation | None:
-        """Return the first write after `after_s` that another node than `than` acknowledged.
+        """Return the first write after `after_s` that was acknowledged by any node but `than`.
 
         Args:
             kinds: the kinds of clients to include; all when empty.
@@ -166,7 +166,7 @@ class History:
     def last_failure(self, after_s: float = 0.0) -> Operation | None:
         """Return the last failed write after `after_s`, if possible one that a server refused.
 
-        Other failures tell little: after each one the client knows no master for a while.
+        Other failures say little: after each one, the client has no master for a while.
         """
         failed = [op for op in self.attempts() if op.ended_s >= after_s and not op.acknowledged]
         refused = [op for op in failed if op.refused]

@@ -61,7 +61,7 @@ def load_share(environment: Environment, master: Node, confirmations: int) -> fl
 
     All clients together should not write more often than one client could that waits for replicas
     after each write: more load would measure queues. Nodes that can handle half of the full load
-    get all of it: tests have shown that they manage.
+    get all of it: tests have shown that they cope.
     """
     with redis_client(environment, master) as client:
         key = f"redis-ha:pace:{secrets.token_hex(4)}"
@@ -205,7 +205,7 @@ class Workload:
     def __enter__(self) -> Self:
         self._file.parent.mkdir(parents=True, exist_ok=True)
         self._file.touch()
-        # In its own process group Ctrl-C does not reach it: the drill ends it in time.
+        # In its own process group Ctrl-C does not reach it: the drill stops it in time.
         self._process = subprocess.Popen(
             WORKER_COMMAND,
             stdin=subprocess.PIPE,
@@ -213,7 +213,7 @@ class Workload:
             process_group=0,
             cwd=PROJECT,
         )
-        with suppress(BrokenPipeError):  # `wait_warm` reports a process that has ended
+        with suppress(BrokenPipeError):  # `wait_warm` reports a process that has exited
             if self._process.stdin:
                 self._process.stdin.write(pickle.dumps(self._config))
                 self._process.stdin.flush()
@@ -247,8 +247,8 @@ class Workload:
         """Wait until every kind of client has written, from now on.
 
         Raises:
-            TimedOut: one has not, so that a drill would prove nothing. The message has the last
-                reply by which a server refused a write.
+            TimedOut: one has not, so a drill would prove nothing. The message quotes the last
+                error reply to a write.
         """
         before, since_s = len(self.read_history()), now_s()
 
@@ -259,8 +259,10 @@ class Workload:
         wait_until(
             count,
             accept=lambda count: count >= WRITES,
-            show=lambda count: f"{count} of the slowest kind{last_failure(self.history, since_s)}",
-            what=f"{WRITES} acknowledged writes of every kind of client",
+            show=lambda count: (
+                f"{count} from the slowest kind{last_failure(self.history, since_s)}"
+            ),
+            what=f"{WRITES} acknowledged writes from every kind of client",
             timeout_s=STEADY_S,
         )
 
@@ -283,7 +285,7 @@ class Workload:
         """Wait for an operation; return None if it does not come in time.
 
         Raises:
-            RedisHaError: the load process has ended; the message has the reason.
+            RedisHaError: the load process has exited; the message has the reason.
         """
 
         def find_new() -> Operation | None:
@@ -298,7 +300,7 @@ class Workload:
         if self._process.poll() is not None:
             output = self._process.stderr.read() if self._process.stderr else b""
             reason = last_line(output.decode(errors="replace"))
-            raise RedisHaError(f"the load process has ended: {reason}")
+            raise RedisHaError(f"the load process exited: {reason}")
 
 
 def last_failure(history: History, since_s: float) -> str:
@@ -319,7 +321,7 @@ def visitor_config(
     """Return the load of the web node.
 
     Args:
-        kinds: kinds of client; others than `VISIT_KINDS` are ignored.
+        kinds: kinds of client; only `VISIT_KINDS` are used.
         requests_per_s: page requests per second, for sessions and for the TYPO3 site each; None for
             the defaults.
     """

@@ -33,7 +33,7 @@ class DrillPlan:
     Args:
         histories: folder for the history and evidence files.
         target: see `faults.target.make_target`; empty for the default of the fault.
-        min_replicas: `min-replicas-to-write` during the drill, by default that of the inventory.
+        min_replicas: `min-replicas-to-write` during the drill, by default the inventory's.
         load: share of the full load, by default as much as the nodes can handle.
         clients: optional kinds of client, of `load.CLIENT_KINDS`.
         requests_per_s: page requests of visitors per second; None for the default.
@@ -58,7 +58,7 @@ class DrillPlan:
 
     @property
     def has_site(self) -> bool:
-        """Say whether the load has users of the TYPO3 site."""
+        """Return True if the load has users of the TYPO3 site."""
         return any(kind in web_history.OF_SITE for kind in self.clients)
 
     @property
@@ -203,8 +203,8 @@ def series_plans(
     """Parse a list such as `kill,partition:minority`, or `all`.
 
     Args:
-        compare: faults, or `all`, that run again without min-replicas-to-write if a failover is
-            expected of them.
+        compare: faults, or `all`, that run again without min-replicas-to-write if they should
+            cause a failover.
         load, clients, requests_per_s: see `DrillPlan`.
 
     Raises:
@@ -216,7 +216,7 @@ def series_plans(
     parts = (name.partition(":") for name in _fault_names(environment, names))
     plans = [common(fault, folder, target) for fault, _, target in parts]
     if not plans:
-        raise RedisHaError("--faults: name at least one, or all")
+        raise RedisHaError("--faults: specify at least one fault, or `all`")
     expected = [check_drill(environment, plan) for plan in plans]
     drill_load.require_clients(environment, clients)
     compared = _fault_names(environment, compare)

@@ -38,7 +38,7 @@ class ClientFigures(Writes):
 class Round:
     """One injected fault and its results.
 
-    Fields that older records lack have a default; `analyze` sets all of them.
+    Fields that are missing in older records have a default; `analyze` sets all of them.
     """
 
     old_master: str | None = None
@@ -61,10 +61,10 @@ class Round:
     """Number of elections after the fault. A split vote elects no leader; the next election starts
     after twice the failover-timeout and up to 1 s more."""
     by_handover: bool = False
-    """The guard of the old master has won the election, and no Sentinel."""
+    """The old master's guard won the election, rather than a Sentinel."""
     declined: str | None = None
     """Why the guard of the old master did not hand over; null if it did, or did not try. The
-    prediction is then that for Sentinel."""
+    prediction then assumes a failover by Sentinel."""
     phases: Phases = field(default_factory=Phases)
     """Time of each phase of the recovery; null for a phase that did not happen."""
     predicted_phases: Phases | None = None
@@ -111,7 +111,7 @@ class Round:
 
     @property
     def has_split_vote(self) -> bool:
-        """Say whether a split vote has left the Sentinels without a leader."""
+        """Return True if a split vote has left the Sentinels without a leader."""
         return has_split_vote(self.events, 0.0)
 
 
@@ -122,7 +122,7 @@ FigureValue = bool | int | float | str | None
 class Drill:
     """One fault, injected in one or more rounds.
 
-    Fields that older records lack have a default. Unknown fields of newer records are ignored.
+    Fields that are missing in older records have a default. Unknown fields are ignored.
     """
 
     provider: str
@@ -143,8 +143,8 @@ class Drill:
     with users of the TYPO3 site; `site` with `--site`; `handover` if the inventory turns it on,
     false with `--no-handover`; `appendfsync` if it is `always`."""
     comparison: bool = False
-    """It ran with another `min-replicas-to-write` than that of the inventory: its verdict does not
-    count."""
+    """It ran with a `min-replicas-to-write` that differs from the inventory's, so its verdict does
+    not count."""
     expected: str | None = Expected.FAILOVER
     """The expected result: `failover`, `stays`, `refuses`, `outage`, `either`, `switchover`."""
     reason: str | None = None
@@ -172,17 +172,17 @@ class Drill:
 
     @property
     def is_applicable(self) -> bool:
-        """Say whether the drill could run."""
+        """Return True if the drill could run."""
         return self.verdict is not CheckResult.NOT_APPLICABLE
 
     @property
     def is_judged(self) -> bool:
-        """Say whether the verdict counts: a comparison is expected to lose writes."""
+        """Return True if the verdict counts: a comparison is expected to lose writes."""
         return self.is_applicable and not self.comparison
 
     @property
     def fails(self) -> bool:
-        """Say whether the drill counts as failed: any verdict but valid does."""
+        """Return True if the drill counts as failed: any verdict but valid does."""
         return self.is_judged and self.verdict is not CheckResult.VALID
 
     @property
@@ -223,7 +223,7 @@ class Drill:
         return sum(round_.writes.acknowledged for round_ in self.rounds)
 
     def as_json(self) -> dict[str, Any]:
-        """Return the record, with times in milliseconds precision."""
+        """Return the record, with times rounded to milliseconds."""
         return cast(dict[str, Any], _round_figures(asdict(self)))
 
 

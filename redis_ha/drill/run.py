@@ -51,8 +51,8 @@ def defer_interrupt(
     except KeyboardInterrupt:
         if injection.takes_redis and injection.master in injection.targets:
             log(
-                f"interrupted: healing after the failover of {injection.master}, within "
-                f"{wait.failover_limit_s(environment):g} s; press Ctrl-C again to heal at once, "
+                f"interrupted: waiting up to {wait.failover_limit_s(environment):g} s for the "
+                f"failover of {injection.master} before healing; press Ctrl-C again to heal now, "
                 "which may lose confirmed writes"
             )
             wait.wait_for_failover_end(environment, injection.master, fault_s)
@@ -66,7 +66,7 @@ RECOVERY_LIMIT_S = wait.SETTLE_S + TILT_S
 AFTERMATH_S = 1.0
 """How long the fault continues after the recovery, so that all writers find the new master."""
 RECONNECT_S = 10.0
-"""Time limit for third-party clients to write again; later ones never do."""
+"""Time limit for third-party clients to write again. Any that miss it count as never recovered."""
 OBSERVATION_S = 3.0
 """How long after down-after a fault without an expected failover lasts."""
 RANDOM = SystemRandom()
@@ -87,16 +87,16 @@ def run_drill(
     *,
     on_begin: OnBegin = ignore,
 ) -> Drill:
-    """Run a drill on a healthy cluster.
+    """Run a drill on a healthy set.
 
     Args:
         on_round: takes the result of each round.
         on_begin: takes the progress of each round when its load starts.
 
     Raises:
-        RedisHaError: the fault or target is unknown, or the cluster takes no writes.
+        RedisHaError: the fault or target is unknown, or the set does not accept writes.
         NotApplicable: the provider cannot inject this fault.
-        TimedOut: the cluster is not healthy at the start.
+        TimedOut: the set is not healthy at the start.
         UnsupportedVersion: the server of a node is too old.
     """
     check_drill(environment, plan)
@@ -288,7 +288,7 @@ def _deadlines(environment: Environment, plan: DrillPlan) -> dict[str, float]:
 
 
 def _declines(environment: Environment, injection: Injection) -> dict[str, str]:
-    """Return by time why the master's guard has left crashes to the Sentinels."""
+    """Return the reasons why the master's guard left a crash to the Sentinels, by time."""
     if not injection.hands_over:
         return {}
     return handover.declines(environment, environment.node(injection.master))
@@ -346,7 +346,7 @@ def _wait_for_failover(load: Workload, injection: Injection, fault_s: float, pin
 def _wait_recovered(
     environment: Environment, load: Workload, healed_s: float
 ) -> tuple[Snapshot, float | None]:
-    """Wait for a healthy cluster and a write; return its state and when it was healthy."""
+    """Wait for a healthy set and a write; return its state and when it was healthy."""
     after = wait.wait_while_syncing(environment, health.all_servers_up, RECOVERY_LIMIT_S)
     converged_s = now_s() if health.all_servers_up(after) else None
     load.wait_for(
@@ -407,7 +407,7 @@ def _remove_keys(
         for chunk in chunks(keys):
             wait_until(
                 partial(_unlink, client, chunk),
-                what=f"{master.name} takes writes",
+                what=f"{master.name} accepts writes",
                 timeout_s=REMOVAL_S,
             )
     if drill:

@@ -80,7 +80,7 @@ def phase_times(
                 return event.at_s - since_s
         return None
 
-    # The leader names the new master from `+promoted-slave` on, unless a guard announces it first.
+    # The leader reports the master from `+promoted-slave` on, unless a guard announces it first.
     named_s = filter(None, (first("+promoted-slave"), first("+switch-master")))
     return Phases(
         sdown_s=first("+sdown", "master "),
@@ -93,7 +93,7 @@ def phase_times(
 
 
 def has_handed_over(events: Iterable[Event], since_s: float) -> bool:
-    """Say whether the Sentinels have changed the master after votes for a guard alone."""
+    """Return True if the Sentinels have changed the master after votes for a guard alone."""
     later = [event for event in events if event.at_s >= since_s]
     kinds = {event.kind for event in later}
     has_vote = any(event.kind == VOTE and event.detail.startswith(CANDIDATE) for event in later)
@@ -116,7 +116,7 @@ def election_events(events: Sequence[Event], since_s: float) -> int:
 
 
 def has_split_vote(events: Iterable[Event], since_s: float) -> bool:
-    """Say whether Sentinels have voted for different candidates, and have elected none."""
+    """Return True if Sentinels have voted for different candidates, and have elected none."""
     later = [event for event in events if event.at_s >= since_s]
     votes = {event.detail for event in later if event.kind == VOTE}
     has_leader = any(event.kind == ELECTED for event in later)
@@ -126,7 +126,7 @@ def has_split_vote(events: Iterable[Event], since_s: float) -> bool:
 ROLE_INTERVAL_S = 0.02
 LISTEN_S = 0.25
 RESPONSES = 250
-"""Number of latest response times that `ping_s` uses: those of 5 s."""
+"""Number of response times that `ping_s` uses: the last 5 s."""
 
 
 class Timeline:
@@ -264,7 +264,7 @@ class RoundMonitor:
 
     @contextmanager
     def announce_interrupt(self) -> Iterator[None]:
-        """On Ctrl-C report that the fault heals before the command ends."""
+        """On Ctrl-C report that the fault is healed before the command exits."""
         try:
             yield
         except KeyboardInterrupt:

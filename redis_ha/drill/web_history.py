@@ -40,7 +40,7 @@ class EditedPage:
 
     @property
     def is_stale(self) -> bool:
-        """Say whether the page shows another edit than the database has."""
+        """Return True if the page and the database have different edits."""
         return self.served and self.page != self.record
 
 

@@ -1,4 +1,4 @@
-"""The load process of a drill; `Workload` starts and ends it.
+"""The load process of a drill; `Workload` starts and stops it.
 
 It reads its configuration from standard input, so that no password is visible in argv. That is a
 pickle, because the optional services add objects of their own. The process writes the history file
@@ -45,11 +45,11 @@ FIRST_REQUESTS = 20
 CLOCK_INTERVAL_S = 0.25
 """Interval between clock requests."""
 SAMPLES = 40
-"""Number of latest clock replies, those of 10 s: the fastest one counts."""
+"""Number of clock replies to keep: the last 10 s. The fastest one counts."""
 
 
 class NodeClock:
-    """The difference between the clock of this machine and that of a program."""
+    """The offset between this machine's clock and a program's clock."""
 
     def __init__(self) -> None:
         self._sent_s: dict[str, float] = {}
@@ -85,7 +85,7 @@ class ClientProcess:
         self._clock = NodeClock()
 
     def run(self, done: threading.Event) -> str | None:
-        """Run until `done` is set; return the reason if the program ends before."""
+        """Run until `done` is set; return the reason if the program exits earlier."""
         with (
             tempfile.TemporaryFile("w+", errors="replace") as errors,
             subprocess.Popen(
@@ -318,7 +318,7 @@ def main() -> None:
 
 
 def _stop(reason: str) -> None:
-    """End the process from any of its threads."""
+    """Exit the process from any of its threads."""
     sys.stderr.write(f"{reason}\n")
     sys.stderr.flush()
     os._exit(1)

@@ -29,7 +29,7 @@ class Fault:
         is_silent: connections stay open without a reply, so that only timeouts detect the fault.
         is_partition: a network partition: the target keeps running.
         separates_clients: each client reaches one side of the partition only.
-        cuts_power: the target loses its power, if nodes of the provider have any.
+        cuts_power: the target loses power, if the provider can cut it.
         restarts: Redis restarts at once and loads its data during the fault.
         leads_to: the expected result if the master is hit and `affects` does not determine it
             (a value of `drill.expected.Expected`).
@@ -65,7 +65,7 @@ PLANNED = partial(Fault, obstacle=planned.planned_obstacle)
 FAULTS: dict[str, Fault] = {
     "kill": Fault("Redis gets SIGKILL and stays down", processes.kill_process),
     "hang": Fault(
-        "Redis gets SIGSTOP: connections stay open, nothing answers",
+        "Redis gets SIGSTOP: connections stay open, but get no reply",
         processes.pause_process,
         is_silent=True,
     ),
@@ -97,7 +97,7 @@ FAULTS: dict[str, Fault] = {
         is_silent=True,
     ),
     "power": Fault(
-        "the machine loses its power and comes back later",
+        "the machine loses power and comes back later",
         processes.lose_power,
         NODE,
         is_silent=True,
@@ -114,10 +114,10 @@ FAULTS: dict[str, Fault] = {
         obstacle=processes.cold_obstacle,
     ),
     "partition": PARTITION(
-        "the node and the others lose each other; clients reach both sides", network.cut
+        "the node is cut off from the others; clients reach both sides", network.cut
     ),
     "partition-groups": PARTITION(
-        "two groups of nodes lose each other, each with its own clients",
+        "the nodes are split into two groups, each with its own clients",
         network.cut,
         target="minority",
         separates_clients=True,
@@ -136,7 +136,7 @@ FAULTS: dict[str, Fault] = {
         obstacle=network.web_obstacle,
     ),
     "partition-sentinel": Fault(
-        "only the Sentinels lose each other",
+        "only the Sentinels are cut off from each other",
         network.sentinels,
         SENTINELS,
         is_silent=True,

@@ -2,7 +2,7 @@
 
 A small file system is mounted over the folder of the append-only file, visible to Redis alone. A
 rewrite makes Redis open its next file there; then the file system is filled. A Redis that refuses
-writes does not reply to PING either, so that the Sentinels start a failover. If Redis ends, it
+writes does not reply to PING either, so that the Sentinels start a failover. If Redis exits, it
 stays down until the fault heals.
 """
 
@@ -26,14 +26,16 @@ FLUSHED = {**IDLE, "aof_buffer_length": 0}
 REWRITTEN = {**STARTED, "aof_last_bgrewrite_status": "ok"}
 HEALTHY = {**REWRITTEN, "aof_last_write_status": "ok"}
 REWRITE_S = 60
-"""Time limit for loading the data and for rewriting them."""
+"""Time limit for loading the data, and for a rewrite."""
 CHANGED = ":: disk changed"
 
 
 def obstacle(target: Target) -> str | None:
     """Return why the disks cannot be filled."""
     if is_adopted(target.environment.topology):
-        return "it needs the units and folders of redis-ha, and these servers are adopted"
+        return (
+            "it needs redis-ha's own systemd units and directories, but these servers are adopted"
+        )
     if all(item.node.is_machine for item in target.nodes):
         return None
     return "local nodes share the disk of this machine"
@@ -61,7 +63,7 @@ def full(target: Target) -> Iterator[float]:
 
 
 def is_mounted(node: Node) -> bool:
-    """Say whether the small file system is mounted."""
+    """Return True if the small file system is mounted."""
     return node.is_machine and _run(node, "look")
 
 
@@ -69,7 +71,7 @@ def heal(environment: Environment, node: Node) -> bool:
     """Restore the real disk of a Redis; return whether the small one was mounted.
 
     Raises:
-        RedisHaError: a step failed; the others were done nevertheless.
+        RedisHaError: a step failed; the other steps still ran.
     """
     changed = []
     with ExitStack() as steps:  # the last one first
@@ -86,7 +88,7 @@ def _restore_disk(environment: Environment, node: Node) -> bool:
         return False
     _rewrite(environment, node)
     _wait(environment, node, REWRITTEN)
-    # If the rewrite after a full copy fails, Redis drops its pending writes but keeps their error.
+    # If the rewrite after a full sync fails, Redis drops its pending writes but keeps their error.
     # Only a successful write would clear it, and Redis refuses all of them.
     if _persistence(environment, node).get("aof_last_write_status") == "err":
         node.units.restart(REDIS)
@@ -106,7 +108,7 @@ def _rewrite(environment: Environment, node: Node) -> None:
             return True
         return False
 
-    wait_until(start, what=f"{node.name} takes BGREWRITEAOF", timeout_s=REWRITE_S)
+    wait_until(start, what=f"{node.name} accepts BGREWRITEAOF", timeout_s=REWRITE_S)
     _wait(environment, node, STARTED)
 
 

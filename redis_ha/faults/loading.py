@@ -26,8 +26,8 @@ PARTS = [range(start, start + 1_000) for start in range(0, KEYS, 1_000)]
 """The numbers of the keys that are written or deleted in one step."""
 DELAY = "key-load-delay"
 SLOW = {DELAY: "300", "loading-process-events-interval-bytes": "1024"}
-"""Microseconds per key: all `KEYS` take 30 s and more. Redis serves its connections after so many
-bytes, as it does with a large data set."""
+"""Microseconds per key: all `KEYS` take 30 s and more. The byte interval makes Redis answer
+its clients during the load, as it does with a large data set."""
 DEFAULTS = {DELAY: "0", "loading-process-events-interval-bytes": f"{2 << 20}"}
 RESTART_S = 15.0
 """Time limit for a reply of a restarted Redis."""
@@ -40,8 +40,8 @@ Action = Callable[[redis.Redis, Sequence[str]], object]
 def with_slow_load(environment: Environment) -> Iterator[None]:
     """Write data that load slowly; delete them at the end.
 
-    If no master takes the deletion in time, the journal keeps its entry and the next `up` or `heal`
-    deletes the data: the results of the drill are not lost.
+    If no master accepts the deletion in time, the journal keeps its entry and the next `up` or
+    `heal` deletes the data: the results of the drill are not lost.
     """
     master = health.require_master(query.read_snapshot(environment))
     undo = environment.journal.temporary(partial(remove_data, environment), DATA_KIND, (master, ""))
@@ -66,7 +66,7 @@ def _write(client: redis.Redis, names: Sequence[str]) -> None:
 
 
 def has_data(environment: Environment) -> bool:
-    """Say whether the master has data of this drill."""
+    """Return True if the master has data of this drill."""
     master = health.require_master(query.read_snapshot(environment))
     with redis_client(environment, environment.node(master)) as client:
         return bool(send(client, "EXISTS", *names((0, KEYS - 1))))
@@ -76,7 +76,7 @@ def remove_data(environment: Environment) -> None:
     """Delete the data of this drill.
 
     Raises:
-        TimedOut: no master takes writes.
+        TimedOut: no master accepts writes.
     """
     _on_master(environment, lambda client, names: send(client, "UNLINK", *names), "deleted")
 
@@ -115,7 +115,7 @@ def crash_with_data(target: Target) -> Iterator[float]:
 
 
 def is_slow(environment: Environment, node: Node) -> bool:
-    """Say whether a Redis has the setting for slow loading."""
+    """Return True if a Redis has the setting for slow loading."""
     with redis_client(environment, node) as client:
         return str(send(client, "CONFIG", "GET", DELAY)[1]) != DEFAULTS[DELAY]
 
@@ -144,4 +144,4 @@ def _set(environment: Environment, node: Node, settings: Mapping[str, str]) -> N
             return True
         return False
 
-    wait_until(is_set, what=f"{node.name} takes {DELAY}", timeout_s=RESTART_S)
+    wait_until(is_set, what=f"{node.name} accepts {DELAY}", timeout_s=RESTART_S)

@@ -27,7 +27,7 @@ def obstacle(target: Target) -> str | None:
     if not all(item.is_whole for item in target.nodes):
         return WHOLE_NODE
     if not target.others:
-        return "the target has all nodes: no other node is left"
+        return "the target includes all nodes, so there is nothing to cut it off from"
     return None
 
 
@@ -41,15 +41,15 @@ def sentinels(target: Target) -> AbstractContextManager[float]:
 def web_obstacle(target: Target) -> str | None:
     """Return why the web nodes cannot be separated together with the target."""
     if not web_nodes(target.environment):
-        return "no node has the role `web` without Redis or Sentinel"
+        return "it needs a node with the role `web` that runs neither Redis nor Sentinel"
     return obstacle(target)
 
 
 def with_web(target: Target) -> AbstractContextManager[float]:
     """Separate the target and the web nodes from the other nodes.
 
-    The smaller side drops the packets: a single node does so from one moment on. If replicas lost
-    their master one after the other, it would be another fault: writes that only the later one
+    The smaller side drops the packets: a single node starts to do so all at once. If replicas lost
+    their master in turn, it would be a different fault: writes that only the later one
     confirmed would be lost if Sentinel prefers the earlier one.
     """
     near = [*target.nodes, *(TargetNode(node, ()) for node in web_nodes(target.environment))]
@@ -92,13 +92,13 @@ def cut(
 
 
 def is_cut(node: Node) -> bool:
-    """Say whether a node drops packets."""
+    """Return True if a node drops packets."""
     if not node.is_machine:
         return False
     return node.run("nft", "list", "table", *TABLE, sudo=True, check=False).ok
 
 
 def heal(node: Node) -> bool:
-    """Stop dropping packets on a node; return whether it did."""
+    """Stop dropping packets on a node; return True if it was dropping any."""
     with uploaded(node, SCRIPT) as script:
         return ":: network changed" in script.run("heal").stdout

@@ -68,7 +68,9 @@ def upgrade_obstacle(target: Target) -> str | None:
     pending = upgrade.pending(target.environment)
     if not pending:
         return "no newer packages for any node"
-    return None if target.master in pending else f"nothing newer for the master, {target.master}"
+    return (
+        None if target.master in pending else f"no newer packages for the master, {target.master}"
+    )
 
 
 @contextmanager
@@ -85,9 +87,9 @@ CATCH_UP_S = 30.0
 
 @contextmanager
 def restore_now(target: Target) -> Iterator[float]:
-    """Save all data, and start all nodes with them; the time is that after the backup.
+    """Take a backup, and restart all nodes from it. The fault begins after the backup.
 
-    The master refuses writes from before the backup, which would lack them.
+    The master already refuses writes before the backup, because the restore would lose them.
     """
     from redis_ha.backup import rdb, restore
 
@@ -111,7 +113,7 @@ def _has_equal_data(snapshot: Snapshot) -> bool:
 Change = Callable[[Redis, int], Redis]
 """Returns the settings of Redis with another value, for the number of a round."""
 VALUES = 2
-"""Number of values that alternate; none is that of the inventory."""
+"""Number of values that alternate; neither is the inventory's."""
 MEBIBYTE = 1 << 20
 LIMIT = 1 << 40
 """Used if the inventory has no limit: a small limit would evict keys."""
@@ -155,7 +157,7 @@ def restore_setting(environment: Environment, setting: str) -> Iterator[None]:
 
 
 def _provision(environment: Environment) -> None:
-    from redis_ha.provision import apply, plan  # slow to import, and `status` needs none
+    from redis_ha.provision import apply, plan  # slow to import, and not needed by `status`
 
     # A drill raises `maxmemory` by a few MiB. Only the return from such a value may evict keys.
     highest = environment.topology.redis.maxmemory_bytes + VALUES * MEBIBYTE

@@ -66,8 +66,8 @@ class Target:
         Args:
             action: breaks one node and returns the time on the clock of that node: the time to
                 deliver the command is not part of the fault.
-            nodes: other nodes than those of the target; nodes without Redis and Sentinel do not
-                count for the returned time.
+            nodes: the nodes to break instead of the target's. Nodes without Redis and Sentinel do
+                not count for the returned time.
         """
         offsets_s, start_s = logs.clock_offsets_s(self.environment), now_s()
         times_s = for_each(nodes or self.nodes, action)

@@ -67,7 +67,7 @@ def write_picture(records: Sequence[DrillFile], number: int | None, path: Path |
     """Write the timeline with which the report of some drills begins; return its path.
 
     Args:
-        number: of another round.
+        number: the round to draw; None for a typical one.
         path: None for a file beside the record.
 
     Raises:
@@ -79,7 +79,7 @@ def write_picture(records: Sequence[DrillFile], number: int | None, path: Path |
     record = next((record for record in records if record.drill is lead), records[0])
     rounds = len(record.drill.rounds)
     if (number or 1) > rounds:
-        raise RedisHaError(f"{record.path}: no round {number or 1}; it has {rounds}")
+        raise RedisHaError(f"{record.path}: there is no round {number or 1}; it has {rounds}")
     path = path or record.path.with_suffix(".svg")
     picture = html.render_picture(record.drill, number or model.typical_round(record.drill))
     path.parent.mkdir(parents=True, exist_ok=True)

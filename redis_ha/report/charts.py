@@ -34,7 +34,7 @@ class Scale:
         return round(self.start + share * (self.end - self.start), 1)
 
     def holds(self, value: float) -> bool:
-        """Say whether a value is on the scale."""
+        """Return True if a value is on the scale."""
         return self.low <= value <= self.high
 
     def ticks(self, count: int) -> list[Tick]:
@@ -96,7 +96,7 @@ def steps_path(edges: Sequence[float], heights: Sequence[float | None]) -> str:
 
 
 CHARACTER = 6.9
-"""Average width of a character at most, in the font size of labels."""
+"""Upper bound for the average width of a character, in the font size of labels."""
 LINE_HEIGHT = 15.0
 INDENT = 3.0
 """Distance from the line of a label to its text."""

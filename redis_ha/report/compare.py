@@ -45,7 +45,7 @@ class DrillKind:
         return cls(drill.fault, drill.target, drill.provider, drill.comparison, settings)
 
     def matches(self, other: DrillKind) -> bool:
-        """Say whether both are equal in all settings that both records have."""
+        """Return True if both are equal in all settings that both records have."""
         settings, others = dict(self.settings), dict(other.settings)
         common = settings.keys() & others.keys()
         return replace(self, settings=()) == replace(other, settings=()) and all(
@@ -216,14 +216,14 @@ def _figure_changes(old: Sequence[Drill], new: Sequence[Drill]) -> Iterator[Figu
 
 @dataclass(frozen=True)
 class Recheck:
-    """A drill as recorded, and with the results that its evidence has today."""
+    """A drill as recorded, and as this release judges its evidence."""
 
     recorded: Drill
     today: Drill
 
     @property
     def differs(self) -> bool:
-        """Say whether a verdict differs from the recorded one."""
+        """Return True if a verdict differs from the recorded one."""
         recorded, today = (
             [drill.verdict, *(result.verdict for result in drill.rounds)]
             for drill in (self.recorded, self.today)
@@ -259,7 +259,7 @@ class DrillSeries:
 
     @property
     def is_valid(self) -> bool:
-        """Say whether all drills that count are valid, and all verdicts are as recorded."""
+        """Return True if all drills that count are valid, and all verdicts are as recorded."""
         return self.today.verdict is CheckResult.VALID and not self.differing
 
 
@@ -310,7 +310,7 @@ def _read_history(recorded: Round, folder: Path) -> History:
 
 def _evidence_path(folder: Path, name: str | None, kind: str) -> Path:
     if name is None:
-        raise RedisHaError(f"the record names no {kind}, so it cannot be checked")
+        raise RedisHaError(f"the record has no {kind} file, so it cannot be checked")
     path = load.find_evidence(folder, name)
     if path is None:
         raise RedisHaError(f"{name}: the {kind} is missing, so the round cannot be checked")

@@ -16,7 +16,7 @@ LEFT, RIGHT = 24.0, charts.PAGE_WIDTH - 136.0
 RADIUS = 6.0
 MIN_HEIGHT = 46.0
 MARGIN_S = 0.2
-"""The least time before the first dot and after the last."""
+"""The minimum time before the first dot and after the last."""
 
 
 @dataclass(frozen=True)
@@ -114,7 +114,7 @@ def stack_dots(positions: list[float]) -> list[int]:
 
 TIMELINE_LEFT, TIMELINE_RIGHT = 112.0, charts.PAGE_WIDTH - 128.0
 BEFORE_S, AFTER_S = 0.5, 0.5
-"""The least time before and after the fault."""
+"""The minimum time before and after the fault."""
 THROUGHPUT_HEIGHT, LATENCY_HEIGHT, LANE_HEIGHT, SPACE = 120.0, 96.0, 18.0, 12.0
 MIN_WIDTH = 2.0
 NAME_LENGTH = 14

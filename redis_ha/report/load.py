@@ -27,7 +27,7 @@ INVALID_BYTE = re.compile(r"\\\\|\\ud[89ab]..\\ud...|\\udc([89a-f].)")
 """Its group is a byte of a key's name, as earlier releases of `memory` wrote it. The other
 alternatives skip a backslash and a pair of surrogates."""
 MAX_MESSAGE = 300
-"""Longest error message in characters: a file of another kind lacks every field."""
+"""Longest error message in characters: in a file of another kind, every field is missing."""
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class DrillFile:
 
 
 def find_evidence(folder: Path, name: str) -> Path | None:
-    """Return a file that a record in this folder names; None if it does not exist."""
+    """Return a file that a record in this folder refers to; None if it does not exist."""
     paths = (archive.find_packed(folder / part, Path(name).name) for part in EVIDENCE_FOLDERS)
     return next(filter(None, paths), None)
 
@@ -83,7 +83,7 @@ def record_files(source: Path) -> list[DrillFile]:
     if not source.is_dir():
         raise RedisHaError(f"{source}: no such file or folder; `{CMD} failover` writes a record")
     records = [_parse_record(path, read_json(path)) for path in sorted(source.glob(RECORDS))]
-    if not records:  # in the folder of a series, the names of records are free
+    if not records:  # in the folder of a series, records may have any name
         paths = filter(_may_be_record, sorted(source.glob("*.json")))
         contents = ((path, read_json(path)) for path in paths)
         records = [
@@ -97,7 +97,7 @@ def record_files(source: Path) -> list[DrillFile]:
 
 
 def _may_be_record(path: Path) -> bool:
-    """Say whether a file has to be read. A record has its fault near the start."""
+    """Return True if a file has to be read. A record has its fault near the start."""
     if path.stat().st_size <= input_files.RECORD.limit:
         return True
     with path.open("rb") as file:
@@ -127,7 +127,7 @@ def read_json(path: Path) -> Any:
     """Return the content of a record, with control characters escaped.
 
     Raises:
-        RedisHaError: it is too large, or no JSON.
+        RedisHaError: it is too large, or not valid JSON.
     """
     try:
         text = input_files.read_text(path, input_files.RECORD)

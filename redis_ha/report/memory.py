@@ -25,7 +25,7 @@ def purpose_table(record: Memory, rows: int | None = None) -> Table:
     """Return a row for each purpose, the largest first.
 
     Args:
-        rows: their number at most; None for all.
+        rows: the maximum number of rows; None for all.
     """
     return Table(
         "Memory by purpose",

@@ -14,7 +14,7 @@ from redis_ha.report.load import RECORDS, DrillFile
 
 @dataclass(frozen=True)
 class MatrixColumn:
-    """A provider, and how inventory and settings differ from those of most drills."""
+    """A provider, and how inventory and settings differ from most drills."""
 
     provider: str
     variant: str
@@ -181,7 +181,7 @@ class WebResults:
 
 
 def web_tables(drill: Drill) -> Iterator[Table]:
-    """Yield the results of visitors and those of the edits of a TYPO3 site, if there were any."""
+    """Yield the results of visitors and of edits in a TYPO3 site, if there were any."""
     if visitors := visitor_results(drill):
         headings = ("client", *_number_headings(phrases.VISITORS))
         rows = [[client.kind, *client.cells] for client in visitors]
@@ -285,7 +285,7 @@ class Summary:
 
     @property
     def lost(self) -> int:
-        """Return the number of lost writes, without those of comparisons."""
+        """Return the number of lost writes, not counting comparisons."""
         return sum(drill.lost for drill in self.judged)
 
     @property

@@ -34,7 +34,7 @@ CLIENTS = ("sentinel", "unconfirmed", "role", "naive", "php-session", "php-lock"
 """Kinds of client in the order of tables; third-party clients follow."""
 SITE_PAGE = "site-page"
 IMPLIED = ("typo3-now", "typo3-backend", SITE_PAGE)
-"""Kinds that run with another kind or with `--site`, and are no value of `--clients`."""
+"""Kinds that run with another kind or with `--site`, and cannot be given to `--clients`."""
 COMPARED = ("client", "longest gap, median", "errors", "acknowledged", "lost")
 """Headings of the comparison of clients."""
 REFUSALS = ("NOREPLICAS", "READONLY")
@@ -237,12 +237,12 @@ def switchover_text(switchover: SwitchoverResult) -> str:
     """Return the result of a switchover."""
     parts = [f"to {switchover.new_master}: writes paused for {with_unit(switchover.held_s)}"]
     if switchover.named_s is not None:
-        parts.append(f"all Sentinels named it after {with_unit(switchover.named_s)}")
+        parts.append(f"all Sentinels reported it after {with_unit(switchover.named_s)}")
     return ", ".join([*parts, info_timing(switchover)])
 
 
 def info_timing(switchover: SwitchoverResult) -> str:
-    """Return whether Sentinel's INFO reached the new master before the promotion."""
+    """Describe whether Sentinel's INFO reached the new master before the promotion."""
     if switchover.by_handover:
         return "hand-over"
     if switchover.was_asked_early is None:

@@ -110,14 +110,14 @@ def audit_package() -> list[Advisory]:
     try:
         vulnerabilities = json.loads(output)["vulnerabilities"]
     except (ValueError, KeyError):
-        raise ProviderError("npm audit: the registry gives no answer") from None
+        raise ProviderError("npm audit: the registry did not respond") from None
     return sorted(
         _advisories(vulnerabilities), key=lambda advisory: (advisory.name, advisory.title)
     )
 
 
 def _advisories(vulnerabilities: dict[str, dict[str, object]]) -> Iterator[Advisory]:
-    """Yield each advisory once; npm repeats it for all packages that depend on the vulnerable."""
+    """Yield each advisory once; npm repeats it for all packages that depend on it."""
     for name, entry in vulnerabilities.items():
         if not isinstance(entry["via"], list):
             continue
@@ -208,7 +208,7 @@ def settle(environment: Environment, node: Node) -> None:
     """Wait until Redis Commander serves its page.
 
     Raises:
-        TimedOut: it runs, but serves no page.
+        TimedOut: it runs, but does not serve its page.
     """
     commander_service.wait_ready(environment, node)
 
@@ -217,6 +217,6 @@ def password_hash(password: str, settings: str | None) -> str:
     """Return a bcrypt hash of the password: the one in the present settings if it matches."""
     try:
         current = str(json.loads(settings or "")["server"]["httpAuth"]["passwordHash"])
-    except (ValueError, KeyError, TypeError):  # no settings, or those of another program
+    except (ValueError, KeyError, TypeError):  # no settings, or another program's
         current = ""
     return secrets.reuse_hash(password, current)

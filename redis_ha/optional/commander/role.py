@@ -32,7 +32,7 @@ class Commander:
     allow_from: Annotated[tuple[Network4, ...], *Unique] = ()
     """Networks that may connect, besides the node itself. Local nodes ignore this."""
     user: Word = "operator"
-    """The name for the login. The password is generated."""
+    """The login name. The password is generated."""
     read_only: bool = True
     """Whether commands that write are refused."""
     databases: Annotated[tuple[Natural, ...], Field(min_length=1), *Unique] = (0,)
@@ -89,7 +89,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
 
 
 def connections(topology: Any) -> Iterator[Connection]:
-    """Return the connections of the console, and those of browsers unless it needs a tunnel."""
+    """Return the console's connections, and connections from browsers unless it needs a tunnel."""
     yield Connection("redis", "console")
     yield Connection("sentinel", "address of the master")
     table = topology.table(Commander)

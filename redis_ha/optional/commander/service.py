@@ -11,7 +11,7 @@ from redis_ha.optional.commander.role import Commander
 from redis_ha.text import endpoint
 
 START_S = 30
-"""The timeout for a start: Node.js reads some hundred files."""
+"""The timeout for a start: Node.js reads several hundred files."""
 
 
 @DETAIL.offer
@@ -49,7 +49,7 @@ def wait_ready(environment: Environment, node: Node) -> None:
     """Wait until a console serves its page.
 
     Raises:
-        TimedOut: it serves no page.
+        TimedOut: it does not.
     """
     with tunnel(environment, node) as url:
         wait_for_page(environment, url, f"the console responds on {url}", START_S)

@@ -28,7 +28,7 @@ def sentinel_majority(settings: Settings) -> Iterator[Finding]:
         f"{counts} of {count} Sentinels",
         "a third machine with a Sentinel",
         f"if one of these machines is lost, the proxy finds no master: {needed} of {count} "
-        "Sentinels have to name one",
+        "Sentinels must agree on one",
     )
 
 
@@ -51,7 +51,7 @@ def check_cost(settings: Settings) -> Iterator[Finding]:
     if count > limit:
         why = (
             f"their health checks take about {count * CHECK_COST:.0%} of the time of each Redis "
-            "and Sentinel; let further applications ask the Sentinels"
+            "and Sentinel; have additional applications ask the Sentinels directly"
         )
         yield Finding("proxy", Severity.RISKY, f"{count} proxies", f"at most {limit}", why)
 

@@ -41,9 +41,9 @@ PAUSE_SLOTS, TLS_PAUSE_SLOTS = 250, 25
 """The waiting connections that retry at the same time. It limits their processor time, and the
 rate of handshakes after a failover."""
 OWN_SLOTS = 50
-"""The connections to the status page, and those of the proxy's checks of itself."""
+"""Connections for the status page, and for the proxy's checks of itself."""
 MAX_IDLE_S = 24 * 24 * 3600
-"""The longest timeout of HAProxy. Without any, it warns at each start."""
+"""HAProxy's longest timeout. Without a timeout, it warns at each start."""
 OLD_WORKER_MS = 1000
 """How long connections remain open after a reload."""
 SOCKETS = "unix@/run/redis-proxy/"
@@ -119,7 +119,7 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
         "connect_ms": TLS_CONNECT_MS if has_tls else CONNECT_MS,
         "start_ms": 1000 if has_tls else 500,
         "retry_ms": RETRY_MS,
-        # Each second attempt may go to a master that has just crashed, and fail at once.
+        # Every other attempt may go to a master that has just crashed, and fail at once.
         "retries": 2 * ceil((grace_s + 1) * 1000 / RETRY_MS),
         "grace_s": f"{grace_s:g}",
         "grace_ticks": ceil(grace_s * 1000 / TICK_MS),
@@ -130,19 +130,21 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
 
 @hooks.SETTLE.offer
 def settle(environment: Environment, node: Node) -> None:
-    """Wait until the new worker has found the master, or that there is none.
+    """Wait until the new worker has found the master, or found that there is none.
 
     Raises:
-        NotStarted: HAProxy refuses its configuration; the former one is back in place.
+        NotStarted: HAProxy refuses its configuration; the previous one has been restored.
         TimedOut: it runs, but has no result.
     """
     former = node.path(FORMER_CONFIG)
     try:
         proxy_service.wait_ready(environment, node)
     except NotStarted as error:
-        # A proxy that was not running has no former file.
+        # A proxy that was not running has no previous file.
         if node.run("mv", "-f", former, node.path(CONFIG), sudo=True, check=False).ok:
-            error.revise(lambda it: replace(it, problem=f"{it.problem}; the former file is back"))
+            error.revise(
+                lambda it: replace(it, problem=f"{it.problem}; restored the previous file")
+            )
         raise
     node.run("rm", "-f", former, sudo=True)
 

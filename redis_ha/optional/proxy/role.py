@@ -23,15 +23,15 @@ STATUS = "/usr/local/lib/redis-ha/proxy-status.sh"
 
 
 def _one_address(text: str) -> str:
-    """Return an IP address in its usual form, unless it stands for many or is in use already."""
+    """Return an IP address in its usual form, unless it stands for many or is already in use."""
     try:
         address = ip_address(text)
     except ValueError:
         raise ValueError("takes an IP address such as `172.17.0.1`") from None
     if address.is_unspecified or address.is_multicast or "%" in text:
-        raise ValueError("takes one address of the machine, such as `172.17.0.1`")
+        raise ValueError("takes a single address of the machine, such as `172.17.0.1`")
     if str(address) == "127.0.0.1":
-        raise ValueError("takes a further address: the proxy always listens on 127.0.0.1")
+        raise ValueError("takes an additional address: the proxy always listens on 127.0.0.1")
     return str(address)
 
 
@@ -47,7 +47,7 @@ class Proxy:
     port: Port = 6379
     """The port on which clients on the same node reach the master."""
     extra_address: ExtraAddress | None = None
-    """A further address for that port, such as the bridge of containers. Everyone who reaches it
+    """An additional address for that port, such as a container bridge. Anyone who can reach it
     can try to log in, without TLS."""
     status_port: Port = 8404
     """The port of the status page."""
@@ -56,8 +56,8 @@ class Proxy:
     max_connections: Annotated[int, Field(ge=10, le=100_000)] = 1000
     """The maximum number of client connections, including those that wait for a master."""
     idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
-    """Closes idle connections after this time, in seconds, also those of subscribers and blocking
-    commands. Without it they stay for 24 days, the longest timeout of HAProxy."""
+    """Closes idle connections after this many seconds, including subscribers and blocking
+    commands. Without it, they stay open for 24 days, which is HAProxy's longest timeout."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:

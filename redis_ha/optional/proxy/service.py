@@ -62,13 +62,13 @@ class ProxyStatus:
         master: the node to which it forwards connections, None for no node.
         since_s: the seconds since `master` changed, or was late.
         connections: the open client connections, including those that wait for a master.
-        votes: the number of Sentinels that name each node as master.
+        votes: the number of Sentinels that report each node as master.
         writable: the nodes that are masters and accept writes.
         is_ready: the first checks after the start have ended.
         unreachable: the nodes to whose Redis it cannot connect.
         unreachable_sentinels: the number of Sentinels to which it cannot connect.
         is_late: the master's reply is overdue, so new connections wait.
-        is_outdated: it runs an older configuration than the file has.
+        is_outdated: the file has changed since it loaded its configuration.
     """
 
     master: str | None
@@ -103,15 +103,18 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
     """Return why the proxy does not work as it should, None if it does."""
     if status.is_outdated:
         return (
-            f"the proxy runs an older file than {CONFIG}: `{CMD} provision.proxy` reloads it, or "
-            "says why that fails"
+            f"the proxy has not loaded the current {CONFIG}: `{CMD} provision.proxy` reloads it, "
+            "or reports why that fails"
         )
     master = snapshot.named_master()
     if status.master is None:
         reason = _connection_problem(status, snapshot, topology) or _vote_problem(status, topology)
         return f"the proxy has no master: {reason}"
     if status.master != master:
-        return f"the proxy forwards to {status.master}, the Sentinels name {master or 'no master'}"
+        return (
+            f"the proxy forwards to {status.master}, but the Sentinels report "
+            f"{master or 'no master'}"
+        )
     return None
 
 
@@ -148,9 +151,9 @@ def _vote_problem(status: ProxyStatus, topology: Inventory) -> str:
     votes = status.votes.get(node, 0)
     if votes < needed:
         hint = "" if survives_host_loss(topology) else "; add a third machine with a Sentinel"
-        return f"{votes} of {count} Sentinels name {node}, and {needed} are needed{hint}"
+        return f"{votes} of {count} Sentinels report {node}, but {needed} are needed{hint}"
     if node not in status.writable:
-        return f"{votes} of {count} Sentinels name {node}, which does not accept writes as master"
+        return f"{votes} of {count} Sentinels report {node}, which does not accept writes as master"
     return f"{node} has just become master"
 
 
@@ -177,13 +180,13 @@ def read_status(environment: Environment, node: Node) -> ProxyStatus:
 
 
 def wait_ready(environment: Environment, node: Node) -> None:
-    """Wait until a proxy runs its file, and has finished its first checks.
+    """Wait until a proxy has loaded its configuration and finished its first checks.
 
     It may have found no master.
 
     Raises:
-        NotStarted: the proxy does not run, or its old worker continues.
-        TimedOut: the checks do not end.
+        NotStarted: the proxy is not running, or its old worker continues.
+        TimedOut: the checks do not finish.
     """
 
     def is_ready() -> bool:
@@ -191,16 +194,16 @@ def wait_ready(environment: Environment, node: Node) -> None:
             status = read_status(environment, node)
         except RedisHaError:
             if not node.units.is_active(NAME):
-                reason = _refusal(node, "the proxy does not run") or node.why_down(NAME)
+                reason = _refusal(node, "the proxy is not running") or node.why_down(NAME)
                 raise NotStarted(reason) from None
             return False
         return status.is_ready and not status.is_outdated
 
-    what = f"{node.name}: the proxy runs its new file, and has checked all servers"
+    what = f"{node.name}: the proxy has loaded its new configuration and checked all servers"
     try:
         wait_until(is_ready, what=what, timeout_s=STATUS_TIMEOUT_S)
     except TimedOut:
-        if reason := _refusal(node, "the proxy does not serve with its new file"):
+        if reason := _refusal(node, "the proxy does not work with its new configuration"):
             raise NotStarted(reason) from None
         raise
 
@@ -294,7 +297,7 @@ def sentinel_count(topology: Inventory) -> int:
 
 
 def majority(topology: Inventory) -> int:
-    """Return how many Sentinels have to name the same master."""
+    """Return how many Sentinels must agree on the master."""
     return sentinel_count(topology) // 2 + 1
 
 

@@ -1,4 +1,4 @@
-"""Tasks for TYPO3: print settings, check those of a site, write the extension, open the site."""
+"""Tasks for TYPO3: print settings, check a site, write the extension, open the site."""
 
 from __future__ import annotations
 
@@ -44,15 +44,15 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
         "host": Option("the address of another Redis", None, "the environment's"),
         "port": Option("the port of that Redis", number=whole(1, 65535)),
         "socket": Option("the Unix socket of Redis, instead of an address", None, "none", "PATH"),
-        "env": "read address and password from the variables REDIS_HOST, REDIS_PORT and "
-        "REDIS_PASSWORD of PHP",
+        "env": "read the address and password from PHP's environment variables REDIS_HOST, "
+        "REDIS_PORT and REDIS_PASSWORD",
         "folder": Option(
-            "the folder of the web server with the password files and ca.crt",
+            "the directory on the web server with the password files and ca.crt",
             None,
             "those below /etc/redis-ha",
             "PATH",
         ),
-        "more": Option("caches of extensions to move as well", None, "none", "NAME,NAME"),
+        "more": Option("extension caches to move as well", None, "none", "NAME,NAME"),
         "prefix": Option("a prefix for all keys, if several sites share a Redis", None, "none"),
         "first_database": Option(
             "the lowest database to use, if several sites share a Redis", number=whole(0, 100_000)
@@ -265,9 +265,9 @@ def _read_folder(folder: Path, php: Php) -> Site:
     if not container:
         return local_php(folder, php)
     if is_container_running(container):
-        note(f"a DDEV project: reading it in its container {container.name}")
+        note(f"reading the DDEV project in its container {container.name}")
         return php_in_container(container, php)
-    note("a DDEV project that does not run: reading it with this machine's PHP and its variables")
+    note("the DDEV project is not running: reading it with its variables and this machine's PHP")
     variables = DDEV_FILES | environment.read_variables(folder / environment.DDEV)
     return local_php(folder, Php(php.command, variables | dict(php.variables)))
 
@@ -288,8 +288,8 @@ def _read_own_site(environment_options: EnvironmentOptions, address: str, php: P
     if address:
         raise RedisHaError(
             f"{shorten(address)}: settings are not visible through HTTP, and this is not the site "
-            f"of `{inventory}` (--inventory names another). Name the site's folder: PATH on this "
-            f"machine, or {SSH_FORM}"
+            f"of `{inventory}` (select another with --inventory). Specify the site's folder: PATH "
+            f"on this machine, or {SSH_FORM}"
         )
     note(f"no node of `{inventory}` has the role {NAME}: reading the site in the current folder")
     return _read_folder(Path(), php)
@@ -297,10 +297,10 @@ def _read_own_site(environment_options: EnvironmentOptions, address: str, php: P
 
 @environment_task(TaskGroup.SITE)
 def sync(environment: Environment) -> None:
-    """Bring changes of your TYPO3 project to its copy.
+    """Update the copy of your TYPO3 project.
 
-    That is its code, database and files. A changed dump replaces the database
-    of the copy, with everything that was edited there.
+    This covers its code, database and files. A changed dump replaces the copy's
+    database, including everything that was edited there.
     """
     from redis_ha.cli.output import Steps, progress
     from redis_ha.optional.typo3.project import install as project_install
@@ -322,7 +322,7 @@ def sync(environment: Environment) -> None:
 
 
 PARTS = ("code", "database", "files")
-"""The steps that bring a part of the project."""
+"""The steps that copy a part of the project."""
 
 
 @environment_task(TaskGroup.SITE, help={"password": "print only the password of `admin`"})
@@ -338,7 +338,7 @@ def open_site(environment: Environment, password: bool = False) -> None:
 
     node = pages.first_node(environment, NAME, "site", "", (NGINX, PHP))
     if not provision.installed_site(node).version:
-        fix = f"`{CMD} provision.{NAME}` installs it, or says what is missing"
+        fix = f"`{CMD} provision.{NAME}` installs it, or reports what is missing"
         raise CheckFailed("there is no site", node=node.name, fix=fix)
     if password:
         pages.print_password(environment, NAME)

@@ -16,7 +16,7 @@ ERROR_TITLE = re.compile(r"In \S+ line \d+:$|.*could not be resolved")
 
 
 class ComposerFailed(ProviderError):
-    """Composer has ended with an error; `cause` is its own reason."""
+    """Composer has failed; `cause` is its own reason."""
 
     def __init__(self, command: tuple[str, ...], output: str) -> None:
         self.cause = composer_cause(output)

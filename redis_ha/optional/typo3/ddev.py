@@ -96,11 +96,11 @@ class AddOnNode(LimitedNode):
         return dict.fromkeys(paths)
 
     def why_down(self, process: str) -> Diagnosis:
-        return Diagnosis(f"{process} does not run", node=self.name, fix=RESTART)
+        return Diagnosis(f"{process} is not running", node=self.name, fix=RESTART)
 
 
 class AddOn(Environment):
-    """The nodes beside one project. They have the default settings and no passwords."""
+    """The nodes of one DDEV project. They have the default settings and no passwords."""
 
     @property
     def journal(self) -> Journal:
@@ -131,7 +131,7 @@ def find_add_on(host: str) -> AddOn | None:
 def require_fault(environment: Environment, fault: str) -> None:
     """Raise `NotApplicable` for a fault that the containers of the add-on do not support."""
     if isinstance(environment, AddOn) and fault not in FAULTS:
-        raise NotApplicable(f"`{fault}` is not possible beside DDEV, only {', '.join(FAULTS)}")
+        raise NotApplicable(f"`{fault}` is not possible with DDEV; use {', '.join(FAULTS)}")
 
 
 def _add_on(containers: Sequence[Description]) -> AddOn:
@@ -158,7 +158,7 @@ def _require_healed(journal: Journal, created_s: float) -> None:
     """Refuse containers that still have the fault of a killed drill."""
     for change in journal.unfinished().values():
         if datetime.fromisoformat(change.since).timestamp() > created_s:
-            raise Unreachable(f"{change.node} still has the fault of a killed drill; {RESTART}")
+            raise Unreachable(f"{change.node} still has a fault from a killed drill; {RESTART}")
     journal.forget()
 
 

@@ -1,4 +1,4 @@
-"""Rules about the environment's own TYPO3 site. `check` has those for the settings of any site."""
+"""Rules about the environment's own TYPO3 site. The rules for any site are in `check`."""
 
 from collections.abc import Iterator
 

@@ -56,7 +56,7 @@ def with_mode(environment: Environment, mode: str) -> Environment:
 @hooks.TEMPORARY_MODE.offer
 @contextmanager
 def temporary_mode(environment: Environment, mode: str, log: Log) -> Iterator[Environment]:
-    """Provision the site with a mode, and afterwards with that of the inventory.
+    """Provision the site with a mode, and afterwards with the inventory's mode.
 
     Raises:
         RedisHaError: the site cannot have this mode; nothing was changed.
@@ -82,7 +82,7 @@ def temporary_mode(environment: Environment, mode: str, log: Log) -> Iterator[En
 
 
 def _provision(environment: Environment, log: Log) -> None:
-    log(f"changing the site to the mode {site_mode(environment.topology)}")
+    log(f"switching the site to mode {site_mode(environment.topology)}")
     firewall.apply(environment, lambda _: None, log, is_check=False)
     apply.provision(environment, [ROLE], lambda _: None, log)
 

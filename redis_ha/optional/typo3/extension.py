@@ -18,7 +18,7 @@ LIBRARY_FOLDER = "Sentinel"
 PACKAGE = "redis-ha/typo3-redis-sentinel"
 """Composer's name for the extension."""
 KEY = "redis_sentinel"
-"""TYPO3's name for the extension; in classic mode also that of its folder."""
+"""TYPO3's name for the extension; in classic mode also the name of its folder."""
 CONTENT = (
     *("LICENSE", "README.md", "autoload.php", "composer.json", "ext_*.php", "ext_*.sql"),
     *("Classes/**/*.php", "Configuration/**/*.php", "Documentation/*.rst", "Documentation/*.xml"),
@@ -28,7 +28,7 @@ UNIX = 3
 
 
 def build(folder: Path) -> Path:
-    """Write the package as TYPO3's extension manager and Composer take it, and return its path.
+    """Write the package for TYPO3's extension manager and for Composer, and return its path.
 
     Composer reads the folder as a repository of type `artifact`, and locks the checksum. So the
     bytes depend on the sources alone: the files have no time, and no compression, whose result

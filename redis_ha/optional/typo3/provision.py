@@ -65,8 +65,8 @@ EXTENSIONS = (
 )
 COMPOSER_TIMEOUT_S = 60
 ADVISORIES = "affected by security advisories"
-"""Part of Composer's reason for a version with known security holes, which it does not install."""
-TOO_SLOW = f"Composer needs more than {COMPOSER_TIMEOUT_S} s"
+"""Part of Composer's reason for a version with known vulnerabilities, which it does not install."""
+TOO_SLOW = f"Composer took more than {COMPOSER_TIMEOUT_S} s"
 DIGEST, INSTALLED = f"{STATE_FOLDER}/digest", f"{STATE_FOLDER}/version"
 REPOSITORIES = f"{STATE_FOLDER}/repositories"
 EXTENSION = "extension"
@@ -160,7 +160,7 @@ def _packages_obstacle(version: str, variable: str) -> str | None:
 
 
 def _lacks_zip(sources: Iterable[Repository]) -> bool:
-    """Say whether PHP lacks its extension `zip`, and Composer cannot use `unzip` instead."""
+    """Return True if PHP's `zip` extension is missing, and Composer cannot use `unzip` instead."""
     if shutil.which("unzip") and not any(source.kind == "artifact" for source in sources):
         return False
     return not proc.run("php", "-r", "exit((int) !extension_loaded('zip'));", check=False).ok
@@ -192,7 +192,7 @@ def _package_conflict(
             f"{REPOSITORY_VARIABLE} to a faster repository"
         )
     if reason and ADVISORIES in reason:
-        return f"Composer refuses packages with known security holes: {reason}"
+        return f"Composer refuses packages with known vulnerabilities: {reason}"
     return f"the site's packages conflict: {reason}" if reason else None
 
 
@@ -241,12 +241,12 @@ def obstacle(environment: Environment) -> str | None:
 
 
 require_sources = hooks.REQUIRE_SOURCES.offer(project_install.require_sources)
-"""Checks what the inventory names on this machine, before the first nodes are created."""
+"""Checks the inventory's paths on this machine, before the first nodes are created."""
 
 
 @hooks.IS_ESSENTIAL.offer
 def is_essential(environment: Environment) -> bool:
-    """Say whether `up` fails without the site: an inventory with a project exists for it."""
+    """Return True if `up` must fail without the site: a project is the point of its inventory."""
     return bool(environment.topology.table(Typo3).project)
 
 
@@ -259,7 +259,7 @@ def consent(environment: Environment) -> str | None:
     (node,) = environment.nodes_with(NAME)
     old = _major_version(installed_site(node).version)
     if old and old <= LAST_WITH_SESSIONS:
-        return f"from TYPO3 {old} to {new} every session ends: all users are logged out"
+        return f"upgrading TYPO3 from {old} to {new} ends every session: all users are logged out"
     return None
 
 
@@ -391,8 +391,8 @@ def _weak_password(environment: Environment) -> str | None:
     for name in (NAME, EDITOR, VISITOR):
         if not all(re.search(kind, environment.secrets[name]) for kind in KINDS):
             return (
-                f"REDIS_HA_{name.upper()}_PASSWORD: TYPO3 wants lower and upper case letters, "
-                "digits and special characters in it"
+                f"REDIS_HA_{name.upper()}_PASSWORD: TYPO3 requires lower and upper case letters, "
+                "digits and special characters"
             )
     return None
 
@@ -403,7 +403,7 @@ def _upgrade_obstacle(environment: Environment, node: Node, installed: str) -> s
     old, new = _major_version(installed), _major_version(requested)
     if old and new < old:
         return (
-            f"typo3.version: the site is TYPO3 {installed}; TYPO3 has no downgrade to {requested}"
+            f"typo3.version: the site is TYPO3 {installed}; it cannot be downgraded to {requested}"
         )
     if old and new > old and not node.is_machine:
         return (
@@ -414,8 +414,8 @@ def _upgrade_obstacle(environment: Environment, node: Node, installed: str) -> s
     if old and new > old + 1:
         next_version = next(name for name in VERSIONS if _major_version(name) == old + 1)
         return (
-            f"typo3.version: the site is TYPO3 {installed}; first `{next_version}`, then "
-            f"{requested}"
+            f"typo3.version: the site is TYPO3 {installed}; upgrade to `{next_version}` first, "
+            f"then to {requested}"
         )
     return None
 

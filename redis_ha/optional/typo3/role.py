@@ -34,7 +34,7 @@ GRACEFUL, LOCKS = "b13/graceful-cache", "b13/distributed-locks"
 SENTINEL = "sentinel"
 """The mode in which the extension `redis_sentinel` finds the master by itself."""
 EDITOR, VISITOR = "typo3_editor", "typo3_visitor"
-"""More passwords. That of the administrator has the name of the role."""
+"""Additional passwords. The administrator's is named after the role."""
 OUTGOING = f"{FOLDER}/outgoing.nft"
 """The rules that block outgoing connections of the site's account."""
 OUTGOING_UNIT = "redis-site-outgoing.service"
@@ -79,21 +79,21 @@ class Typo3:
     files: Source = ""
     """The folder with the files of your editors; by default `fileadmin` in the project."""
     after_import: Source = ""
-    """A script that makes the imported data anonymous before the site opens: SQL if its name
+    """A script that anonymizes the imported data before the site opens: SQL if its name
     ends in `.sql`, otherwise a program that runs in the site's folder."""
     scheduler: bool = False
-    """Run the scheduler tasks of your project. Those of the sample always run."""
+    """Run the scheduler tasks of your project. The sample's tasks always run."""
     outgoing: bool = False
     """Let the copy of your project open connections to other machines."""
 
     @property
     def runs_scheduler(self) -> bool:
-        """Say whether the tasks of the scheduler run."""
+        """Return True if the tasks of the scheduler run."""
         return self.scheduler or not self.project
 
     @property
     def is_closed_in(self) -> bool:
-        """Say whether outgoing connections are blocked."""
+        """Return True if outgoing connections are blocked."""
         return bool(self.project) and not self.outgoing
 
 
@@ -102,22 +102,22 @@ OF_PROJECT = ("database", "files", "after_import", "scheduler", "outgoing")
 
 
 def runs_scheduler(topology: Any) -> bool:
-    """Say whether the tasks of the site's scheduler run."""
+    """Return True if the tasks of the site's scheduler run."""
     return bool(topology.table(Typo3).runs_scheduler)
 
 
 def blocks_outgoing(topology: Any) -> bool:
-    """Say whether the site may not open connections to other machines."""
+    """Return True if the site may not open connections to other machines."""
     return bool(topology.table(Typo3).is_closed_in)
 
 
 def asks_sentinels(topology: Any) -> bool:
-    """Say whether the site asks the Sentinels for the master."""
+    """Return True if the site asks the Sentinels for the master."""
     return bool(topology.table(Typo3).mode == SENTINEL)
 
 
 def loses_flushes(topology: Any) -> bool:
-    """Say whether a failover can lose a cache flush, so that a service has to repeat it."""
+    """Return True if a failover can lose a cache flush, so that a service has to repeat it."""
     return not asks_sentinels(topology)
 
 
@@ -177,7 +177,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     for package in unfit.intersection(site.packages):
         yield Contradiction(
             "typo3.packages",
-            f'{package} is not for `typo3.mode = "{SENTINEL}"`: leave it out',
+            f'{package} cannot be used with `typo3.mode = "{SENTINEL}"`: remove it',
             ("typo3.mode",),
         )
 
@@ -202,7 +202,7 @@ def _project_contradictions(site: Typo3) -> Iterator[Contradiction]:
     if site.packages:
         yield Contradiction(
             "typo3.packages",
-            "with `typo3.project` its composer.json names the packages",
+            "cannot be used with `typo3.project`, whose composer.json lists the packages",
             ("typo3.project",),
         )
 

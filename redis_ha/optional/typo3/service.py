@@ -40,13 +40,13 @@ def url(environment: Environment, node: Node) -> str:
 
 
 def is_site_url(environment: Environment, node: Node, address: str) -> bool:
-    """Say whether a URL belongs to the site, directly or through a tunnel from this machine."""
+    """Return True if a URL belongs to the site, directly or through a tunnel from this machine."""
     own = loopback(node)
     hosts = {node.address, own, *(["localhost"] if own == LOOPBACK else [])}
     try:
         parts = urlsplit(address)
         port = parts.port or HTTP_PORT
-    except ValueError:  # a port that is no number, or an open bracket
+    except ValueError:  # a non-numeric port, or an open bracket
         return False
     site_port = environment.topology.table(Web).port
     return parts.scheme == "http" and parts.hostname in hosts and port == site_port

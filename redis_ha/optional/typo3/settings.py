@@ -111,7 +111,7 @@ class SiteFiles:
         """
         if not FOLDER.fullmatch(folder):
             raise RedisHaError(
-                f"--folder: an absolute path without `*` and quotes, not `{shorten(folder)}`"
+                f"--folder: takes an absolute path without `*` or quotes, not `{shorten(folder)}`"
             )
         return cls(*(posixpath.join(folder, posixpath.basename(path)) for path in astuple(cls())))
 
@@ -123,7 +123,7 @@ class SettingsRequest:
     Args:
         caches: the core caches to move to Redis; if empty, those recommended for this version.
         packages: installed extensions that the settings support.
-        user: the Redis user; empty for that of applications.
+        user: the Redis user; empty for the applications' user.
         server: a Redis outside the environment.
         more: caches of extensions that also move to Redis.
         prefix: the prefix of all keys, if several sites share a Redis.
@@ -289,7 +289,7 @@ def as_after_up(environment: Environment) -> Environment:
 
 
 def with_user(environment: Environment, request: SettingsRequest) -> SettingsRequest:
-    """Return the request with the environment's ACL user for applications, if it names none.
+    """Return the request with the environment's ACL user for applications, unless it has one.
 
     In the result `default` is empty: its clients send no name.
     """
@@ -332,7 +332,7 @@ def _through_sentinels(
     }
     for option in (name for name, value in unused.items() if value):
         raise RedisHaError(
-            f"{option}: not with `--mode {SENTINEL}`; the extension does not need it"
+            f"{option}: cannot be used with `--mode {SENTINEL}`; the extension does not need it"
         )
     numbers, server = _numbers(environment, request), request.server
     files = [_on(node, request.files.password), _on(node, request.files.sentinel_password)]
@@ -389,9 +389,9 @@ def watch_script(environment: Environment, request: SettingsRequest) -> str:
     """
     _check_names(request)
     if request.mode == SENTINEL:
-        raise RedisHaError(f"--watch: `--mode {SENTINEL}` needs no service; it loses no flush")
+        raise RedisHaError(f"--watch: `--mode {SENTINEL}` needs no service: it never loses a flush")
     if request.user not in ("", DEFAULT):
-        raise RedisHaError("--watch: the service logs in as the default user, not as another one")
+        raise RedisHaError("--watch: the service can only log in as the default user")
     if request.tls:
         raise RedisHaError("--watch: the service cannot use TLS")
     address = request.server or address_of(environment, request.mode)
@@ -429,7 +429,7 @@ def _check_names(request: SettingsRequest) -> None:
             "sites"
         )
     if prefix and not PREFIX.fullmatch(prefix):
-        raise RedisHaError(f"--prefix: letters and a `_` at the end, not `{shorten(prefix)}`")
+        raise RedisHaError(f"--prefix: takes letters followed by `_`, not `{shorten(prefix)}`")
     for name in request.more:
         if name in LIFETIMES or name in FIXED or not CACHE_NAME.fullmatch(name):
             raise RedisHaError(
@@ -452,7 +452,7 @@ def _check_choices(
 
 @SITE_SETTINGS.offer
 def for_application(environment: Environment, access: ApplicationAccess, user: str) -> str:
-    """Return the settings of a site on this machine. A local proxy saves it the extension."""
+    """Return the settings of a site on this machine. With a local proxy it needs no extension."""
     has_proxy = any(not address.node.is_machine for address in access.proxies)
     request = SettingsRequest(
         find_version(Typo3.version),

@@ -129,7 +129,7 @@ class Typo3Version:
 
     @property
     def has_user(self) -> bool:
-        """Say whether the user has its own option. In older versions it is part of the password."""
+        """Return True if the user has its own option. Older versions put it in the password."""
         return "username" in self.more
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
 
 
-NEXT = hooks.NEXT.offer((("web.open", "open the page that shows who is master"),))
+NEXT = hooks.NEXT.offer((("web.open", "open the page that shows the current master"),))
 """What `up` suggests if there is a web node."""
 
 
@@ -26,7 +26,7 @@ NEXT = hooks.NEXT.offer((("web.open", "open the page that shows who is master"),
     words=("node",),
 )
 def open(environment: Environment, node: str = "", password: bool = False) -> None:  # noqa: A001 - the name of the task
-    """Open the page that shows who is master.
+    """Open the page that shows the current master.
 
     If this needs an SSH tunnel, the tunnel stays open until Ctrl-C, and the page
     asks for no password.

@@ -82,7 +82,7 @@ def lifetimes(settings: Settings) -> Iterator[Finding]:
         Severity.RISKY,
         f"{web.session_lifetime_s} with caches of {web.cache_lifetime_s}",
         str(2 * web.cache_lifetime_s),
-        f"{VOLATILE_TTL} evicts keys first that expire soonest: sessions before cache entries, "
+        f"{VOLATILE_TTL} first evicts the keys that expire soonest: sessions before cache entries, "
         "which logs visitors out",
     )
 

@@ -92,16 +92,16 @@ def variables(
 
 
 def _confirmations(environment: Environment) -> int:
-    """Return the replicas that must have a session: those of a confirmed write.
+    """Return how many replicas must confirm a session: as many as for any confirmed write.
 
-    If the master demands none, one still confirms, provided that a failover leaves a replica.
+    If the master requires none, one still confirms, provided that a failover leaves a replica.
     """
     replicas = len(environment.redis_nodes) - 1
     return environment.topology.redis.min_replicas_to_write or int(replicas > 1)
 
 
 def sentinel_addresses(environment: Environment) -> list[str]:
-    """Return address and port of each Sentinel, as the library for PHP takes them."""
+    """Return address and port of each Sentinel, in the PHP library's format."""
     nodes = environment.sentinel_nodes
     return [endpoint(node.address, port) for node in nodes for port in node.spec.sentinels]
 
@@ -119,10 +119,10 @@ def facts(environment: Environment, node: Node) -> dict[str, str | None]:
 
 
 def children(environment: Environment, node: Node, memory: str | None) -> int:
-    """Return the number of PHP processes: that of the inventory, or by the node's memory.
+    """Return the number of PHP processes: the inventory's, or one that fits the node's memory.
 
-    They get half of the memory. The other half is for MariaDB, nginx and the system. Nodes that are
-    folders share one machine, and have a fixed number.
+    They get half of the memory. The other half is for MariaDB, nginx and the system. Local nodes
+    share one machine, and have a fixed number.
 
     Args:
         memory: the content of /proc/meminfo; None if it was not read.
@@ -141,7 +141,7 @@ def settle(environment: Environment, node: Node) -> None:
     """Wait until a web node serves pages.
 
     Raises:
-        TimedOut: it runs, but serves no page.
+        TimedOut: it runs, but does not serve pages.
     """
     web_service.wait_ready(environment, node)
 

@@ -28,7 +28,7 @@ SITE = "/srv/site"
 PHP_FPM = "php-fpm"
 NGINX, PHP, MARIADB = "nginx", "php", "mariadb"
 MAX_CHILDREN = 50
-"""The largest number of PHP processes if it depends on the memory, as in `provision/web.py`."""
+"""The maximum number of PHP processes if it is derived from the node's memory."""
 VERSIONS = ("8.5", "8.4", "8.3", "8.2", "8.1")
 """The versions of PHP; Debian's programs have them in their names."""
 SOURCES = PROJECT / "php"
@@ -46,7 +46,7 @@ class Web:
     """The addresses on which nginx listens: the node's loopback address, also the node's address,
     or all."""
     sessions: Literal["redis-ha", "php-redis"] = "redis-ha"
-    """The session handler of PHP: that of redis-ha, or that of the extension php-redis."""
+    """The session handler of PHP: redis-ha's own, or the one in the extension php-redis."""
     mode: Literal["proxy", "sentinel"] = "proxy"
     """How the session handler of redis-ha finds the master: through the proxy, or by asking the
     Sentinels."""
@@ -112,7 +112,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
 
 
 def contradictions(topology: Any) -> Iterator[Contradiction]:
-    """Check that Redis has the database of the sessions, and that their handler has the mode."""
+    """Check that Redis has the session database, and that the handler supports the mode."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     if not nodes:
         return

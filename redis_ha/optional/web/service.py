@@ -96,7 +96,7 @@ def found_on(node: Node) -> int:
     output = node.run(program, "-i").stdout
     setting = re.search(r"^default_socket_timeout => (\d+)", output, re.MULTILINE)
     if not setting:
-        raise RedisHaError("`php-fpm -i` prints no default_socket_timeout", node=node.name)
+        raise RedisHaError("`php-fpm -i` does not show default_socket_timeout", node=node.name)
     return int(setting[1])
 
 
@@ -110,7 +110,7 @@ PROXY_CONNECT_S = 1.0
 STEP_S = 1.5
 """Each timeout is this much longer than the one inside it."""
 FASTCGI_MARGIN_S = 5
-"""nginx waits this much longer, because PHP ends a late request itself."""
+"""nginx waits this much longer, because PHP terminates a slow request itself."""
 
 
 @dataclass(frozen=True)

@@ -39,7 +39,7 @@ class Site:
     """A site under load.
 
     Args:
-        url: as the user has named it.
+        url: as the user typed it.
         pages: the URLs that the visitors request in turn.
     """
 
@@ -71,12 +71,12 @@ def host_of(url: str) -> str:
     """Return the host name of the value of `--site`.
 
     Raises:
-        RedisHaError: it is no address of a page. The message omits it: it may have a password.
+        RedisHaError: it is not a valid URL. The message omits it, as it may contain a password.
     """
-    with suppress(ValueError):  # an open bracket, a port that is no number, an empty label
+    with suppress(ValueError):  # an open bracket, a non-numeric port, an empty label
         parts = urlsplit(url)
         if parts.username is not None:
-            raise RedisHaError("--site: put user and password into ~/.netrc, not into the address")
+            raise RedisHaError("--site: put the user and password in ~/.netrc, not in the URL")
         if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0:
             return parts.hostname.encode("idna").decode()
     raise RedisHaError("--site: takes an address such as https://website.ddev.site")
@@ -101,7 +101,7 @@ def explore(environment: Environment, url: str, requests_per_s: float | None, lo
 
 
 def find_pages(url: str) -> tuple[str, ...]:
-    """Return the URLs of a page and of those that it leads to.
+    """Return the URLs of a page and of the pages that it links to.
 
     Raises:
         RedisHaError: the page is not served.
@@ -119,14 +119,14 @@ def find_pages(url: str) -> tuple[str, ...]:
 def _explain(error: Exception) -> str:
     match error:
         case HTTPError(code=401):
-            return "needs a user and a password; put them into ~/.netrc"
+            return "needs a user and a password; put them in ~/.netrc"
         case HTTPError() if location := error.headers["Location"]:
-            return f"redirects to {location}; name that address if it is the right site"
+            return f"redirects to {location}; use that address if it is the right site"
         case URLError(reason=ssl.SSLCertVerificationError() as reason):
             return f"{reason.verify_message}; set SSL_CERT_FILE to the file of the site's CA"
         case URLError(reason=OSError() as reason):
             return f"{reason.strerror or reason}; check the address, and start the site"
-    return f"{error}; name a page that works"
+    return f"{error}; specify a page that works"
 
 
 def _lookups(environment: Environment) -> int:

@@ -46,7 +46,9 @@ def test_version_of_redis_py_is_reported(tmp_path: Path) -> None:
 
 def test_ioredis_client_needs_node_js(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tool, "locate", lambda _: None)
-    with pytest.raises(RedisHaError, match=r"^--clients: ioredis: no Node.js on this machine \(De"):
+    with pytest.raises(
+        RedisHaError, match=r"^--clients: ioredis: Node.js is not installed on this machine \(De"
+    ):
         load.require_clients(builders.folders(tmp_path), ["ioredis"])
 
 

@@ -132,7 +132,7 @@ def test_only_drills_with_expected_failover_are_compared(environment: Environmen
     ("words", "error", "message"),
     [
         ("kill,fire", RedisHaError, "unknown fault `fire`"),
-        ("", RedisHaError, "--faults: name at least one"),
+        ("", RedisHaError, "--faults: specify at least one"),
         ("kill:redis9", InventoryError, "no node `redis9`"),
         ("kill:web1", RedisHaError, "--target: `web1` has no redis"),
     ],

@@ -112,7 +112,7 @@ def test_error_of_load_process_is_reported(tmp_path: Path, monkeypatch: pytest.M
         drill_load, "WORKER_COMMAND", ("sh", "-c", "echo before; echo no such luck >&2")
     )
     with (
-        pytest.raises(RedisHaError, match=r"^the load process has ended: no such luck$"),
+        pytest.raises(RedisHaError, match=r"^the load process exited: no such luck$"),
         Workload(builders.folders(tmp_path), tmp_path / "history.csv") as load,
     ):
         load.wait_warm()

@@ -182,7 +182,7 @@ def test_partition_web_keeps_web_node_with_target(
 def test_partition_web_needs_web_node() -> None:
     topology = inventory.load("default")
     built = environment(Blows(), topology=replace(topology, nodes=topology.redis_nodes))
-    with pytest.raises(NotApplicable, match="no node has the role `web` without Redis"):
+    with pytest.raises(NotApplicable, match="needs a node with the role `web` that runs neither"):
         inject("partition-web", scene_of(built, "partition-web"))
 
 
@@ -223,7 +223,10 @@ WHOLE = "this fault needs a whole node: leave out the port"
 NETWORK = tuple(name for name in STEPS if name.startswith(("partition", "loss")))
 OBSTACLES = [
     *((name, "", False, NO_NETWORK) for name in NETWORK),
-    *((name, "all", True, "the target has all nodes: no other node is left") for name in NETWORK),
+    *(
+        (name, "all", True, "the target includes all nodes, so there is nothing to cut it off from")
+        for name in NETWORK
+    ),
     *((name, "redis1:26379", True, WHOLE) for name in (*NETWORK, "power", "cold-start")),
     ("disk-full", "", False, NO_DISK),
     ("power", "", False, NO_POWER),

@@ -155,7 +155,7 @@ def test_verdict_is_unknown_without_evidence(
 def test_verdict_of_an_old_record_is_unknown(tmp_path: Path) -> None:
     drills.write(tmp_path, [drills.old_record()])
     (result,) = read_recheck(tmp_path).today.rounds
-    assert result.problems == ("the record names no evidence, so it cannot be checked",)
+    assert result.problems == ("the record has no evidence file, so it cannot be checked",)
 
 
 def test_drill_that_was_not_applicable_proves_nothing(tmp_path: Path) -> None:

@@ -29,7 +29,7 @@ PATTERN = frozenset("*?[]\\")
 ALL_OPTIONS: Mapping[str, Kind] = {**OPTIONS, **PREFIX, **USER}
 SESSION_TYPES: Mapping[str, Kind] = {**SESSION_OPTIONS, **PREFIX, **USER}
 SESSION_DEFAULTS = ("table", "has_anonymous")
-"""TYPO3 core merges its own defaults for these options into those of sessions."""
+"""TYPO3 core merges its own defaults for these options into the sessions' options."""
 OTHER_NAMES = {
     "host": "hostname",
     "server": "hostname",
@@ -46,7 +46,7 @@ OTHER_NAMES = {
 REQUIRED_BY_LOCKS = {"hostname": "the address of Redis", "database": "a number"}
 FIXED_SEVERITY = {"ratelimiter": Severity.RISKY, "di": Severity.NOTE}
 """Caches that must not be in Redis, but do not break requests there."""
-PAGES_FAIL = "each page that needs it fails"
+PAGES_FAIL = "every page that needs it fails"
 
 
 def faulty_options(site: Site, part: RedisUse) -> set[str]:
@@ -109,14 +109,14 @@ def empty_options(site: Site) -> Iterator[Finding]:
 
 
 def unknown_options(site: Site) -> Iterator[Finding]:
-    """Check that TYPO3 knows each option: caches fail otherwise, sessions and locks ignore it."""
+    """Check for unknown options: caches fail with them, sessions and locks ignore them."""
     typo3 = f"TYPO3 {site.version.name}" if site.version else "TYPO3"
     for part in site.parts:
         for name, meant in _unknown_options(site, part).items():
             kind = "sessions" if part in site.sessions else "locks"
-            severity, why = Severity.RISKY, f"{kind} of {typo3} ignore it"
+            severity, why = Severity.RISKY, f"{typo3} ignores it for {kind}"
             if part in site.caches:
-                severity, why = Severity.WRONG, f"caches of {typo3} refuse unknown options"
+                severity, why = Severity.WRONG, f"{typo3} rejects unknown cache options"
             elif part.failure and meant in part.failure.causes:
                 severity, why = Severity.WRONG, f"{why}, and {PAGES_FAIL}"
             elif name in OPTIONS:  # of caches, and harmless here
@@ -191,7 +191,7 @@ CORE_FRONTENDS = ("VariableFrontend", "PhpFrontend", "NullFrontend")
 
 
 def core_classes(site: Site) -> Iterator[Finding]:
-    """Check that TYPO3 has the classes that are named as its own."""
+    """Check that TYPO3 has the configured classes in its own namespace."""
     for part in site.parts:
         if part.backend.startswith(CORE_NAMESPACES) and not part.is_like_core:
             better = "RedisSessionBackend" if part in site.sessions else "RedisBackend"
@@ -238,7 +238,7 @@ def lost_groups(site: Site) -> Iterator[Finding]:
     """Check that caches still have their groups: an assignment of the whole entry drops them."""
     for part in site.used_caches:
         for group in part.lost_groups:
-            severity, why = Severity.RISKY, f"a flush of the group `{group}` leaves it out"
+            severity, why = Severity.RISKY, f"a flush of the group `{group}` skips it"
             if group == "pages":
                 severity, why = Severity.WRONG, "an edit does not flush it: pages stay outdated"
             better = "assign `backend` and `options`, not the whole entry"

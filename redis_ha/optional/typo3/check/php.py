@@ -115,7 +115,7 @@ def php_in_container(container: Container, php: Php = Php()) -> Site:
 
     Raises:
         RedisHaError: as for `local_php`.
-        ProviderError: the container does not run, or has no PHP.
+        ProviderError: the container is not running, or has no PHP.
     """
     command = (*site_variables.EXEC, container.name, *php.words, "--", container.folder)
     return _read(f"{container.name}: ", command, php)
@@ -136,7 +136,7 @@ def environment_of(container: Container) -> dict[str, str]:
 
 
 def is_container_running(container: Container) -> bool:
-    """Say whether a container runs."""
+    """Return True if a container is running."""
     try:
         return proc.run(*site_variables.EXEC, container.name, "true", timeout_s=DOCKER_TIMEOUT_S).ok
     except (CommandFailed, ProviderError):
@@ -198,7 +198,9 @@ def _report(prefix: str, argv: tuple[str, ...], result: Result) -> dict[str, Any
         output = result.stderr.replace(BEGUN, "").strip() or result.stdout.strip()
         reason = shorten(output) or f"status {result.status}"
         hint = "; select the PHP of the site with `--php`" if PLATFORM in output else ""
-        raise ProviderError(f"{prefix}{argv[-1]}: PHP fails in its settings: {reason}{hint}")
+        raise ProviderError(
+            f"{prefix}{argv[-1]}: PHP fails while reading the settings: {reason}{hint}"
+        )
     if "error" in report:
         raise RedisHaError(f"{prefix}{report['error']}")
     return report

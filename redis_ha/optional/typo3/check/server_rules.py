@@ -14,7 +14,7 @@ BETTER = {
     TrialStage.SENTINELS: "Sentinels that answer, with their `master` and `sentinelPassword`",
     TrialStage.CONNECT: "an address that answers",
     TrialStage.PASSWORD: "the password of that server",
-    TrialStage.CLUSTER: "a server without cluster mode: TYPO3 supports no Redis Cluster",
+    TrialStage.CLUSTER: "a server without cluster mode: TYPO3 does not support Redis Cluster",
     TrialStage.DATABASE: "one that the server has",
     TrialStage.RIGHTS: "a user who may read and write",
     TrialStage.WRITE: "a server that accepts writes",
@@ -27,7 +27,7 @@ ADDRESS_FORMS = (
 )
 """Wrong forms of an address with its port: the option, and a better value."""
 ADDRESS = ("hostname", "host", "port", "sentinels")
-"""If a missing variable has one of them, PHP has tried another server."""
+"""If one of these depends on a missing variable, PHP has tried the wrong server."""
 NO_PASSWORD = "without any password configured"  # noqa: S105 - part of a reply of Redis
 NO_CLASS = re.compile(r'Class "[\w\\]+" not found')
 CONTAINER_DOMAINS = (".internal", ".local", ".svc")
@@ -37,7 +37,7 @@ CONTAINER_DOMAINS = (".internal", ".local", ".svc")
 def php_extension(site: Site) -> Iterator[Finding]:
     """Check that PHP has the extension redis."""
     if any(_failed_at(part, TrialStage.EXTENSION) for part in site.parts):
-        why = "without it each page fails; `--php` selects the PHP of the site"
+        why = "without it, every page fails; `--php` selects the PHP of the site"
         better = "install php-redis"
         yield Finding("extension redis", Severity.WRONG, "not in this PHP", better, why)
 
@@ -74,7 +74,7 @@ def _fix(part: RedisUse, failure: Failure) -> tuple[str, str]:
 
 
 def refused_commands(site: Site) -> Iterator[Finding]:
-    """Yield errors of TYPO3 itself in its own words, for causes that no other rule knows."""
+    """Yield errors of TYPO3 itself in its own words, for causes that no other rule covers."""
     for part in site.parts:
         failure = part.failure
         if not failure or not _failed_at(part, TrialStage.TYPO3) or part.depends_on(*part.options):
@@ -108,12 +108,12 @@ def _page_effect(site: Site, part: RedisUse, failure: Failure) -> tuple[Severity
         why = "TYPO3 continues without it: it renders every page again, and flushes are lost"
         return Severity.RISKY, why
     if not part.is_like_core and part not in site.locks:
-        return Severity.RISKY, "redis-ha does not know its class: each page may fail"
+        return Severity.RISKY, "redis-ha does not recognize its class: any page may fail"
     return Severity.WRONG, PAGES_FAIL
 
 
 def _is_container_name(part: RedisUse, failure: Failure) -> bool:
-    """Return whether PHP cannot resolve a hostname that only containers have."""
+    """Return True if PHP cannot resolve a hostname that only containers have."""
     host = str(part.address).rpartition("://")[2].partition(":")[0]
     is_internal = "." not in host or host.endswith(CONTAINER_DOMAINS)
     is_name = bool(host) and not host.startswith("/")
@@ -144,7 +144,7 @@ def eviction_policy(site: Site) -> Iterator[Finding]:
 
 
 def memory(site: Site) -> Iterator[Finding]:
-    """Check that caches have a limit on their memory, and that Redis has room or can make some."""
+    """Check that caches have a limit on their memory, and that Redis has or can free memory."""
     for address, server in site.servers.items():
         kind = server.policy.partition("-")[0]
         can_evict = kind == "allkeys" or (kind == "volatile" and server.has_expiring_keys)
@@ -153,12 +153,12 @@ def memory(site: Site) -> Iterator[Finding]:
             yield Finding("maxmemory", Severity.NOTE, "0", "a limit", why).of(address)
         elif server.maxmemory and server.used_memory >= FULL * server.maxmemory and not can_evict:
             now = f"{server.used_memory / server.maxmemory:.0%} used"
-            why = "Redis can evict nothing, and refuses every write when it is full"
+            why = "Redis cannot evict any key, and refuses every write when it is full"
             yield Finding("maxmemory", Severity.RISKY, now, "more", why).of(address)
 
 
 def _has_caches(site: Site, address: str) -> bool:
-    """Return whether a cache uses the server at this address, maybe by another address."""
+    """Return True if a cache uses the server at this address, maybe by another address."""
     names = {address, site.servers[address].id}
     return any(cache.place[0] in names for cache in site.caches)
 
@@ -190,7 +190,7 @@ def address_of_one_node(site: Site) -> Iterator[Finding]:
 
 
 def _has_direct_client(site: Site, address: str) -> bool:
-    """Return whether something connects to that address without asking Sentinel for the master."""
+    """Return True if something connects to that address without asking Sentinel for the master."""
     return any(part.is_direct for part in site.parts if part.address == address)
 
 
@@ -198,5 +198,5 @@ def unreachable_server(site: Site) -> Iterator[Finding]:
     """Yield the servers whose settings cannot be read."""
     for address, server in site.servers.items():
         if server.trouble:
-            why = "its settings are not known and not checked"
+            why = "its settings could not be read, so they were not checked"
             yield Finding(address, Severity.NOTE, server.trouble, "an answer", why)

@@ -29,8 +29,8 @@ class SshLocation:
 
     Args:
         host: an address, or a host of the user's SSH configuration.
-        user: empty for that of the SSH configuration.
-        port: None for that of the SSH configuration.
+        user: empty to use the SSH configuration.
+        port: None to use the SSH configuration.
     """
 
     host: str
@@ -118,7 +118,7 @@ class Failure:
 
     @property
     def causes(self) -> tuple[str, ...]:
-        """Return the options that can cause it, none if it is no failure of the server."""
+        """Return the options that can cause it, none if the server is not at fault."""
         return CAUSES.get(self.stage, ())
 
 
@@ -151,7 +151,7 @@ class RedisUse:
         name: the name in the settings.
         frontend: the class that a cache uses besides its backend.
         misplaced: options beside the table `options`, where TYPO3 ignores them.
-        is_direct: it connects to the configured address, and not to the master that Sentinel names.
+        is_direct: it connects to the configured address, instead of asking Sentinel for the master.
         keys: the start of its keys, after the configured prefix.
         server: the ID of the server, which may have several addresses; empty if it is unknown.
         lost_groups: the groups that a cache has by default, but not in the settings.
@@ -171,17 +171,17 @@ class RedisUse:
 
     @property
     def is_core(self) -> bool:
-        """Say whether its class belongs to TYPO3 core."""
+        """Return True if its class belongs to TYPO3 core."""
         return self.origin is Origin.CORE
 
     @property
     def is_like_core(self) -> bool:
-        """Say whether its class is or extends one of TYPO3 core."""
+        """Return True if its class is or extends one of TYPO3 core."""
         return self.origin in {Origin.CORE, Origin.EXTENDS}
 
     @property
     def is_of_extension(self) -> bool:
-        """Say whether its class belongs to the extension `redis_sentinel`."""
+        """Return True if its class belongs to the extension `redis_sentinel`."""
         return self.origin is Origin.EXTENSION
 
     @property
@@ -214,7 +214,7 @@ class RedisUse:
         return value.shown if value else None
 
     def depends_on(self, *options: str) -> bool:
-        """Say whether one of these options needs a missing environment variable."""
+        """Return True if one of these options needs a missing environment variable."""
         return any(self.options[name].variables for name in options if name in self.options)
 
 
@@ -246,7 +246,7 @@ class Garbage:
         trouble: the error if they cannot be read.
         ago_s: the seconds since the last run, by backend class or command; None if there is no
             task, infinite if it has never run.
-        lacks_scheduler: the error is that the database has no table of the scheduler.
+        lacks_scheduler: the error is that the database has no scheduler table.
     """
 
     trouble: str = ""
@@ -264,7 +264,7 @@ class Fallback:
 
     @property
     def is_of_command(self) -> bool:
-        """Say whether the command line has written it, and not a web server."""
+        """Return True if the command line has written it, and not a web server."""
         return PurePosixPath(self.path).name.startswith("redis-fallback-command")
 
 

@@ -25,12 +25,12 @@ REDIS_WORDS = ("REDIS", "VALKEY", "KEYDB", "CACHE", "SESSION", "PLATFORM")
 def site_version(site: Site) -> Iterator[Finding]:
     """Check that the TYPO3 version gets security fixes."""
     if site.version and not site.version.is_secure:
-        why = "free security fixes have ended: only paid support has more"
+        why = "free security fixes have ended: further fixes require paid support"
         yield Finding("TYPO3", Severity.NOTE, str(site.typo3), "13.4 or 14.3", why)
 
 
 def required_variables(site: Site) -> Iterator[Finding]:
-    """Check that the environment variables are set that configure Redis."""
+    """Check that the environment variables that configure Redis are set."""
     parts = [part for part in site.parts if part.depends_on(*part.options)]
     if names := missing_variables(site):
         affected = ", ".join(part.name for part in parts)
@@ -54,7 +54,7 @@ def missing_variables(site: Site) -> tuple[str, ...]:
 
 
 def unknown_backends(site: Site) -> Iterator[Finding]:
-    """Yield classes that redis-ha does not know."""
+    """Yield classes that redis-ha does not recognize."""
     for part in site.parts:
         is_of_core = part.backend.startswith(option_rules.CORE_NAMESPACES)
         if part.origin is Origin.UNKNOWN and not part.failure and not is_of_core:
@@ -78,7 +78,7 @@ def garbage_task(site: Site) -> Iterator[Finding]:
     known = (part for part in site.used_caches if part.is_like_core or part.is_of_extension)
     classes = dict.fromkeys(part.backend for part in known)
     if classes and site.garbage.trouble:
-        why = "it is not known whether old tag sets are deleted"
+        why = "cannot tell whether old tag sets are deleted"
         yield _garbage_finding(classes, Severity.NOTE, site.garbage.trouble, why)
         return
     for backend in classes:
@@ -93,7 +93,7 @@ def sessions_task(site: Site) -> Iterator[Finding]:
         return
     setting, better = f"scheduler: {SESSIONS_COMMAND}", "a nightly task for this command"
     if site.garbage.trouble and not site.garbage.lacks_scheduler:
-        why = "it is not known whether old sessions are removed"
+        why = "cannot tell whether old sessions are removed"
         yield Finding(setting, Severity.NOTE, site.garbage.trouble, better, why)
     elif lapse := _lapse(site.garbage.ago_s.get(SESSIONS_COMMAND)):
         why = "sessions never expire in Redis, and fill the memory until no login works"
@@ -120,16 +120,16 @@ def readable_settings(site: Site) -> Iterator[Finding]:
     """Check that only the owner and the group can read files with passwords."""
     for name, mode in site.modes.items():
         if mode & READABLE_BY_OTHERS:
-            why = "every account of the machine can read the passwords in it"
+            why = "every account on the machine can read the passwords in it"
             yield Finding(name, Severity.RISKY, f"{mode:04o}", "0640", why)
 
 
 def unread_files(site: Site) -> Iterator[Finding]:
     """Yield the files of extensions that may set Redis: only TYPO3 itself can run them."""
     for name in site.unread:
-        why = "the check does not run this file, and cannot know what it sets"
+        why = "the check does not run this file, so it cannot tell what it sets"
         better = "set Redis in additional.php"
-        yield Finding(name, Severity.RISKY, "names Redis, not checked", better, why)
+        yield Finding(name, Severity.RISKY, "mentions Redis, not checked", better, why)
 
 
 def uses_redis(site: Site) -> Iterator[Finding]:
@@ -149,11 +149,11 @@ def uses_redis(site: Site) -> Iterator[Finding]:
     if site.variables.names_redis:
         now, why = (
             "not used here",
-            "the settings name it: a condition is not met, or a key is misspelt",
+            "the settings mention it, but a condition is not met or a key is misspelled",
         )
     else:
         now, why = "not in the settings", "the check does not see what extensions set later"
-    yield Finding("Redis", Severity.NOTE, now, f"those of `{CMD} typo3.settings`", why)
+    yield Finding("Redis", Severity.NOTE, now, f"the output of `{CMD} typo3.settings`", why)
 
 
 def fallbacks(site: Site) -> Iterator[Finding]:
@@ -165,7 +165,7 @@ def fallbacks(site: Site) -> Iterator[Finding]:
             else ("a web request", Severity.WRONG)
         )
         now = f"worked without Redis {note.age_s} s ago"
-        yield Finding(process, severity, now, f"repair that, then delete {note.path}", note.cause)
+        yield Finding(process, severity, now, f"fix the cause, then delete {note.path}", note.cause)
 
 
 def web_servers(site: Site) -> Iterator[Finding]:
@@ -260,7 +260,7 @@ def _is_flushed_by_others(cache: RedisUse, others: Iterable[RedisUse]) -> bool:
 def _shared_database(
     part: RedisUse, caches: list[RedisUse], severity: Severity, why: str
 ) -> Finding:
-    now = f"{_database_of(part)}, as {_part_names(caches)}"
+    now = f"{_database_of(part)}, shared with {_part_names(caches)}"
     return Finding("database", severity, now, "a database of its own", why).of(part.name)
 
 

@@ -125,7 +125,7 @@ VARIABLE_KEYS = re.compile(
 )
 """Keys with variables in files of Compose, Kubernetes, Helm, Platform.sh and DDEV."""
 CONSTANT = re.compile(r"[A-Z][A-Z0-9]*(_[A-Z0-9]+)+")
-"""A name that can only be that of a variable."""
+"""A name that can only belong to a variable."""
 DDEV_FILES = {"IS_DDEV_PROJECT": "true"}
 
 

@@ -27,7 +27,7 @@ ENCODINGS = {b"\xff\xfe": "utf-16", b"\xfe\xff": "utf-16", b"\xef\xbb\xbf": "utf
 
 
 def read_variables(path: Path) -> Variables:
-    """Return the variables in a file, and in the files of variables that it names.
+    """Return the variables in a file, and in the files of variables that it includes.
 
     Raises:
         RedisHaError: the file is not readable, or contains no variables.
@@ -75,7 +75,7 @@ def _parsing(path: Path, text: str) -> Iterator[None]:
         mark = getattr(error, "problem_mark", None)
         reason = "not valid YAML" + (f" in line {mark.line + 1}" if mark else "")
         if "{{" in text:
-            reason += "; for a template of Helm, name the output of `helm template`"
+            reason += "; for a Helm template, pass the output of `helm template`"
         raise input_files.Unreadable(path, reason) from None
 
 
@@ -154,7 +154,7 @@ def read_container(address: str) -> Container:
 
 
 def ddev_container(folder: Path) -> Container | None:
-    """Return the web container of a DDEV project, None if the folder is no such project.
+    """Return the web container of a DDEV project, None if the folder is not one.
 
     Raises:
         RedisHaError: its configuration cannot be read.

@@ -26,14 +26,14 @@ def localise_bases(folder: Path, sites: Iterable[Path], extensions: Mapping[str,
     """Replace the bases in site configurations, and in the files that they import, with paths.
 
     A base keeps its path if no other one has it. Everything else stays as it is written, because
-    TYPO3 reads YAML in another way than Python: `no` is a language there.
+    TYPO3 reads YAML differently from Python: `no` is a language there.
 
     Args:
         folder: the copy. No file outside of it changes.
         extensions: the folders of its own extensions, by their keys.
 
     Raises:
-        RedisHaError: a configuration is no valid YAML.
+        RedisHaError: a configuration is not valid YAML.
     """
     files = {site: _with_imports(folder, site, extensions) for site in sites}
     taken: set[str] = set()
@@ -85,9 +85,9 @@ def _read(folder: Path, path: Path) -> yaml.MappingNode:
         document = yaml.compose(read_text(path, SETTINGS), Loader=yaml.SafeLoader)
     except yaml.YAMLError as error:
         reason = shorten(" ".join(str(error).split()))
-        raise RedisHaError(f"{name}: no valid YAML: {reason}") from None
+        raise RedisHaError(f"{name}: not valid YAML: {reason}") from None
     if not isinstance(document, yaml.MappingNode):
-        raise RedisHaError(f"{name}: has no keys")
+        raise RedisHaError(f"{name}: not a YAML mapping")
     return document
 
 

@@ -25,9 +25,7 @@ OTHER_KINDS = (
     (rb"(?s:.{257})ustar", "a tar archive: unpack it"),
 )
 """How other files begin. They cannot be loaded."""
-WANTED = (
-    "it has to be a dump of MySQL or MariaDB, such as `mysqldump --result-file=dump.sql` writes"
-)
+WANTED = "expected a MySQL or MariaDB dump, as written by `mysqldump --result-file=dump.sql`"
 TABLE = re.compile(
     rb"CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?(?:`?\w+`?\.)?`?(\w+)", re.IGNORECASE
 )
@@ -39,12 +37,12 @@ class StatementKind(Enum):
     """What a statement does."""
 
     DATA = auto()
-    """It inserts rows. Their text may look like anything, and stays."""
+    """It inserts rows. Their text may look like anything, and is not changed."""
     DEFINITION = auto()
     SKIPPED = auto()
     """It selects a database or changes the server."""
     NOISE = auto()
-    """A line that is no statement and that MariaDB refuses."""
+    """A line that is not a statement, and that MariaDB refuses."""
 
 
 START = r"(?:/\*!\d*\s*)?"
@@ -67,7 +65,7 @@ DEFINER = re.compile(
 )
 """The account that owns a view or a trigger. It does not exist on the copy."""
 COLLATION = re.compile(rb"\butf8mb4_\w*0900\w*")
-"""The collations of MySQL 8, which other servers do not know."""
+"""The collations of MySQL 8, which other servers do not support."""
 SENSITIVE, INSENSITIVE = b"utf8mb4_nopad_bin", b"utf8mb4_unicode_520_nopad_ci"
 """The most similar collations of MariaDB. They too compare spaces at the end."""
 TOOL_HEADS = (b"-- MySQL dump", b"-- MariaDB dump")
@@ -77,7 +75,7 @@ LAST_LINE = b"-- Dump completed"
 
 @dataclass
 class Conversion:
-    """The conversion of one dump, line by line, so that the numbers of lines stay.
+    """The conversion of one dump, line by line, so that line numbers are preserved.
 
     Args:
         collations: the collations that were replaced.
@@ -146,7 +144,7 @@ def convert_dump(path: Path, target: BinaryIO | GzipFile) -> tuple[str, ...]:
     """Write a dump as MariaDB loads it into any database; return the collations that it replaced.
 
     Raises:
-        RedisHaError: it is no complete dump of one TYPO3 database on MySQL or MariaDB.
+        RedisHaError: it is not a complete dump of one TYPO3 database on MySQL or MariaDB.
     """
     conversion = Conversion()
     try:
@@ -157,10 +155,10 @@ def convert_dump(path: Path, target: BinaryIO | GzipFile) -> tuple[str, ...]:
     except (*DAMAGE, BadZipFile) as error:
         raise RedisHaError(f"damaged or not readable: {error}") from None
     if not conversion.is_complete:
-        raise RedisHaError(f"not complete: its last line `{LAST_LINE.decode()}` is missing")
+        raise RedisHaError(f"incomplete: its last line `{LAST_LINE.decode()}` is missing")
     if len(conversion.databases) > 1:
         names = shorten(", ".join(sorted(conversion.databases)))
-        raise RedisHaError(f"has several databases ({names}): dump only that of the site")
+        raise RedisHaError(f"has several databases ({names}): dump only the site's database")
     if not conversion.has_pages:
         raise RedisHaError(f"has no table `{FIRST_TABLE.decode()}`; {WANTED}")
     return tuple(sorted(conversion.collations))
@@ -170,7 +168,7 @@ def _require_mysql(source: Any) -> None:
     """Skip a byte-order mark.
 
     Raises:
-        RedisHaError: the content is not that of a MySQL dump.
+        RedisHaError: the file is not a MySQL dump.
     """
     head = source.peek(HEAD_SIZE)[:HEAD_SIZE]
     for pattern, name in OTHER_KINDS:

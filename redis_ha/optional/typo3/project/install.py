@@ -39,7 +39,7 @@ UPLOADED = f"{STATE_FOLDER}/project"
 """The code and the dump on the node, until they are installed."""
 FILES = f"{SITE}/public/fileadmin"
 STATES = ("source", "code", "database")
-"""Files with digests in `STATE_FOLDER`: what the inventory names, and what is installed of it."""
+"""Files with digests in `STATE_FOLDER`: of the inventory's settings, and of what is installed."""
 ADDRESS = re.compile(r"(?P<url>\w[\w+.-]*://\S+?|[\w.-]+@[\w.-]+:\S+?)(?:#(?P<branch>\S+))?")
 """The address of a Git repository, with a branch or a tag after `#`."""
 GIT_S = 300
@@ -112,15 +112,15 @@ def _checked_project(environment: Environment) -> Project:
 
 
 def is_installed(environment: Environment, node: Node) -> bool:
-    """Say whether the node has the project that the inventory names.
+    """Return True if the node has the inventory's project.
 
-    Later changes of the project do not count: `typo3.sync` brings them.
+    Later changes of the project do not count: `typo3.sync` copies them.
     """
     return _states(node)["source"] == _source_digest(environment)
 
 
 def request_sync(node: Node) -> None:
-    """Let the next run compare the project with its copy, and bring the changes."""
+    """Let the next run compare the project with its copy, and update the copy."""
     node.run("rm", "-f", f"{STATE_FOLDER}/source", sudo=True)
 
 
@@ -159,14 +159,14 @@ def _states(node: Node) -> dict[str, str]:
 
 
 def _source_digest(environment: Environment) -> str:
-    """Return a digest of what the inventory names, which decides whether `up` installs it."""
+    """Return a digest of the project's settings, which decides whether `up` installs it."""
     site = environment.topology.table(Typo3)
     words = (site.version, site.project, site.database, site.files, site.after_import)
     return sha256(json.dumps([*words, asks_sentinels(environment.topology)]).encode()).hexdigest()
 
 
 def _sources(environment: Environment) -> Sources:
-    """Return the places that the inventory names.
+    """Return the paths that the inventory refers to.
 
     Raises:
         RedisHaError: the repository of the project cannot be read.
@@ -230,7 +230,7 @@ def _after_import(places: Sources) -> dict[str, str]:
     try:
         text = path.read_text(encoding="utf-8-sig").replace("\r\n", "\n")
     except (OSError, ValueError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "is not in UTF-8"
+        reason = error.strerror if isinstance(error, OSError) else "not valid UTF-8"
         raise RedisHaError(f"typo3.after_import: {path}: {reason}") from None
     return {".sql" if path.suffix.lower() == ".sql" else "": text}
 
@@ -279,10 +279,10 @@ def _require_platform(node: Node, project: Project) -> None:
     missing = [match for line in result.stdout.splitlines() if (match := FAILED.match(line))]
     if missing:
         texts = [
-            f"{name} {wanted or ''} (there is {found})"
+            f"{name} {wanted or ''} (found {found})"
             for name, found, wanted in (match.groups() for match in missing)
         ]
-        raise RedisHaError(f"typo3.project: {node.name} lacks {', '.join(texts)}")
+        raise RedisHaError(f"typo3.project: {node.name} is missing {', '.join(texts)}")
 
 
 def _code_digest(environment: Environment, project: Project, places: Sources) -> str:
@@ -335,7 +335,7 @@ def _send_dump(
         _prepare_dump(environment, places.database)
     if converted.collations:
         names = ", ".join(converted.collations)
-        log(f"{node.name}: MariaDB does not know {names}; a similar collation replaces it")
+        log(f"{node.name}: MariaDB does not support {names}; using a similar collation")
     log(f"{node.name}: copying {places.database.name}")
     _send(node, [(path, "dump.gz")], UPLOADED)
     path.unlink()
@@ -372,7 +372,7 @@ def _raise(error: OSError) -> None:
 
 
 def _send_files(node: Node, folder: Path | None, log: Log) -> bool:
-    """Send new and changed files, and remove those that are gone; say whether there were any."""
+    """Send new and changed files, and remove those that are gone; return True if there were any."""
     if folder is None:  # files of the copy stay
         return False
     local = _local_files(folder)

@@ -63,9 +63,9 @@ class Project:
         try:
             content = json.loads(input_files.read_text(path, input_files.SETTINGS))
         except ValueError as error:
-            raise RedisHaError(f"{path}: no valid JSON: {shorten(str(error))}") from None
+            raise RedisHaError(f"{path}: not valid JSON: {shorten(str(error))}") from None
         if not isinstance(content, dict):
-            raise RedisHaError(f"{path}: has no keys")
+            raise RedisHaError(f"{path}: not a JSON object")
         return content
 
     @cached_property
@@ -162,10 +162,10 @@ def find_project(folder: Path, version: str) -> Project:
 
 
 def _other_folder(folder: Path) -> str:
-    """Return a hint at the folder that has the project."""
+    """Return a hint about the folder that contains the project."""
     parents = sorted(path.parent.name for path in folder.glob(f"*/{LOCK}"))
     if parents:
-        return f"; name {' or '.join(str(folder / name) for name in parents)}"
+        return f"; use {' or '.join(str(folder / name) for name in parents)}"
     is_classic = (folder / "typo3/sysext").is_dir() or (folder / "typo3_src").exists()
     return ": only Composer projects can be copied" if is_classic else ""
 
@@ -173,7 +173,7 @@ def _other_folder(folder: Path) -> str:
 def copy_code(project: Project, target: Path, without: Collection[Path] = ()) -> None:
     """Replace a copy of the project's code, and adapt it to another machine.
 
-    Packages are installed anew: Composer would keep old code of the project's own ones.
+    Packages are reinstalled: Composer would keep old code of the project's own packages.
     Its web folder becomes `public`, its sites get local addresses, and its `additional.php` another
     name, so that other settings can follow.
     """
@@ -209,7 +209,7 @@ def _new_place(path: Path, web: str) -> Path:
 
 
 def _copy(project: Project, path: Path, target: Path) -> None:
-    """Copy a file. A link stays one if it leads to another file of the project."""
+    """Copy a file. A link stays a link if it points to another file of the project."""
     source, folder = project.folder / path, project.folder.resolve()
     is_inside = source.is_symlink() and source.resolve().is_relative_to(folder)
     if is_inside and not source.readlink().is_absolute():
@@ -226,7 +226,7 @@ def write_composer_files(
     """Write composer.json and composer.lock of a copy, so that `composer install` works there.
 
     Args:
-        more: folders of packages to install besides those of the lock, by name.
+        more: folders of packages to install besides the locked ones, by name.
     """
     definition = deepcopy(dict(project.definition))
     definition.setdefault("extra", {}).setdefault(CMS, {})["web-dir"] = WEB

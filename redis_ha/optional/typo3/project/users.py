@@ -23,7 +23,7 @@ class ProjectUsers:
 
     Args:
         first_record: the uid of the first text that the editor changes.
-        cookies: a session of the visitor each.
+        cookies: one for each of the visitor's sessions.
     """
 
     first_record: int
@@ -31,7 +31,7 @@ class ProjectUsers:
 
 
 def add_users(environment: Environment, node: Node) -> ProjectUsers:
-    """Add the users and their pages to the site, in place of those of an earlier drill.
+    """Add the users and their pages to the site, replacing any from an earlier drill.
 
     Raises:
         RedisHaError: TYPO3 refuses them.

@@ -127,7 +127,7 @@ def test_advisory_is_reported_once_for_its_own_package(calls: Path, tmp_path: Pa
 @pytest.mark.parametrize("text", ["", '{"error": {"code": "ENOAUDIT"}}'])
 def test_audit_without_an_answer_fails(text: str, calls: Path, tmp_path: Path) -> None:
     (tmp_path / "audit").write_text(text)
-    with pytest.raises(ProviderError, match="npm audit: the registry gives no answer"):
+    with pytest.raises(ProviderError, match="npm audit: the registry did not respond"):
         commander_provision.audit_package()
 
 

@@ -119,23 +119,27 @@ NAMED2 = {"redis2": 2, "redis1": 1}
     ("status", "topology", "expected"),
     [
         (GOOD, DEFAULT, None),
-        (replace(GOOD, is_outdated=True), DEFAULT, "runs an older file than /etc/redis-proxy/"),
-        (replace(GOOD, master="redis2"), DEFAULT, "forwards to redis2, the Sentinels name redis1"),
+        (replace(GOOD, is_outdated=True), DEFAULT, "has not loaded the current /etc/redis-proxy/"),
+        (
+            replace(GOOD, master="redis2"),
+            DEFAULT,
+            "forwards to redis2, but the Sentinels report redis1",
+        ),
         (
             replace(NO_MASTER, votes={"redis1": 1}),
             DEFAULT,
-            "the proxy has no master: 1 of 3 Sentinels name redis1, and 2 are needed",
+            "the proxy has no master: 1 of 3 Sentinels report redis1, but 2 are needed",
         ),
-        (replace(NO_MASTER, votes={}), DEFAULT, "0 of 3 Sentinels name a master, and 2"),
+        (replace(NO_MASTER, votes={}), DEFAULT, "0 of 3 Sentinels report a master, but 2"),
         (
             replace(NO_MASTER, votes={"redis1": 2}),
             TWO,
-            "2 of 4 Sentinels name redis1, and 3 are needed; add a third machine with a Sentinel",
+            "2 of 4 Sentinels report redis1, but 3 are needed; add a third machine with a Sentinel",
         ),
         (
             replace(NO_MASTER, votes=NAMED2),
             DEFAULT,
-            "2 of 3 Sentinels name redis2, which does not accept writes as master",
+            "2 of 3 Sentinels report redis2, which does not accept writes as master",
         ),
         (NO_MASTER, DEFAULT, "the proxy has no master: redis1 has just become master"),
     ],
@@ -171,7 +175,7 @@ def test_sentinels_that_only_the_proxy_cannot_reach_are_reported() -> None:
     down = snapshot(
         sentinels=[sentinel_view(name, error=Diagnosis(f"{name} is down")) for name in NAMES]
     )
-    assert "0 of 3 Sentinels name a master" in str(proxy_service.problem(isolated, down, DEFAULT))
+    assert "0 of 3 Sentinels report a master" in str(proxy_service.problem(isolated, down, DEFAULT))
 
 
 def test_status_page_has_the_unreachable_servers() -> None:
@@ -210,7 +214,7 @@ def test_reason_of_a_refusal_is_the_alert_with_the_cause(log: str, reason: str) 
 def test_master_that_no_sentinel_names_is_a_problem() -> None:
     silent = [sentinel_view(name, master=None) for name in NAMES]
     problem = proxy_service.problem(GOOD, snapshot(sentinels=silent), DEFAULT)
-    assert problem == "the proxy forwards to redis1, the Sentinels name no master"
+    assert problem == "the proxy forwards to redis1, but the Sentinels report no master"
 
 
 def test_status_page_without_a_response_is_a_problem(
@@ -241,7 +245,7 @@ def test_problem_of_a_running_proxy_is_a_problem_of_the_environment(
         node.units = Runs()  # type: ignore[assignment]
     monkeypatch.setattr(proxy_service, "read_status", lambda *_: replace(GOOD, master="redis3"))
     views = processes.read_processes(local, snapshot())
-    problem = "web1: the proxy forwards to redis3, the Sentinels name redis1"
+    problem = "web1: the proxy forwards to redis3, but the Sentinels report redis1"
     assert processes.process_problems(views) == [problem]
     assert [view.as_json()["problem"] for view in views if view.role == "proxy"] == [problem]
     assert processes.process_problems(processes.read_processes(local)) == []

@@ -99,7 +99,7 @@ REFUSED = {
     "SQLite": (b"SQLite format 3\0", "an SQLite database"),
     "UTF-16": ("CREATE TABLE pages".encode("utf-16"), "PowerShell"),
     "tar archive": (gzip.compress(b"x" * 257 + b"ustar"), "a tar archive"),
-    "truncated": (b"-- MySQL dump 10\n" + SMALL, "not complete"),
+    "truncated": (b"-- MySQL dump 10\n" + SMALL, "incomplete"),
     "truncated gzip": (gzip.compress(SMALL * 9)[:-9], "damaged"),
     "several databases": (b"USE `a`;\nUSE `b`;\n" + SMALL, "several databases (a, b)"),
     "other tables": (b"CREATE TABLE `orders` (id int);\n", "no table `pages`"),

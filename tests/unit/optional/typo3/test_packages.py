@@ -147,7 +147,7 @@ def test_versions_with_security_holes_are_no_conflict(
     reason = typo3_provision.package_conflict(
         {"typo3/cms-core": "12.4.*"}, tmp_path, is_elsewhere=False
     )
-    assert str(reason).startswith("Composer refuses packages with known security holes: Problem 1")
+    assert str(reason).startswith("Composer refuses packages with known vulnerabilities: Problem 1")
 
 
 def test_slow_composer_is_no_conflict(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -155,7 +155,7 @@ def test_slow_composer_is_no_conflict(tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setattr(typo3_provision, "COMPOSER_TIMEOUT_S", 0.2)
     reason = typo3_provision.package_conflict({"b13/slow": "*"}, tmp_path, is_elsewhere=False)
-    assert str(reason).startswith("Composer needs more than 60 s to resolve the site's packages;")
+    assert str(reason).startswith("Composer took more than 60 s to resolve the site's packages;")
 
 
 def test_zip_files_require_the_php_extension(

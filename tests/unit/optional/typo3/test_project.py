@@ -130,11 +130,11 @@ def test_other_versions_are_refused(version: str | None, reason: str, folder: Pa
 
 def test_incomplete_projects_are_refused_with_the_way_on(folder: Path, tmp_path: Path) -> None:
     assert refusal(tmp_path / "nosuch").endswith("nosuch: no such folder")
-    assert refusal(tmp_path) == f"{tmp_path}: no composer.json; name {folder}"
+    assert refusal(tmp_path) == f"{tmp_path}: no composer.json; use {folder}"
     (folder / "config/sites/main/config.yaml").unlink()
     assert refusal(folder).endswith("no site configuration in config/sites")
     (folder / "composer.lock").write_text("<<<<<<< HEAD")
-    assert "composer.lock: no valid JSON" in refusal(folder)
+    assert "composer.lock: not valid JSON" in refusal(folder)
     (folder / "composer.lock").unlink()
     assert "no composer.lock; `composer update` writes it" in refusal(folder)
 

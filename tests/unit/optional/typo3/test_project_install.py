@@ -120,7 +120,7 @@ def test_missing_php_extensions_are_named(tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr(web_provision, "obstacle", lambda _: None)
     monkeypatch.setattr(type(node), "is_machine", True)
     monkeypatch.setattr(type(node), "run", run)
-    expected = "typo3.project: web1 lacks ext-ldap * (there is n/a), php ~8.1.0 (there is 8.4.16)"
+    expected = "typo3.project: web1 is missing ext-ldap * (found n/a), php ~8.1.0 (found 8.4.16)"
     assert fixture.obstacle() == expected
 
 
@@ -130,7 +130,7 @@ def test_missing_php_extensions_are_named(tmp_path: Path, monkeypatch: pytest.Mo
         ('project = "a"', "typo3.project: needs `typo3.database`"),
         ('database = "a"', "typo3.database: only for a project of your own"),
         ("scheduler = true", "typo3.scheduler: only for a project of your own"),
-        ('project = "a"\ndatabase = "b"\npackages = ["a/b"]', "its composer.json names the"),
+        ('project = "a"\ndatabase = "b"\npackages = ["a/b"]', "whose composer.json lists the"),
     ],
 )
 def test_keys_that_do_not_fit_together_are_refused(text: str, reason: str, tmp_path: Path) -> None:

@@ -95,8 +95,8 @@ def test_only_an_installed_site_needs_no_package_source(
 @pytest.mark.parametrize(
     ("installed", "version", "reason"),
     [
-        ("13.4", "12.4", "TYPO3 has no downgrade to 12.4"),
-        ("12.4", "14.3", "first `13.4`, then 14.3"),
+        ("13.4", "12.4", "cannot be downgraded to 12.4"),
+        ("12.4", "14.3", "upgrade to `13.4` first, then to 14.3"),
         ("12.4", "13.4", None),
         ("13.4", "14.3", None),
         ("14.3", "14.3", None),
@@ -122,7 +122,7 @@ def test_weak_typo3_password_is_refused(site: Site) -> None:
     weak = {**{name: generate_password() for name in names()}, "typo3_editor": "onlysmallletters"}
     built = built.with_secrets(Secrets(weak))
     assert str(typo3_provision.obstacle(built)).startswith(
-        "REDIS_HA_TYPO3_EDITOR_PASSWORD: TYPO3 wants"
+        "REDIS_HA_TYPO3_EDITOR_PASSWORD: TYPO3 requires"
     )
 
 
@@ -130,7 +130,7 @@ def test_upgrade_that_ends_sessions_needs_confirmation(site: Site) -> None:
     assert typo3_provision.consent(with_installed(site(version="13.4"), version="12.4")) is None
     built = with_installed(site(version="14.3"), version="13.4")
     with pytest.raises(
-        ConfirmationNeeded, match=r"^from TYPO3 13 to 14 every session ends.*`--yes`"
+        ConfirmationNeeded, match=r"^upgrading TYPO3 from 13 to 14 ends every session.*`--yes`"
     ):
         plan.confirm_impact(built, ROLE, plan.never_confirm)
     plan.confirm_impact(built, ROLE, lambda what: "logged out" in what)

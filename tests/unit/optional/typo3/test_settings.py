@@ -149,7 +149,7 @@ REFUSED: dict[str, tuple[Callable[[], object], str]] = {
     ),
     "an extension that the Sentinel mode replaces": (
         lambda: settings(SettingsRequest(V13, "sentinel", packages=(LOCKS,))),
-        "--with: not with `--mode sentinel`",
+        "--with: cannot be used with `--mode sentinel`",
     ),
     "a cache of another version": (
         lambda: settings(SettingsRequest(V13, "proxy", ("imagesizes",))),
@@ -211,7 +211,7 @@ NOT_SEPARATED = {
     ),
     "a prefix that begins others": (
         SettingsRequest(V13, "proxy", prefix="shop"),
-        "--prefix: letters and a `_`",
+        "--prefix: takes letters followed by `_`",
     ),
     "a pattern": (SettingsRequest(V13, "proxy", prefix="*_"), "--prefix"),
     "a cache of core as a further one": (
@@ -284,5 +284,5 @@ def test_password_files_can_be_in_another_folder(mode: str) -> None:
 
 @pytest.mark.parametrize("folder", ["secrets", "~/secrets", "/a*/b", "/a\nb"])
 def test_folder_that_php_cannot_use_is_refused(folder: str) -> None:
-    with pytest.raises(RedisHaError, match="--folder: an absolute path"):
+    with pytest.raises(RedisHaError, match="--folder: takes an absolute path"):
         typo3_settings.SiteFiles.inside(folder)
