@@ -8,12 +8,14 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.drill import load as drill_load
-from redis_ha.drill.history import COLUMNS, NO_MASTER, History, Outcome
+from redis_ha.drill.history import COLUMNS, NO_MASTER, SITE_PAGE, History, Outcome
 from redis_ha.drill.load import Workload
 from redis_ha.errors import RedisHaError, TimedOut
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.web.site import Site
 from redis_ha.wait import wait_until
 from tests.unit import builders, resp
+from tests.web_server import serving
 
 
 class Redis:
@@ -61,6 +63,14 @@ def test_history_is_readable_during_load(tmp_path: Path) -> None:
     saved = History()
     saved.read(lines)
     assert list(saved) == list(load.history)
+
+
+def test_load_process_runs_the_visitors_of_a_site(tmp_path: Path) -> None:
+    with serving(lambda _: (200, "")) as url, Redis().served(tmp_path) as built:
+        site = Site(url, (url,), requests_per_s=100)
+        with Workload(built, tmp_path / "site.csv", share=0.2, site=site) as load:
+            load.wait_warm()
+    assert len(load.history.writes(SITE_PAGE)) >= drill_load.SITE_PAGES
 
 
 REPLY = "OOM command not allowed when used memory > 'maxmemory'."

@@ -1,6 +1,7 @@
 """The load of the web node."""
 
 import json
+import pickle
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from tests.unit import builders
 def test_site_visitors_run_on_node_of_site(tmp_path: Path) -> None:
     built = builders.folders(tmp_path, inventory.load("site"))
     (web_load,) = load.visitor_config(built, (web_history.PAGE, web_history.EDITOR))
+    assert pickle.loads(pickle.dumps(web_load)) == web_load
     assert web_load.node == "web1"
     assert web_load.kinds == (web_history.PAGE, web_history.EDITOR)
     assert (web_load.visitors, web_load.locks) == (0, 0)
