@@ -112,7 +112,7 @@ def test_heal_reverts_the_fault_of_a_killed_drill(inv: Inv) -> None:
 @pytest.mark.parametrize(
     ("words", "line"),
     [
-        (("--faults", ","), "--faults: name at least one, or all"),
+        (("--faults", ","), "--faults: specify at least one fault, or `all`"),
         (("--faults", ""), "`--faults` needs a value: --faults FAULTS"),
         (("--faults", "kill", "--compare", "hang"), "--compare: hang: not among --faults"),
         (("--rounds", "0"), "--rounds: takes a whole number from 1 to 1000, not `0`"),

@@ -185,7 +185,7 @@ def test_redis_in_an_extension_is_reported_as_not_checked(extension: str, write:
     assert not read(folder).unread
     path.write_text(BEGIN + PAGES)
     report = findings(folder)
-    assert report[f"{extension}/ext_localconf.php"].now == "names Redis, not checked"
+    assert report[f"{extension}/ext_localconf.php"].now == "mentions Redis, not checked"
     assert "Redis" not in report
 
 
@@ -337,7 +337,7 @@ $caches['pages'] = ['backend' => $cache, 'options' => ['database' => 3] + $login
 $system['locking']['strategies'][\Shop\Locking\RedisLockingStrategy::class] = [
     'options' => ['database' => 3, 'ttl' => 10] + $login];
 """)
-    assert findings(folder)["locks: database"].now == "3, as `pages`"
+    assert findings(folder)["locks: database"].now == "3, shared with `pages`"
 
 
 def test_options_of_locks_may_be_beside_their_priority(write: Write) -> None:

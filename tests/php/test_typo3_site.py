@@ -115,7 +115,7 @@ def test_old_php_is_an_error(typo3: Path, monkeypatch: pytest.MonkeyPatch) -> No
         pytest.param(
             "<?php throw new RuntimeException('not today');", "line 1: not today", id="exception"
         ),
-        pytest.param("<?php exit(3);", "PHP fails in its settings: status 3", id="exit"),
+        pytest.param("<?php exit(3);", "PHP fails while reading the settings: status 3", id="exit"),
     ],
 )
 def test_error_in_the_settings_is_reported(typo3: Path, code: str, error: str) -> None:

@@ -118,5 +118,8 @@ def test_missing_site_is_an_error(machine: Machine, typo3: Path) -> None:
 
 def test_exit_in_the_settings_is_no_ssh_error(machine: Machine, typo3: Path) -> None:
     (typo3 / "config" / "system" / "additional.php").write_text("<?php exit(255);")
-    with machine(), pytest.raises(ProviderError, match="PHP fails in its settings: status 255"):
+    with (
+        machine(),
+        pytest.raises(ProviderError, match="PHP fails while reading the settings: status 255"),
+    ):
         check(SshLocation(HOST, str(typo3)))

@@ -64,7 +64,7 @@ def test_a_drill_counts_the_errors_of_the_site(site: str, fault: str) -> None:
 
 
 def test_other_faults_are_refused(site: str) -> None:
-    assert "not possible beside DDEV" in run("failover", "crash", "--site", site).error
+    assert "not possible with DDEV" in run("failover", "crash", "--site", site).error
 
 
 @pytest.mark.usefixtures("site")

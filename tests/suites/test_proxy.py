@@ -229,7 +229,7 @@ def test_without_a_majority_of_sentinels_the_proxy_first_holds_and_then_refuses_
         {"held_s": held_s, "refused_s": refused_s},
         f"held {held_s:.2f} s, then {refused_s:.3f} s",
     )
-    assert "the proxy has no master: 1 of 3 Sentinels name " in problems
+    assert "the proxy has no master: 1 of 3 Sentinels report " in problems
     assert grace_s - 1 < held_s < grace_s + 10
     assert refused_s < grace_s / 2  # usually a few milliseconds
     with (

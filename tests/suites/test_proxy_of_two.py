@@ -20,7 +20,7 @@ from redis_ha.wait import wait_until
 pytestmark = pytest.mark.week
 
 PROBLEM = (
-    "web1: the proxy has no master: 2 of 4 Sentinels name {}, and 3 are needed; add a third "
+    "web1: the proxy has no master: 2 of 4 Sentinels report {}, but 3 are needed; add a third "
     "machine with a Sentinel"
 )
 

@@ -23,7 +23,7 @@ from tests.suites.support.typo3_user import Typo3User
 
 pytestmark = [pytest.mark.week, pytest.mark.timeout(900), pytest.mark.needs("TYPO3")]
 VERSIONS = ("12.4", "13.4", "14.3")
-ENDS = "every session ends"
+ENDS = "ends every session"
 INTERVAL_S = 0.2
 
 
@@ -112,6 +112,6 @@ def test_upgrades_keep_pages_available_and_confirm_the_loss_of_sessions(
     tasks = node.run(node.path(CONSOLE), "scheduler:list", sudo=True).stdout
     assert tasks.count("redis-ha: ") == 2
 
-    with pytest.raises(NotApplicable, match="no downgrade"):
+    with pytest.raises(NotApplicable, match="cannot be downgraded"):
         upgrade_to(environment, "13.4")
     assert user.load("story-1")

@@ -94,7 +94,7 @@ def test_switchover_line_has_stall_of_each_client() -> None:
 def test_early_info_is_reported(was_asked_early: bool | None, cause: str) -> None:
     switchover = replace(SWITCHOVER, was_asked_early=was_asked_early)
     line = drill_tables.round_line(drill_round(switchovers=(switchover,)))
-    assert "to redis2: writes paused for 0.21 s, all Sentinels named it after 0.35 s" in line
+    assert "to redis2: writes paused for 0.21 s, all Sentinels reported it after 0.35 s" in line
     assert line.endswith(cause)
 
 

@@ -59,7 +59,7 @@ packages = ["b13/distributed-locks"]
     ("mode", "problem"),
     [
         ("proxy", "nodes.roles: typo3 on web1 also needs the role proxy there"),
-        ("sentinel", "typo3.packages: b13/distributed-locks is not for `typo3.mode = "),
+        ("sentinel", "typo3.packages: b13/distributed-locks cannot be used with `typo3.mode = "),
     ],
 )
 def test_roles_and_packages_of_a_site_must_suit_its_mode(
