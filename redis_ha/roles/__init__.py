@@ -1,6 +1,6 @@
 """The registry of roles. A role is what a node is for, such as Redis or the proxy.
 
-A role has a module in each layer in which it offers something. There are three places for them:
+A role has a module in each layer to which it contributes. These modules live in three places:
 
 - the core's roles: `roles/NAME.py`, `provision/NAME.py`
 - the optional services: `optional/NAME/role.py`, `optional/NAME/provision.py`
@@ -20,17 +20,17 @@ from redis_ha.errors import RedisHaError
 from redis_ha.roles.role import Role, Spec
 
 OLD_LAYERS = {"doctor": ("checkers/configuration",)}
-"""Former names of layers, which folders of REDIS_HA_ROLES may still have."""
+"""Former names of layers, which a REDIS_HA_ROLES folder may still use."""
 CORE = ("redis", "sentinel", "guard")
 OPTIONAL = COMMANDER, PROXY, WEB, TYPO3 = ("commander", "proxy", "web", "typo3")
 BUILT_IN = (*CORE, *OPTIONAL)
 MODULE_NAMES = {"roles": "role", "services": "service"}
-"""The modules of an optional service that do not have the name of their layer."""
+"""The modules of an optional service whose name differs from their layer."""
 Offer = TypeVar("Offer")
 
 
 def registry() -> dict[str, Role]:
-    """Return all roles by name; a role comes after those in its field `after`."""
+    """Return all roles by name, each after the roles in its field `after`."""
     return _registry(templates.extra_folder())
 
 
@@ -57,7 +57,7 @@ def names() -> list[str]:
 
 
 def _in_order(roles: Iterable[Role]) -> Iterator[Role]:
-    """Yield each role after those in its field `after`, otherwise in the given order."""
+    """Yield each role after the roles in its field `after`, otherwise in the given order."""
     waiting = list(roles)
     names = {role.name for role in waiting}
     done: set[str] = set()
@@ -79,7 +79,7 @@ def of(spec: Spec) -> list[Role]:
 
 
 def module(layer: str, role: str) -> ModuleType | None:
-    """Return a role's module in a layer, None if it has none there."""
+    """Return a role's module in a layer, or None if it has none there."""
     return _module(layer, role, templates.extra_folder())
 
 
@@ -91,7 +91,7 @@ class Hook(Generic[Offer]):
     name: str
 
     def of(self, role: str) -> Offer | None:
-        """Return the offer of a role, None if it has none."""
+        """Return what a role offers for this hook, or None."""
         return getattr(module(self.layer, role), self.name, None)
 
     def required_of(self, role: str) -> Offer:

@@ -1,4 +1,4 @@
-"""Adopted servers: another tool has installed them, and they keep their units, files and logins."""
+"""Adopted servers: installed by another tool, they keep their units, files and logins."""
 
 from collections.abc import Iterator
 from typing import Annotated, Any
@@ -14,7 +14,7 @@ User = Annotated[str, TextPattern(r"^[!-~]*$", "the name of an ACL user, or noth
 
 @table
 class Adopted:
-    """Servers that another tool has installed. `adopt` writes this table."""
+    """Servers that another tool installed. `adopt` writes this table."""
 
     redis_unit: Unit | None = None
     """The systemd unit of Redis. Without this key the servers are not adopted."""
@@ -29,9 +29,9 @@ class Adopted:
     sentinel_logs: tuple[LogPath, ...] = ("",)
     """Their log files."""
     data: NodePath = "/var/lib/redis"
-    """The data folder of Redis."""
+    """The data directory of Redis."""
     programs: NodePath = "/usr/bin"
-    """The folder with redis-server."""
+    """The directory that contains redis-server."""
     account: Word = "redis"
     """The system user of the servers."""
     group: Word = "redis"
@@ -56,12 +56,12 @@ class Adopted:
 
 
 def is_adopted(topology: Any) -> bool:
-    """Say whether another tool has installed the servers of an inventory."""
+    """Return True if another tool installed the servers of an inventory."""
     return topology.table(Adopted).redis_unit is not None
 
 
 def is_own(topology: Any) -> bool:
-    """Say whether redis-ha installs them."""
+    """Return True if redis-ha installs the servers of an inventory."""
     return not is_adopted(topology)
 
 

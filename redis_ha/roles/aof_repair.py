@@ -1,4 +1,4 @@
-"""The repair of the append-only files before each start: its files on a node."""
+"""The node files of the program that repairs the append-only files before each start."""
 
 import os
 import sys
@@ -19,7 +19,7 @@ FILES = (
 NOTICE, REFUSAL = ".gap", "Redis must not start: "
 """As in `backup.repair`, which imports nothing from here because it runs on nodes."""
 WRAPPER = (os.path.realpath(sys.executable), "-ES", f"{{root}}{PROGRAM.path}", "start")
-"""Local nodes have no unit that runs the repair, so it starts their Redis."""
+"""Local nodes have no unit to run the repair, so the repair program itself starts their Redis."""
 
 
 def as_folder() -> dict[str, bytes]:

@@ -23,9 +23,9 @@ class Connection:
         to: the role that accepts it.
         reason: what it is for.
         source: where it starts; by default on the nodes of the role that declares it.
-            `Outside.NETWORKS` are the networks of `access.allow_from`: the firewall closes the port
-            for all others.
-        node: the only node that it leads to; by default every node with the role `to`.
+            `Outside.NETWORKS` means the networks in `access.allow_from`: the firewall closes the
+            port to all others.
+        node: restricts it to one target node; by default every node with the role `to`.
     """
 
     to: str

@@ -25,7 +25,7 @@ TextFunction = Callable[[Any], str | None]
 
 
 def in_all(topology: Any) -> bool:
-    """Say that every inventory needs a file."""
+    """Return True: by default, every inventory needs a file."""
     del topology
     return True
 
@@ -44,7 +44,7 @@ class File:
         process: the process that uses it; by default all processes of the role.
         is_rewritten: the server rewrites the file. It is compared by meaning, and lines that the
             server has added stay.
-        needed: says whether an inventory needs the file; by default all do.
+        needed: returns True if an inventory needs the file; by default all do.
     """
 
     source: str

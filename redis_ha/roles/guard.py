@@ -1,4 +1,4 @@
-"""The guard: a service on each Redis node. It decides whether that Redis may copy or take over."""
+"""The guard: a service on each Redis node that decides if its Redis may sync or take over."""
 
 import os
 import sys
@@ -17,18 +17,18 @@ NAME = "guard"
 CONFIG = f"{redis.FOLDER}/guard.conf"
 ADOPTED_CONFIG = "/etc/redis-ha/guard.conf"
 CANDIDATE = rules.CANDIDATE
-"""The `replica-priority` of all replicas that Sentinel may promote. They have the same one, so that
+"""The `replica-priority` of all replicas that Sentinel may promote. They share one value, so that
 Sentinel selects the replica with the newest data."""
 PROGRAM = "/usr/local/lib/redis-ha/redis-guard"
 LOCAL_PYTHON = (os.path.realpath(sys.executable), "-ES")
 PACKAGE = "/usr/local/lib/redis-ha/redis_guard"
 RELEASE = "/usr/local/lib/redis-ha/release"
-"""The version of redis-ha that has installed the node. All commits of a release have the same."""
+"""Holds the redis-ha version that installed the node, the same for all commits of a release."""
 OLD_SCRIPT = "/usr/local/lib/redis-ha/guard.sh"
 STATE = "/var/lib/redis-ha/guard"
 NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
 OLD_NOTE = "/var/lib/redis-ha/replication"
-"""The note of the guard of earlier releases."""
+"""The note that guards of earlier releases wrote."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:

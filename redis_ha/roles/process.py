@@ -20,9 +20,9 @@ class StartProblem:
 
     Args:
         pattern: a regular expression for the line in its log.
-        fix: what to do. `{root}` is the folder that local nodes use as `/`, `{data}` that of the
-            data of Redis, `{node}` the node's name, and the name of a program the command that
-            runs it on the node. Named groups of the pattern can be used as well.
+        fix: what to do. `{root}` is the directory that local nodes use as `/`, `{data}` is Redis's
+            data directory, and `{node}` is the node's name. A program's name expands to the command
+            that runs it on the node. Named groups of the pattern can be used as well.
     """
 
     pattern: str
@@ -35,7 +35,7 @@ class StartProblem:
 
 
 STOPS_S = 30
-"""A process that has not stopped after this time is killed, in seconds."""
+"""Seconds after which a process that has not stopped is killed."""
 
 
 def killed_message(process: str) -> str:
@@ -51,9 +51,9 @@ class Program:
         argv: the command. `{root}` is the folder that the node uses as `/`, `{address}` its
             address. The program is searched on PATH unless it is a file of the node.
         environment: more environment variables, with the same placeholders.
-        ready_s: the process counts as started if it runs for this time, in seconds.
-        reload: the signal after which it reads its files again.
-        wrapper: a command before `argv` that runs it at its end.
+        ready_s: how many seconds the process must run to count as started.
+        reload: the signal that makes it reload its files.
+        wrapper: a command that is put before `argv`, and runs it when it is done.
         also: other names of the program; the first installed one is used.
     """
 
@@ -85,7 +85,7 @@ class Process:
         program: how local nodes start it; None if only systemd can.
         troubles: known error messages in its log, with the fix.
         only_machines: not on local nodes.
-        adopted: where it is, if another tool has installed it.
+        adopted: where it is installed, if another tool installed it.
         logfile: its log on a machine; empty for the journal.
     """
 
@@ -138,11 +138,11 @@ class Processes(Sequence[Process]):
 
     @property
     def adopted(self) -> Adopted | None:
-        """Return where the servers are, if another tool has installed them."""
+        """Return where the servers are installed, if another tool installed them."""
         return next((process.adopted for process in self if process.adopted), None)
 
     def program(self, name: str) -> str:
-        """Return how a machine calls a program: those of an adopted Redis may not be on PATH."""
+        """Return the command for a program. An adopted Redis's programs may not be on PATH."""
         adopted = self.adopted
         return f"{adopted.programs}/{name}" if adopted and name.startswith("redis-") else name
 

@@ -131,12 +131,12 @@ ACCOUNT = "redis"
 FOLDER = "/etc/redis"
 CONFIG = f"{FOLDER}/{{process}}.conf"
 STARTS_HELD = ("--replica-priority", "0", "--masteruser", BLOCKED_USER, "--replicaof", *NO_MASTER)
-"""With these options a server is no master and no candidate, and cannot copy."""
+"""With these options a server cannot be master, be promoted, or sync from another server."""
 DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
 UNITS = ("redis.service", "redis-server.service")
 """Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
 SHORTEST_LAG_S = 1
-"""With this `min-replicas-max-lag`, Redis itself stops a master that is cut off in time."""
+"""With this `min-replicas-max-lag`, Redis alone is quick enough to stop a cut-off master."""
 
 
 @table
@@ -187,7 +187,7 @@ class Redis:
 
     @property
     def backlog_bytes(self) -> int:
-        """Return the size of the replication backlog, which counts for the memory limit."""
+        """Return the size of the replication backlog, which counts against the memory limit."""
         return min(BACKLOG, self.maxmemory_bytes // BACKLOG_PARTS or BACKLOG)
 
     @property
@@ -196,18 +196,18 @@ class Redis:
 
     @property
     def is_append_only(self) -> bool:
-        """Say whether Redis has an append-only file; only an adopted one may lack it."""
+        """Return True if Redis has an append-only file. Only an adopted one may run without."""
         return _as_text(self.directives.get("appendonly", True)) == "yes"
 
     @property
     def syncs_always(self) -> bool:
-        """Say whether Redis syncs each write to disk before it replies."""
+        """Return True if Redis syncs each write to disk before it replies."""
         is_always = "always" in (self.appendfsync, self.directives.get("appendfsync"))
         return is_always and self.is_append_only
 
     @property
     def aof_names(self) -> tuple[str, ...]:
-        """Return the folder and the base name of the append-only files, as in redis.conf."""
+        """Return the directory and the base name of the append-only files, as in redis.conf."""
         defaults = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
         return tuple(_as_text(self.directives.get(*entry)) for entry in defaults.items())
 
@@ -225,32 +225,34 @@ class Redis:
 
 SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
 BACKLOG, BACKLOG_PARTS = 32 << 20, 8
-"""The replication backlog takes this size, or this part of a smaller `maxmemory`."""
+"""The size of the replication backlog, capped at this fraction (1/N) of `maxmemory`."""
 CLIENT_PARTS = 4
-"""Beyond this part of `maxmemory` for their buffers, Redis disconnects the largest clients. It
-would otherwise evict keys for them."""
+"""Once client buffers exceed this fraction (1/N) of `maxmemory`, Redis disconnects the largest
+clients. It would otherwise evict keys to make room for them."""
 DEFAULT_DIRECTIVES = {"tcp-keepalive": 60}
 """Directives that the inventory may replace."""
 AOF = "{root}{data}/appendonlydir"
 DAMAGED = "{root}{data}-damaged"
-"""A place for damaged data outside the data folder, because a node with that folder has data."""
+"""Where to move damaged data. Inside the data directory they would still count as data."""
 COPY_AGAIN = (
-    f"or, only if another node is master and has your data, `{{mv}} {AOF} {DAMAGED}` on {{node}} "
-    f"and then `{CMD} up` copy them from there; delete nothing before you have checked them"
+    f"or, only if another node is master and has your data, run `{{mv}} {AOF} {DAMAGED}` on "
+    f"{{node}} and then `{CMD} up` to copy them from there; delete nothing before you have checked "
+    "them"
 )
 NEWER_DUMP = r"Can't handle .*RDB format version"
 """The error of a server that reads the data of a newer version."""
 DAMAGED_DATA = (
     StartProblem(
         r"(append|AOF|DB).*: Permission denied",
-        "if root has started Redis by hand, `{chown} -R --from=root --reference={root}{data} "
+        "if Redis was started by hand as root, `{chown} -R --from=root --reference={root}{data} "
         "{root}{data}` on {node} gives the files back to Redis; "
         f"then run `{CMD} up`",
     ),
     StartProblem(
         r"must not start: (?P<file>.+) has half a transaction at byte (?P<byte>\d+)",
-        "`printf '%-13s\\r\\n' '#' | {dd} of='{file}' bs=1 seek={byte} conv=notrunc` on {node} and "
-        f"then `{CMD} up` keep all writes, also those of that half; {COPY_AGAIN}",
+        "to keep all writes, including that half, run `printf '%-13s\\r\\n' '#' | {dd} "
+        "of='{file}' bs=1 seek={byte} conv=notrunc` on {node} and "
+        f"then `{CMD} up`; {COPY_AGAIN}",
     ),
     StartProblem(
         NEWER_DUMP,
@@ -272,7 +274,7 @@ DAMAGED_DATA = (
         f"restore the missing files in {AOF} on {{node}} from a backup; {COPY_AGAIN}",
     ),
 )
-"""Damages of the append-only file and its base file."""
+"""The known kinds of damage to the append-only file and its base file."""
 
 
 def address_script(role: str) -> File:
@@ -319,7 +321,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
 
 
 def _announcement_contradictions(settings: Redis) -> Iterator[Contradiction]:
-    """Refuse the values with which the Sentinels would not list the replicas correctly."""
+    """Reject values that would keep the Sentinels from listing the replicas correctly."""
     ports = {"0", str(settings.port)}
     allowed = {
         "replica-announced": {"yes"},

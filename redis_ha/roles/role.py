@@ -63,7 +63,7 @@ class Role:
         table: the class of its table in the inventory.
         contradictions: finds values of its table that contradict the rest of the inventory.
         after: roles that are installed first.
-        stands_on: says whether a node has it; by default if the node's `roles` list it.
+        stands_on: returns True if a node has the role; by default, if its `roles` list it.
         processes: returns its processes on a node.
         files: its files on a node.
         prepare: scripts that install packages and create accounts and folders, in order.
@@ -76,7 +76,7 @@ class Role:
         optional: its name in messages, if `up` may continue without it; empty if it is required.
         connections: returns the network connections that it needs.
         has_tls_fallback: its programs can connect both with and without TLS, so it is configured
-            before the servers when TLS begins or ends.
+            before the servers when TLS is turned on or off.
         is_proxy: applications on its node reach the master through the process with its name.
     """
 
@@ -100,14 +100,14 @@ class Role:
 
     @property
     def is_listed(self) -> bool:
-        """Say whether nodes get it from their `roles` in the inventory."""
+        """Return True if nodes get the role by listing it in their `roles`."""
         return self.stands_on is None
 
     @property
     def has_processes(self) -> bool:
-        """Say whether it has processes."""
+        """Return True if the role has processes."""
         return self.processes is not no_processes
 
     def is_on(self, spec: Spec) -> bool:
-        """Say whether a node has this role."""
+        """Return True if a node has this role."""
         return self.stands_on(spec) if self.stands_on else self.name in spec.roles

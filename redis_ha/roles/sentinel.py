@@ -89,11 +89,11 @@ QUICK_INFO_MS = 1000
 PING_MS = 1000
 """Sentinel's own interval of PING. It uses `down-after-milliseconds` if that is shorter."""
 QUICK_PING_MS = 400
-"""The same with the hand-over. A leader promotes no replica whose last INFO is older than five
-of these. With `QUICK_INFO_MS`, that leaves a busy replica a second for its reply.
+"""The same with the hand-over. A leader never promotes a replica whose last INFO is older than five
+of these periods. With `QUICK_INFO_MS`, that leaves a busy replica a second for its reply.
 
-The period of the questions to other Sentinels stays: a Sentinel forgets their answers after five
-of those, and the one that completes the quorum asks at once anyway."""
+The interval at which a Sentinel asks its peers is unchanged: it forgets their answers after five of
+those intervals, and the Sentinel that completes the quorum asks at once anyway."""
 
 
 @table
@@ -109,13 +109,13 @@ class Sentinel:
     failover_timeout_ms: Annotated[int, Field(ge=1000, le=HOUR_MS)] = 10000
     """The timeout of a failover, in milliseconds. After twice this time the Sentinels try again."""
     parallel_syncs: Annotated[int, Field(ge=1, le=1000)] = 1
-    """The number of replicas that copy the data of a new master at the same time."""
+    """The number of replicas that sync with a new master at the same time."""
     handover: bool | None = None
     """Whether the guard of a master that crashes or stops collects the votes and promotes a replica
     at once. Without this key, a new set gets the hand-over, and any other keeps what it has."""
     notification_script: ScriptPath = ""
     """A script that each Sentinel runs for every warning, with the event and its description. The
-    path starts at the folder of the inventory."""
+    path is relative to the inventory's folder."""
     client_reconfig_script: ScriptPath = ""
     """A script that each Sentinel runs when another node becomes master. Its arguments are the
     master's name, `leader` or `observer`, `start`, and address and port of the old and of the new
