@@ -1,1 +1,1 @@
-"""Rendered configuration and provision scripts, brought to the nodes."""
+"""Render the configuration, install it on the nodes, and run the provision scripts."""

@@ -1,4 +1,4 @@
-"""Application servers that do not answer: existing machines without a Redis or a Sentinel.
+"""Handle unreachable application servers: existing machines without a Redis or a Sentinel.
 
 Work on the set continues without them. Their programs keep their configuration and may still serve
 clients, so the servers must remain reachable with the same addresses, logins and CA.
@@ -33,7 +33,7 @@ LOGINS = {
 }
 """The ACL user of each service. Any other role may have the password of any user."""
 BEHIND = "/var/lib/redis-ha/application-servers.json"
-"""On the server nodes: the inventory of each application server that has missed a change."""
+"""A file on the server nodes: the inventory of each application server that missed a change."""
 _BEHIND = TypeAdapter(dict[str, str])
 
 
@@ -54,10 +54,10 @@ def with_password_of(environment: Environment, user: str) -> list[str]:
 
 
 def require_none_skipped(environment: Environment, selected: Collection[Role]) -> None:
-    """Name the application servers with one of these roles that a command has skipped.
+    """Fail if the command skipped application servers that have one of these roles.
 
     Raises:
-        CheckFailed: there are some.
+        CheckFailed: some were skipped.
     """
     nodes = _unreachable(environment)
     if names := [node.name for node in nodes if any(role.is_on(node.spec) for role in selected)]:
@@ -70,10 +70,10 @@ def require_no_lockout(environment: Environment, change: str = "") -> None:
     """Refuse a change after which an unreachable application server could not use the set.
 
     Args:
-        change: such a change in words; by default those of the inventory are examined.
+        change: describes a change that is known to do so; by default the inventory is examined.
 
     Raises:
-        NotApplicable: there is such a change, and such a server was installed before.
+        NotApplicable: the change would lock out an application server that is already installed.
     """
     nodes = _unreachable(environment)
     if not nodes or not (applied := inventory_changes.last_applied(environment)):
@@ -100,7 +100,7 @@ def record_behind(environment: Environment) -> None:
 
 
 def record_current(environment: Environment, provisioned: Collection[Role]) -> None:
-    """Forget the application servers that now have the inventory for all of their roles."""
+    """Clear the record of application servers on which all roles are now up to date."""
     nodes = _application_servers(environment.whole)
     if not nodes or not (behind := _read_behind(environment)):
         return
@@ -115,7 +115,7 @@ def record_current(environment: Environment, provisioned: Collection[Role]) -> N
 
 
 def _application_servers(environment: Environment) -> dict[str, Node]:
-    """Return them by `records.place`."""
+    """Return the application servers, keyed by `records.place`."""
     if not isinstance(environment.provider, ExistingMachines):
         return {}
     return {
@@ -148,7 +148,7 @@ def lockout(change: str, names: Sequence[str]) -> NotApplicable:
 def _lockouts(environment: Environment, applied: Inventory) -> Iterator[str]:
     """Yield the changes that a proxy with this inventory could not follow.
 
-    A change of TLS or users that has already begun is not among them: `up` has to continue it.
+    This excludes a change of TLS or users that has already begun, because `up` has to finish it.
     """
     wanted, tls = environment.topology, environment.tls
     kept_sentinels = _sentinels(applied) & _sentinels(wanted)
@@ -172,7 +172,7 @@ def _sentinels(topology: Inventory) -> set[tuple[str, int]]:
 
 
 def _users_with_new_password(environment: Environment) -> Iterator[str]:
-    """Yield the users of whose passwords the servers have none, as after a change of a variable."""
+    """Yield the users whose password the servers do not accept, as after a variable was changed."""
     logins = [
         user for user in dict.fromkeys(LOGINS.values()) if with_password_of(environment, user)
     ]

@@ -3,9 +3,9 @@
 A run has four parts:
 
 1. It checks the request and the state folder, and changes nothing.
-2. It prepares what its later checks need: the firewall, packages and certificates. It also ends an
-   interrupted change of TLS.
-3. It renders all files, and refuses a change that would do harm.
+2. It prepares what its later checks need: the firewall, packages and certificates. It also finishes
+   an interrupted change of TLS.
+3. It renders all files, and refuses a harmful change.
 4. It changes the data, the settings and the files of the servers.
 """
 
@@ -56,7 +56,7 @@ from redis_ha.roles.role import Role
 from redis_ha.wait import now_s
 
 PERSIST_STEP = "memory"
-"""The step in which servers save settings that they have only in memory."""
+"""The step in which servers save the settings that exist only in memory."""
 
 
 def provision(
@@ -70,29 +70,31 @@ def provision(
 ) -> Snapshot | None:
     """Apply the inventory to the nodes of these roles.
 
-    Settings that a server accepts at run time are set without a restart. The master stays master
-    unless it needs a restart: then a switchover comes first.
+    Settings that a server accepts at run time are applied without a restart. If the master needs a
+    restart, a switchover comes first; otherwise it stays master.
 
     Args:
-        snapshot: the state of the cluster, if nothing has changed since it was read.
+        snapshot: the state of the set, if it is still current.
 
     Returns:
-        The state of the cluster, None if something has changed since it was read.
+        The state of the set, or None if something has changed since it was read.
 
     Raises:
         NotApplicable: an optional role is not available here.
-        RedisHaError: the state folder is another one's, or out of date; nothing was changed.
+        RedisHaError: the state folder is outdated, or is for another set; nothing was changed.
         ConfirmationNeeded: the change was not confirmed; nothing was changed.
         DataUnclear: the node with the newest data is unknown; no data were changed.
-        WrongPassword: a server refuses this environment's password; no server was changed.
+        WrongPassword: a server rejects this environment's password; no server was changed.
         UnsupportedVersion: a node's server is too old; no running server was changed.
         CommandFailed: a script failed; the next run continues from there.
         CheckFailed: the switchover failed; the master still has its old files.
-        TimedOut: a node was not in sync again after its change.
+        TimedOut: a node did not get back in sync after its change.
     """
     run = _start_run(environment, roles, on_step, log, request)
-    only_shows = request.is_check or request.is_planned  # a reviewer has approved the saved plan
-    team.require_agreement(run.environment, log, _logged(log) if only_shows else request.confirm)
+    only_logs = request.is_check or request.is_planned  # a reviewer has approved the saved plan
+    team.require_agreement(
+        run.environment, log, _log_and_agree(log) if only_logs else request.confirm
+    )
     rollout.announce_restarts(run)
     snapshot = _apply(run, snapshot)
     _record(run)
@@ -100,10 +102,10 @@ def provision(
 
 
 def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
-    """Check the new settings on the nodes that the set has now, before any of them stops.
+    """Test the new settings on the set's current nodes, before any of them is stopped.
 
     Returns:
-        Whether the running servers have shown that their keys fit.
+        True if the running servers have confirmed that their keys fit the new settings.
 
     Raises:
         RedisHaError: as for `provision`; nothing was changed.
@@ -117,7 +119,7 @@ def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
     snapshot = current.read_snapshot()
     new, old = environment.topology, previous.topology
     wanted = previous.with_tables(new.redis, new.sentinel)
-    # The files get the new port and master name, but the servers still answer to the old ones.
+    # The files get the new port and master name, but the servers still use the old ones.
     reachable = previous.with_tables(
         replace(new.redis, port=old.redis.port),
         replace(new.sentinel, master_name=old.sentinel.master_name),
@@ -127,25 +129,25 @@ def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
     files = for_each(
         nodes, lambda node: _read_files(replace(run, environment=wanted), node, master)
     )
-    # A node that leaves may be broken, and one that was never installed cannot test a file.
+    # Skip leaving nodes, which may be broken, and uninstalled ones, which cannot test a file.
     installed = frozenset(name for name in kept if any(file.is_managed for file in files[name]))
     run = replace(run, environment=reachable, only_on=installed)
     trial = replace(
         run, on_step=lambda _: None, log=no_log, request=ProvisionRequest(is_check=True)
     )
     stops_all = bool(run.request.data_from) and run.request.data_from != snapshot.master
-    _refuse_harm(
+    _require_safe(
         run, snapshot, repair.disable_refused_lines(trial, snapshot, files), stops_all=stops_all
     )
     if not snapshot.master:
         return False
     capacity.require_room(run, snapshot, files)
-    capacity.rewrite_files(run, snapshot, files)  # later the servers may be stopped for a rename
+    capacity.rewrite_files(run, snapshot, files)  # now, because a rename may stop the servers
     return True
 
 
 def _kept_nodes(environment: Environment, previous: Environment) -> set[str]:
-    """Return the present names of the nodes that keep their servers and accept commands."""
+    """Return the current names of the nodes that keep their servers and accept commands."""
     running = environment.provider.running()
     addresses = {
         node.address
@@ -172,7 +174,7 @@ def _start_run(
 
 
 def _uses_state(run: ScriptRun) -> bool:
-    """Say whether a run brings passwords or certificates of the state folder to the nodes."""
+    """Return True if the run copies passwords or certificates from the state folder to nodes."""
     environment = run.environment
     return run.has_servers or bool(environment.secrets.unsaved) or environment.tls.is_used
 
@@ -180,10 +182,10 @@ def _uses_state(run: ScriptRun) -> bool:
 def _apply(
     run: ScriptRun, snapshot: Snapshot | None = None, *, changes_tls: bool = True
 ) -> Snapshot | None:
-    """Prepare, check and make the change; return as `provision` does.
+    """Prepare, check and make the change. The return value is as for `provision`.
 
     Args:
-        changes_tls: change a running set to TLS or back, if all roles are selected.
+        changes_tls: switch a running set to TLS or back, if all roles are selected.
     """
     uses_state = _uses_state(run)  # before the passwords are saved
     is_complete = {*plan.available_roles(run.environment)} <= {*run.roles}
@@ -191,7 +193,7 @@ def _apply(
     has_old_ports = _apply_firewall(run)
     snapshot = _read_cluster(run, snapshot)
     if is_complete and changes_tls:
-        confirm = _logged(run.log) if run.is_check else run.request.confirm_tls
+        confirm = _log_and_agree(run.log) if run.is_check else run.request.confirm_tls
         tls.confirm_clients(run.environment, snapshot, confirm)
     with max_lag.raised_last(run, snapshot, _install_changed):
         snapshot = _prepare(run, snapshot)
@@ -210,7 +212,7 @@ def _apply(
 def _check_request(
     environment: Environment, roles: Sequence[Role], request: ProvisionRequest
 ) -> None:
-    """Make the checks that need no server."""
+    """Run the checks that need no server."""
     for role in roles:
         if role.optional and (reason := plan.role_obstacle(environment, role)):
             raise NotApplicable(reason)
@@ -223,7 +225,7 @@ def _check_request(
 
 
 def _require_own(run: ScriptRun) -> None:
-    """Refuse servers of another state folder, and a folder that is out of date."""
+    """Refuse servers that belong to another state folder, and a state folder that is outdated."""
     if run.is_check:
         identity.require_own(run.environment)
     else:
@@ -236,10 +238,10 @@ def _warn_about_memory(run: ScriptRun) -> None:
 
 
 def _apply_firewall(run: ScriptRun) -> bool:
-    """Change the firewall before any server is asked: its old rules may lock this machine out.
+    """Update the firewall before querying any server: its old rules may lock this machine out.
 
     Returns:
-        Whether it also closes ports that have left the inventory.
+        True if the rules also cover ports that have left the inventory.
     """
     return firewall.concerns(run.roles, run.environment) and firewall.apply(
         run.environment,
@@ -251,7 +253,7 @@ def _apply_firewall(run: ScriptRun) -> bool:
 
 
 def _clean_up(run: ScriptRun, *, has_old_ports: bool) -> None:
-    """Set what restarted Sentinels have lost, and release the ports that servers have left."""
+    """Restore what restarted Sentinels have lost, and drop the firewall rules for old ports."""
     if run.has_servers:
         periods.shorten(run.environment)
     if has_old_ports:
@@ -259,7 +261,7 @@ def _clean_up(run: ScriptRun, *, has_old_ports: bool) -> None:
 
 
 def _record(run: ScriptRun) -> None:
-    """Record the inventory of existing machines as applied, unless `up` has to remove some."""
+    """Record the inventory as applied on existing machines, unless `up` still has to remove any."""
     is_shared = isinstance(run.environment.provider, ExistingMachines)
     if run.is_check or not is_shared:
         return
@@ -273,17 +275,17 @@ def _record(run: ScriptRun) -> None:
 
 
 def _read_cluster(run: ScriptRun, snapshot: Snapshot | None) -> Snapshot:
-    """Return the state of the cluster; refuse a wrong password and an old server."""
+    """Return the state of the set. Refuse a wrong password and an unsupported server version."""
     snapshot = snapshot or query.read_snapshot(run.environment)
     processes.require_supported_versions(run.environment, snapshot.versions)
     return snapshot
 
 
 def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Make the changes that later checks need; return the state afterwards.
+    """Make the changes that later checks need, and return the new snapshot.
 
-    The server that tests a file needs its package and its certificates, and the file depends on
-    the phases of users and TLS, so an interrupted change of TLS ends here.
+    The server that tests a file needs its package and its certificates. The file also depends on
+    the phases of users and TLS, so an interrupted change of TLS is finished here.
     """
     environment = run.environment
     if not run.is_check:
@@ -307,7 +309,7 @@ class CheckedChange:
     """A change that has passed all checks.
 
     Args:
-        files: those of each node, for the master that has the chosen data.
+        files: the files of each node, rendered for the master that has the chosen data.
     """
 
     snapshot: Snapshot
@@ -318,20 +320,20 @@ class CheckedChange:
 def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     """Choose the data to keep, render all files for that master, and check them.
 
-    Only stopped servers may change: their files are repaired, and they start to show their keys.
+    Only stopped servers may change: their files are repaired, and they may start for a key check.
     """
     choice = first_master.choose(run, snapshot)
     files = for_each(run.nodes, lambda node: _read_files(run, node, choice.master))
     files = repair.disable_refused_lines(run, snapshot, files)
-    _refuse_harm(run, snapshot, files, stops_all=choice.stops_all(snapshot))
+    _require_safe(run, snapshot, files, stops_all=choice.stops_all(snapshot))
     snapshot = capacity.require_room(run, snapshot, files)
     for loss in guard.history_losses(files):
         run.log(loss)
     return CheckedChange(snapshot, choice, files)
 
 
-def _refuse_harm(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
-    """Refuse files with which a server would not start, lose data or lock out a program."""
+def _require_safe(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
+    """Refuse files that would keep a server from starting, lose data, or lock out a program."""
     inventory_changes.require_known_master(files)
     config_check.test_configs(run, files)
     stored_data.check_renames(files)
@@ -361,7 +363,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
 
 
 def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
-    """Wait until the guards have a master, and remove what an earlier guard has left."""
+    """Wait until the guards have a master, then remove the files of earlier guard versions."""
     if run.is_check or not run.has_servers or run.request.starts_only_redis:
         return
     if not health.all_servers_up(change.snapshot) and first_master.wait_for_guards(
@@ -372,8 +374,8 @@ def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
         for_each(run.environment.redis_nodes, guard.remove_old_files)
 
 
-def _logged(log: Log) -> Confirm:
-    """Return a function that only logs what needs a confirmation."""
+def _log_and_agree(log: Log) -> Confirm:
+    """Return a confirmation callback that logs the question and always agrees."""
 
     def confirm(impact: str) -> bool:
         log(impact)
@@ -383,9 +385,9 @@ def _logged(log: Log) -> Confirm:
 
 
 def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
-    """End a change of users, and change the servers to TLS or back.
+    """Finish a change of users, and switch the servers to TLS or back.
 
-    That needs every server, so it can refuse only now: the run may just have started one.
+    Both need every server. That cannot be checked earlier: the run may just have started one.
     """
     if users.is_changing(run.environment):
         users.finish(run)
@@ -394,9 +396,9 @@ def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
 
 
 def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Install certificates, and end an interrupted change; return the state afterwards.
+    """Install certificates, finish an interrupted change of TLS, and return the new snapshot.
 
-    The Sentinels do not reach each other in the middle of a change, and nodes would wait for them.
+    During such a change the Sentinels cannot reach each other, so later waits would time out.
     """
     environment = run.environment
     if not run.is_check:
@@ -412,7 +414,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
 
 
 def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
-    """Provision those of the roles whose files differ, as one step of a longer change."""
+    """Provision only the roles whose files differ, as one step of a longer change."""
     snapshot = query.read_snapshot(run.environment)
     part = replace(run, roles=roles)
     master = current_master.find_master(run.environment, snapshot)
@@ -430,14 +432,14 @@ def provision_required(
     log: Log = no_log,
     request: ProvisionRequest = DEFAULT_REQUEST,
 ) -> Snapshot:
-    """Provision the required roles, and return the state of the cluster when it is healthy.
+    """Provision the required roles, and return the state of the set once it is healthy.
 
-    The Sentinels then forget unexpected servers that no longer run. One that runs is left alone.
-    The caller begins with `team.require_agreement`, and records the inventory as applied.
+    The Sentinels then forget unexpected servers that have stopped. Running ones are left alone.
+    The caller must call `team.require_agreement` first, and record the inventory afterwards.
 
     Raises:
-        RedisHaError: a script failed, or a password is refused.
-        TimedOut: all servers run, but the cluster is not healthy.
+        RedisHaError: a script failed, or a password was rejected.
+        TimedOut: all servers are running, but the set is not healthy.
     """
     run = _start_run(environment, plan.required_roles(), on_step, log, request)
     snapshot = _apply(run, changes_tls=False)  # `provision_optional` does that
@@ -451,7 +453,7 @@ def provision_optional(
     snapshot: Snapshot,
     request: ProvisionRequest,
 ) -> dict[str, str]:
-    """Provision the optional roles; return the reason for each one that failed, by its name.
+    """Provision the optional roles. Return the error of each one that failed, by role name.
 
     Raises:
         ConfirmationNeeded: a change that affects users was not confirmed.
@@ -464,7 +466,7 @@ def provision_optional(
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:
-            failures[role.name] = f"{error}; `{CMD} provision.{role.name}` tries again"
+            failures[role.name] = f"{error}; retry with `{CMD} provision.{role.name}`"
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
         _finish_changes(run := ScriptRun(environment, available, on_step, log))
@@ -479,7 +481,7 @@ def _read_files(run: ScriptRun, node: Node, master: str) -> list[NodeFile]:
 def _persist_settings(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> LiveFiles:
-    """Save the settings that servers have only in memory; return the files as they are then."""
+    """Save the settings that exist only in the servers' memory, and return the updated files."""
     if run.is_check:
         return files
     deleting = persist.unsaved_deletions(run.environment, snapshot)

@@ -1,4 +1,4 @@
-"""Settings that may leave no room for the keys: fewer databases, and a lower `maxmemory`."""
+"""Check settings that may leave no room for the keys: fewer databases, or a lower `maxmemory`."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -24,16 +24,16 @@ from redis_ha.text import MIB
 from redis_ha.wait import poll
 
 LOADING_S = 60.0
-"""How long a server may load its data before its keys are counted."""
+"""How long to wait for a server to load its data before counting its keys."""
 DATABASE_SCRIPT = "provision/redis/highest-database.sh"
 REWRITE_STEP = "append-only file"
 DEFAULTS = {"databases": "16", "maxmemory": "0"}
-OLD_VALUES_FIRST = f"first `{CMD} up` with the old `redis.databases` and `redis.maxmemory`"
+OLD_VALUES_FIRST = f"first run `{CMD} up` with the old `redis.databases` and `redis.maxmemory`"
 
 
 @dataclass(frozen=True)
 class Reductions:
-    """The nodes whose Redis gets fewer databases, and those whose Redis gets less memory."""
+    """The nodes whose Redis gets fewer databases, and the nodes whose Redis gets less memory."""
 
     databases: Sequence[Node]
     memory: Sequence[Node]
@@ -48,7 +48,7 @@ def _reductions(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Reducti
     }
 
     def reduced(setting: str, is_lower: Callable[[int], bool]) -> list[Node]:
-        """A node whose file has lost the setting counts like the others."""
+        """Return the nodes on which a setting is lowered. An unknown value follows the others."""
         known = {
             name: is_lower(int(old[setting])) for name, old in present.items() if setting in old
         }
@@ -74,22 +74,22 @@ def _configs(files: LiveFiles) -> dict[str, NodeFile]:
 
 
 def _configured(file: NodeFile) -> dict[str, str]:
-    """Return the limits that can be read. Only an adopted file leaves one at its default."""
+    """Return the limits that the file sets. Defaults apply only to an adopted file."""
     settings = config_file.parse_config(file.current or "")
     defaults = DEFAULTS if file.is_adopted else {}
     found = {name: " ".join(settings[name,][-1]) for name in DEFAULTS if (name,) in settings}
     return {name: value for name, value in (defaults | found).items() if value.isdecimal()}
 
 
-def _is_sound(file: NodeFile) -> bool:
+def _is_undamaged(file: NodeFile) -> bool:
     return file.is_whole and _configured(file).keys() == DEFAULTS.keys()
 
 
 def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapshot:
-    """Check that all keys survive the new settings; return the state of the cluster.
+    """Check that all keys survive the new settings, and return the state of the set.
 
-    If no Redis is running, those with a sound file are started with it to find out. After a
-    refusal they are stopped again.
+    If no Redis is running, the servers with an undamaged file are started with that file to find
+    out. They are stopped again if the check fails.
 
     Raises:
         NotApplicable: keys would be lost; nothing was changed.
@@ -105,7 +105,7 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
         run.log(f"no Redis is running: `{CMD} up` first checks that the keys fit the new settings")
         return snapshot
     try:
-        snapshot = _loaded(run, snapshot, started)
+        snapshot = _start_and_load(run, snapshot, started)
         if reductions.databases:
             _require_unused_databases(run, snapshot, reductions.databases)
         _require_memory(run, snapshot, {node.name for node in memory})
@@ -116,32 +116,32 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
 
 
 def _to_start(nodes: Sequence[Node], configs: Mapping[str, NodeFile]) -> list[Node]:
-    """Return the nodes whose Redis can start to show its keys, when none answers.
+    """Return the nodes whose Redis can be started for the key check, when no Redis responds.
 
-    A Redis that runs is left out, because a refusal stops those that were started.
+    A running Redis is left out, because a failed check stops the servers on this list.
 
     Raises:
-        NotApplicable: none of them could show its keys.
+        NotApplicable: no Redis can be started for the check.
     """
     if all(has_new_port(configs[node.name]) for node in nodes):
         raise NotApplicable(
-            "Redis also gets another port, so it cannot show whether its keys fit the new settings",
+            "cannot check whether the keys fit the new settings, because Redis gets another port",
             fix=OLD_VALUES_FIRST,
         )
-    if not (sound := [node for node in nodes if _is_sound(configs[node.name])]):
+    if not (sound := [node for node in nodes if _is_undamaged(configs[node.name])]):
         raise NotApplicable(
             f"the configuration of Redis on {', '.join(node.name for node in nodes)} is damaged "
-            "or incomplete, so it cannot start to show whether its keys fit the new settings",
+            "or incomplete, so it cannot be started to check whether its keys fit the new settings",
             fix=OLD_VALUES_FIRST,
         )
     return [node for node in sound if not node.units.is_active(REDIS)]
 
 
-def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snapshot:
-    """Start Redis on these nodes; return the state once the servers have loaded their data.
+def _start_and_load(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snapshot:
+    """Start Redis on these nodes, and return a snapshot once the servers have loaded their data.
 
     Raises:
-        NotApplicable: none has.
+        NotApplicable: no server has loaded its data.
     """
 
     def has_loaded(snapshot: Snapshot) -> bool:
@@ -149,7 +149,7 @@ def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snap
         return bool(snapshot.master) or (1 not in loading and loading.count(0) >= len(stopped))
 
     if stopped:
-        run.log("Redis starts with its old configuration, to see whether its keys fit the new one")
+        run.log("starting Redis with its old configuration, to check that its keys fit the new one")
         for_each(stopped, _start_unchanged)
         run.has_changed = True
     if stopped or not has_loaded(snapshot):
@@ -157,7 +157,7 @@ def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snap
         snapshot = poll(read, accept=has_loaded, timeout_s=LOADING_S)
     if not any(server.info.get("loading") == 0 for server in snapshot.nodes):
         raise NotApplicable(
-            "no Redis has loaded its data, so they may not fit the new settings",
+            "no Redis has loaded its data, so the keys may not fit the new settings",
             fix=OLD_VALUES_FIRST,
         )
     return snapshot
@@ -166,12 +166,12 @@ def _loaded(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node]) -> Snap
 def _start_unchanged(node: Node) -> None:
     try:
         node.units.start(REDIS)
-    except NotStarted as error:  # the file of a renamed local node still has its old folder
+    except NotStarted as error:  # a renamed local node's file still refers to its old folder
         raise NotApplicable(replace(error.diagnosis, fix=OLD_VALUES_FIRST)) from None
 
 
 def _require_unused_databases(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> None:
-    """Refuse to remove a database with keys, with clients, or with commands in a file.
+    """Refuse to remove a database that has keys, clients, or commands in an append-only file.
 
     Redis would apply the commands for a missing database to another one.
     """
@@ -189,19 +189,20 @@ def _require_unused_databases(run: ScriptRun, snapshot: Snapshot, nodes: Sequenc
         if clients:
             raise NotApplicable(
                 f"{removes} {clients[0]['db']}, which the client {clients[0]['addr']} uses",
-                fix="give it another database first",
+                fix="move that client to another database first",
             )
     others = [node for node in nodes if node.name not in _rewritable(snapshot)]
     for name, highest in for_each(others, _highest_database).items():
         if highest >= databases:
             raise NotApplicable(
                 f"{removes} {highest}, and the append-only file of {name} has commands for it",
-                fix=f"first `{CMD} up` with the old value: only a running set rewrites its files",
+                fix=f"first run `{CMD} up` with the old value: only a running set can rewrite its "
+                "files",
             )
 
 
 def _rewritable(snapshot: Snapshot) -> set[str]:
-    """Return the master and its replicas. The guards compare other servers by their files."""
+    """Return the master and its linked replicas. Guards compare other servers by their files."""
     linked = (server.name for server in snapshot.replicas if server.link == "up")
     return {snapshot.master, *linked} if snapshot.master else set()
 
@@ -212,7 +213,7 @@ def _highest_database(node: Node) -> int:
 
 
 def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:
-    """Remove the commands for databases that will be missing from the append-only files.
+    """Rewrite the append-only files, to drop the commands for databases that will be removed.
 
     Raises:
         CheckFailed: a Redis cannot write its file.
@@ -234,7 +235,7 @@ def _appends(server: RedisState) -> bool:
 
 
 def _require_memory(run: ScriptRun, snapshot: Snapshot, names: Collection[str]) -> None:
-    """Refuse a `maxmemory` below the memory that these servers use; a check only says so."""
+    """Refuse a `maxmemory` below the memory that these servers use. A check only logs it."""
     table = run.environment.topology.redis
     servers = [
         server
@@ -256,7 +257,7 @@ def _require_memory(run: ScriptRun, snapshot: Snapshot, names: Collection[str]) 
 
 
 def _needed_memory(run: ScriptRun, server: RedisState) -> int:
-    """Return the bytes that count for the new limit, with which the backlog shrinks."""
+    """Return the bytes that count against the new limit, allowing for the smaller backlog."""
     size = int(server.settings.get("repl-backlog-size", 0))
     backlog = min(size, int(server.info.get("mem_replication_backlog", 0)))
     is_adopted = run.environment.node(server.name).servers.adopted
@@ -265,7 +266,7 @@ def _needed_memory(run: ScriptRun, server: RedisState) -> int:
 
 
 def databases_in_use(info: Mapping[str, Any]) -> dict[int, int]:
-    """Return the number of keys of each database that is not empty."""
+    """Return the number of keys in each database that is not empty."""
     return {
         int(name.removeprefix("db")): int(value["keys"])
         for name, value in info.items()
@@ -274,7 +275,7 @@ def databases_in_use(info: Mapping[str, Any]) -> dict[int, int]:
 
 
 def database_refusal(databases: int, used: Collection[int]) -> str | None:
-    """Return why the number of databases is too low, None if it is not.
+    """Return why the number of databases is too low, or None if it is high enough.
 
     Args:
         used: the numbers of the databases that have keys.

@@ -14,12 +14,12 @@ from redis_ha.text import last_line
 
 TRIAL_SCRIPT = "provision/redis/try.sh"
 NO_MASTER_ADDRESS = "127.0.0.1 1"
-"""Address and port of the master in a trial: the Sentinel must not contact the others."""
+"""A dummy address and port for the master, so that a trial Sentinel cannot contact the others."""
 SCRIPT_SETTINGS = (("sentinel", "notification-script"), ("sentinel", "client-reconfig-script"))
 """Left out of a trial: the scripts may not be installed yet."""
 REPLICA_OF = ("replicaof",)
-"""Left out of a trial: a server that reads it and then `replicaof no one` copies all data of the
-Redis on its own machine."""
+"""Left out of a trial: a server that reads it and then `replicaof no one` starts a full sync from
+the Redis on its own machine."""
 
 
 def test_configs(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
@@ -28,7 +28,7 @@ def test_configs(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> Non
     Nothing is installed.
 
     Raises:
-        RedisHaError: a server refuses its file.
+        RedisHaError: a server rejects its file.
     """
     for_each(run.nodes, lambda node: _test_config(run, node, files[node.name]))
 
@@ -60,10 +60,10 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
 
 
 def trial_config(text: str) -> str:
-    """Return a configuration with which a server contacts no other server.
+    """Return a version of a configuration that keeps the server from contacting any other.
 
-    It has no master, and nothing that a Sentinel has learned. `aclfile` gets an absolute path,
-    because the trial runs in another folder than the server.
+    It omits the master and everything that a Sentinel has discovered. `aclfile` gets an absolute
+    path, because the trial runs in a different directory from the real server.
     """
     lines = []
     for line in text.splitlines():

@@ -1,4 +1,4 @@
-"""Find the master for which the files are rendered: by the servers, or else by their files."""
+"""Find the master to render the files for: ask the servers, or else read their files."""
 
 from collections import Counter
 
@@ -11,24 +11,24 @@ from redis_ha.provision import files as provision_files
 
 
 def stopped_servers(snapshot: Snapshot) -> set[tuple[str, int]]:
-    """Return the node and the port of each Redis that is down, and of each silent Sentinel."""
+    """Return the node and port of each Redis that is down and each unresponsive Sentinel."""
     return snapshot.silent
 
 
 def find_master(environment: Environment, snapshot: Snapshot) -> str:
     """Return the name of the master for the nodes' configuration.
 
-    It is the last known one, or else the first one of the inventory. If its data are not the
+    This is the last known master, or else the first one in the inventory. If its data are not the
     newest, the guards replace it.
     """
     return named_master(environment, snapshot) or environment.topology.first_master.name
 
 
 def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
-    """Return the last known master, None if it is unknown.
+    """Return the last known master, or None if it is unknown.
 
-    The Sentinels decide. If none answers, it is the master of the running replicas, or the only
-    running master. If no Redis is running, the configuration files of the Sentinels decide.
+    The Sentinels decide. If none responds, use the master of the running replicas, or the only
+    running master. If no Redis is running, use the configuration files of the Sentinels.
     """
     if master := snapshot.named_master():
         return master
@@ -42,7 +42,7 @@ def named_master(environment: Environment, snapshot: Snapshot) -> str | None:
 def master_in_files(environment: Environment) -> str | None:
     """Return the master in the Sentinel configuration with the highest epoch.
 
-    None if two files have the same epoch and different masters.
+    Return None if two files have that epoch but different masters.
     """
     files = for_each(environment.sentinel_nodes, provision_files.read_configs)
     masters = []
@@ -59,7 +59,7 @@ def master_in_files(environment: Environment) -> str | None:
 def _monitored_address(environment: Environment, node: Node, text: str) -> tuple[int, str]:
     """Return the configuration epoch and the address of the master in a Sentinel's file.
 
-    The file may have the master by an old name.
+    The file may still use an old master name.
     """
     settings = config_file.parse_config(text)
     name = environment.topology.sentinel.master_name

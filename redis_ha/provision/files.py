@@ -35,7 +35,7 @@ from redis_ha.version import Version, printed
 
 DATA = "/var/lib/redis"
 DUE = "/var/lib/redis-ha/due"
-"""Here provision/common/role.sh records pending restarts and reloads, one file a process."""
+"""Where provision/common/role.sh records pending restarts and reloads, one file per process."""
 MYID = "sentinel myid"
 FileTexts = dict[str, str | None]
 
@@ -45,10 +45,10 @@ class RenderContext:
     """The node that files are rendered for. It may exist only in an inventory.
 
     Args:
-        accounts: the logins of programs, also for the templates.
-        tls: what connections use, also for the templates.
-        variables: the other variables of the templates.
-        server_version: returns the version of the node's server, None if it is unknown.
+        accounts: the logins of the programs; also a template variable.
+        tls: the TLS state of connections; also a template variable.
+        variables: the other template variables.
+        server_version: returns the version of the node's server, or None if it is unknown.
     """
 
     topology: Inventory
@@ -74,7 +74,7 @@ class TargetFile:
     """One file of a role on a node.
 
     Args:
-        process: the process that it belongs to, None if it belongs to the whole role.
+        process: the process that it belongs to, or None if it belongs to the whole role.
     """
 
     role: Role
@@ -88,15 +88,15 @@ class NodeFile:
     """The rendered and the current text of a file on a node.
 
     Args:
-        text: as rendered.
-        current: as on the node, None if there is no file.
-        initial_config: directives for a server that rewrites its file and has none yet.
+        text: the rendered text.
+        current: the text on the node, or None if the file is missing.
+        initial_config: extra directives for the first file of a server that rewrites its file.
         processes_to_restart: the processes that restart or reload after a change.
-        preserved: unmanaged lines to keep although `current` has lost them.
-        restart_pending: an interrupted run has not restarted the process.
-        damaged: the numbers of lines on the node with which its server would not start. In
-            `current` they are comments.
-        doubt: for a Sentinel, why it is not certain which master in `current` is ours.
+        preserved: unmanaged lines to keep even though `current` has lost them.
+        restart_pending: an interrupted run has not restarted the process yet.
+        damaged: the numbers of the lines on the node that would keep the server from starting. They
+            are commented out in `current`.
+        doubt: for a Sentinel, why it is unclear which master in `current` is ours.
     """
 
     target: TargetFile
@@ -114,7 +114,7 @@ class NodeFile:
         return self.target.path
 
     def is_config_of(self, port: int) -> bool:
-        """Say whether a server with this port reads it and rewrites it."""
+        """Return True if the server on this port reads and rewrites the file."""
         process = self.target.process
         return self.target.file.is_rewritten and process is not None and process.port == port
 
@@ -131,21 +131,21 @@ class NodeFile:
     def affected_processes(self) -> tuple[str, ...]:
         """Return the processes that restart or reload for this change.
 
-        There is none if the server's settings are right, and its file lacks only unmanaged lines
-        or the comment with the directives of the inventory.
+        The result is empty if the server's settings are correct, and its file is only missing
+        unmanaged lines or the comment that lists the inventory's directives.
         """
-        return () if self._is_right else self.processes_to_restart
+        return () if self._needs_no_restart else self.processes_to_restart
 
     @property
-    def _is_right(self) -> bool:
-        """Say whether the server needs no restart; its users change without one."""
+    def _needs_no_restart(self) -> bool:
+        """Return True if the server needs no restart. Its users can change without one."""
         if not self.target.file.is_rewritten or self.current is None:
             return False
         return not config_file.differences_beside_users(self.text, self.current)
 
     @property
     def unmanaged(self) -> tuple[str, ...]:
-        """Return the lines that are not rendered; they are kept."""
+        """Return the lines that redis-ha does not render, but keeps."""
         if not self.target.file.is_rewritten:
             return ()
         return config_file.config_lines(self.text, self.current or "", self.preserved)
@@ -156,30 +156,30 @@ class NodeFile:
 
     @property
     def is_whole(self) -> bool:
-        """Say whether a server may start with it. With a part of it, Redis may miss its data."""
+        """Return True if the file is complete. With a partial file, Redis may miss its data."""
         text = self.current or ""
-        is_cut = not (self.is_adopted or text.endswith("\n"))
+        is_truncated = not (self.is_adopted or text.endswith("\n"))
         added = config_file.from_inventory(self.text) - config_file.from_inventory(text)
-        lacks = any(
+        is_incomplete = any(
             difference.current is None
             and not added & {difference.key[0], " ".join(difference.key[:2])}
             for difference in config_file.setting_differences(self.text, text)
         )
-        return not (self.damaged or is_cut or lacks)
+        return not (self.damaged or is_truncated or is_incomplete)
 
     @property
     def needs_persist(self) -> bool:
-        """Say whether a server that uses this file may restart or rewrite it."""
+        """Return True if the server that uses this file may be about to restart or rewrite it."""
         return self.is_managed and (self.differs or self.restart_pending)
 
     @property
     def is_adopted(self) -> bool:
-        """Say whether it is the configuration of an adopted server."""
+        """Return True for the configuration file of an adopted server."""
         return bool(self.target.process and self.target.process.adopted)
 
     @property
     def is_managed(self) -> bool:
-        """Say whether it is the configuration of a server, and no longer that of a package."""
+        """Return True for a server configuration that redis-ha manages, not a package's default."""
         is_rendered = self.target.file.is_rewritten and config_file.MANAGED in (self.current or "")
         return is_rendered or self.is_adopted
 
@@ -214,7 +214,7 @@ def files_for(context: RenderContext, selected: Iterable[Role]) -> Iterator[Targ
 
 
 def _as_adopted(target: TargetFile, adopted: Adopted) -> TargetFile:
-    """Return a file with the path and the owner that it has beside adopted servers."""
+    """Return a file with its path and owner adjusted for a node with adopted servers."""
     file, process = target.file, target.process
     if file.owner == ACCOUNT:
         file = replace(file, owner=adopted.account, group=adopted.group)
@@ -250,9 +250,9 @@ def render_file(context: RenderContext, target: TargetFile, current: str | None 
 
 
 def user_lines(context: RenderContext, role: str) -> tuple[str, ...]:
-    """Return the lines with the ACL users in the file of a Redis or a Sentinel.
+    """Return the ACL user lines for the configuration file of a Redis or a Sentinel.
 
-    There is none with one password.
+    A set with one password has none.
     """
     if not context.accounts.has_users:
         return ()
@@ -315,7 +315,7 @@ def read_files(
 
 
 def _with_former_names(environment: Environment, node: Node, file: NodeFile) -> NodeFile:
-    """Return the file of a Sentinel with the former names of our master, which it has to lose."""
+    """Return a Sentinel's file, marked with the former names of our master to be removed."""
     names = {*config_file.master_names(file.current or "")} if file.is_managed else set()
     if file.is_adopted or names <= {environment.topology.sentinel.master_name}:
         return file
@@ -325,7 +325,7 @@ def _with_former_names(environment: Environment, node: Node, file: NodeFile) -> 
 
 
 def own_servers(environment: Environment, node: Node) -> own_master.OwnServers:
-    """Return how the Sentinels of a node may know our servers, by the record on that node."""
+    """Return the name, addresses and ports by which a node's Sentinels may know our servers."""
     topology, path = environment.topology, node.path(INVENTORY)
     applied = restore_inventory(topology, node.read(path)[path] or "") or topology
     return own_master.OwnServers(
@@ -342,19 +342,25 @@ def _repaired(text: str | None) -> str | None:
 def _require_same_server(
     environment: Environment, node: Node, process: Process, text: str | None
 ) -> None:
-    """Check that the file of an adopted server has the port and the master of the inventory.
+    """Check that an adopted server's file has the inventory's port and master name.
 
     Raises:
-        NotApplicable: it does not, or it is missing.
+        NotApplicable: it does not, or the file is missing.
     """
     config, name = config_file.parse_config(text or ""), environment.topology.sentinel.master_name
     port = config.get(("port",), (("26379" if process.role == SENTINEL else "6379",),))[-1]
     if text is None:
         problem = "is missing: install this server like the other adopted ones"
     elif port != (str(process.port),):
-        problem = f"lacks `port {process.port}` ({process.port_key}): adopted servers keep theirs"
+        problem = (
+            f"does not have `port {process.port}` ({process.port_key}): the port of an adopted "
+            "server cannot change"
+        )
     elif process.role == SENTINEL and (*config_file.MONITOR, name) not in config:
-        problem = f"lacks the master {name} (sentinel.master_name): adopted servers keep its name"
+        problem = (
+            f"does not monitor the master {name} (sentinel.master_name): the master name of an "
+            "adopted set cannot change"
+        )
     else:
         return
     raise NotApplicable(f"{process.config} {problem}", node=node.name)
@@ -371,7 +377,7 @@ def _processes_to_restart(node: Node, target: TargetFile) -> tuple[str, ...]:
 def _role_variables(
     environment: Environment, node: Node, role: Role, current: FileTexts
 ) -> Mapping[str, object]:
-    """Return the variables that the role's module adds, from its files and facts of the node."""
+    """Return the variables that the role's module derives from its files and the node's facts."""
     read_facts = hooks.FACTS.of(role.name)
     variables = hooks.VARIABLES.of(role.name)
     facts = read_facts(environment, node) if read_facts else {}
@@ -394,16 +400,16 @@ def initial_sentinel_config(
 ) -> str:
     """Return the directives for a Sentinel that has no configuration yet.
 
-    They set its ID, which stays the same after a reinstallation: the others would count a new ID
-    as one more Sentinel, and a majority would be harder to reach. They also name the replicas,
-    which the Sentinel would otherwise find only at its first INFO, after up to 10 s.
+    They set its ID, which must survive a reinstallation: the others would count a new ID as one
+    more Sentinel, and a majority would be harder to reach. They also list the replicas, which the
+    Sentinel would otherwise discover only at its first INFO, up to 10 s later.
 
     Args:
         current: the text of its file.
     """
     name, port = environment.topology.sentinel.master_name, environment.topology.redis.port
     identity = f"{environment.topology.name} {node.name} {process.name}"
-    if MYID not in current and _is_taken(environment, node, process, _id_line(identity)):
+    if MYID not in current and _is_id_taken(environment, node, process, _id_line(identity)):
         identity += f" {node.address}"
     return f"{_id_line(identity)}\n" + "".join(
         f"sentinel known-replica {name} {replica.address} {port}\n"
@@ -416,8 +422,8 @@ def _id_line(identity: str) -> str:
     return f"{MYID} {sha1(identity.encode()).hexdigest()}"  # noqa: S324 - a name
 
 
-def _is_taken(environment: Environment, node: Node, process: Process, id_line: str) -> bool:
-    """Say whether another node has this ID. A renamed node keeps that of its former name."""
+def _is_id_taken(environment: Environment, node: Node, process: Process, id_line: str) -> bool:
+    """Return True if another node has this ID. A renamed node keeps the ID of its old name."""
     others = (other for other in environment.sentinel_nodes if other.name != node.name)
     return any(id_line in text for text in read_from_all(others, process.config).values())
 
@@ -447,7 +453,7 @@ def context_for(environment: Environment, node: Node, master: str) -> RenderCont
 
 
 def _installed_version(environment: Environment, node: Node) -> Version | None:
-    """Return the version of the server that a node starts, None if it has none."""
+    """Return the version of the server that a node would start, or None if none is installed."""
     if node.is_machine:
         return _packaged_version(node)  # type: ignore[arg-type]
     from redis_ha.providers import local  # slow
@@ -517,7 +523,7 @@ def _inventory_variables(topology: Inventory, spec: NodeSpec) -> dict[str, Any]:
 
 
 def read_configs(node: Node) -> FileTexts:
-    """Return the configuration files of a node's Redis and Sentinels, None for a missing one."""
+    """Return the configuration files of a node's Redis and Sentinels; a missing one is None."""
     paths = {process.name: node.path(process.config) for process in node.servers}
     texts = node.read(*paths.values()) if paths else {}
     return {name: _repaired(texts[path]) for name, path in paths.items()}

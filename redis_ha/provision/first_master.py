@@ -1,4 +1,4 @@
-"""Give a set without a master its first one.
+"""Choose the first master of a set that has none.
 
 Servers start held, and their guards compare the data. This module does what guards cannot: it
 passes on an operator's choice, and checks data that have no mark.
@@ -26,18 +26,18 @@ from redis_ha.wait import poll
 UNCLEAR = "cannot determine which node has the newest data"
 COUNT_SCRIPT = "provision/redis/count-keys.sh"
 DECIDE_S = 30.0
-"""The longest time in which guards that all run find a master."""
+"""Maximum time for the guards to find a master when all of them are running."""
 STUCK_S = 2.0
-"""A wait that lasts this long does not come from a report that is just changing."""
+"""How long the guards must stay stuck, to rule out a report that is about to change."""
 
 
 @dataclass(frozen=True)
 class StraySnapshot:
-    """An RDB file in the data folder that our Redis has not written.
+    """An RDB file in the data directory that our Redis did not write.
 
     Args:
-        name: its path inside that folder.
-        keys: None if the node's server cannot read the file.
+        name: its path relative to that directory.
+        keys: the number of keys, or None if the node's server cannot read the file.
     """
 
     name: str
@@ -55,9 +55,9 @@ class StoredData:
     """What a node has on its disk.
 
     Args:
-        written_s: the last change of the files that Redis loads, None without any.
-        snapshot: an RDB file that an operator has put in their place. Redis does not load it.
-        old_role: the role in the note of an earlier guard, as long as the data have no mark.
+        written_s: when the files that Redis loads were last changed; None if there are none.
+        snapshot: an RDB file that an operator has put there instead. Redis does not load it.
+        old_role: the role in the note of an earlier guard version, until the data have a mark.
     """
 
     node: str
@@ -77,7 +77,7 @@ class StoredData:
 
 
 def read_stored(environment: Environment, node: Node) -> StoredData:
-    """Look at the data folder and the notes of a node."""
+    """Inspect the data directory and the guard's notes on a node."""
     folder, notes = node.path(DATA), (node.path(NOTE), node.path(OLD_NOTE))
     files = _changed_s(node, folder, *notes)
     noted_s = {note: files.pop(note) for note in notes if note in files}
@@ -86,7 +86,7 @@ def read_stored(environment: Environment, node: Node) -> StoredData:
         names = {name: at_s for name, at_s in names.items() if name.split("/")[0] not in others}
     dump = environment.topology.redis.dump
     loaded = [at_s for name, at_s in names.items() if _is_loaded(name, dump)]
-    # A replica keeps the snapshot of its last copy, which is older than its note.
+    # A replica keeps the snapshot from its last full sync, which is older than its note.
     added = {name: at_s for name, at_s in names.items() if at_s > max(noted_s.values(), default=0)}
     snapshot = None if loaded or dump else _newest_snapshot(node, added)
     old_role = None
@@ -96,7 +96,7 @@ def read_stored(environment: Environment, node: Node) -> StoredData:
 
 
 def _newest_snapshot(node: Node, changed_s: Mapping[str, float]) -> StraySnapshot | None:
-    """Skip snapshots without keys: a newly installed package leaves one when its Redis stops."""
+    """Return the newest snapshot with keys. A new package's Redis leaves an empty one behind."""
     for name in sorted(changed_s, key=changed_s.__getitem__, reverse=True):
         with uploaded(node, COUNT_SCRIPT) as script:
             flags = stored_data.place_flags(node)
@@ -112,7 +112,7 @@ def _is_loaded(name: str, dump: str | None) -> bool:
 
 
 def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
-    """Return when data files and notes that are not empty were last changed or moved."""
+    """Return when each non-empty data file and note was last changed or moved."""
     names = ("-name", "vendor-*", "-o", "-name", "*.replaced-*", "-o", "-name", "temp-*")
     excluded = (*names, "-o", "-path", f"{folder}/{stored_data.UPLOAD_FOLDER}")
     paths = (word for note in notes for word in ("-o", "-path", note))
@@ -126,11 +126,11 @@ def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
 
 @dataclass(frozen=True)
 class DataChoice:
-    """The master for the files of the nodes.
+    """The master that the nodes' files are rendered for.
 
     Args:
         is_selected: an operator has selected its data. Otherwise the guards decide.
-        snapshots: the nodes that have only an RDB file, with its name.
+        snapshots: the node and file name for each node that has only an RDB file.
     """
 
     master: str
@@ -138,32 +138,32 @@ class DataChoice:
     snapshots: tuple[tuple[str, str], ...] = ()
 
     def stops_all(self, snapshot: Snapshot) -> bool:
-        """Say whether all servers have to stop, because a node with other data is master."""
+        """Return True if all servers have to stop, because a node with other data is master."""
         return self.is_selected and any(master.name != self.master for master in snapshot.masters)
 
 
 def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
-    """Return the master for the files; nothing is changed.
+    """Choose the master to render the files for. Change nothing.
 
     Raises:
-        DataUnclear: data without a mark may be the newest, and the request names no node.
+        DataUnclear: data without a mark may be the newest, and the request selects no node.
     """
     environment = run.environment
     named = current_master.find_master(environment, snapshot)
     data_from = run.request.data_from
-    if not run.has_servers or (snapshot.masters and not data_from) or _is_whole(snapshot):
+    if not run.has_servers or (snapshot.masters and not data_from) or _all_replicate(snapshot):
         return DataChoice(named)
     results = for_each(environment.redis_nodes, lambda node: read_stored(environment, node))
     stored = [result for result in results.values() if result.exists]
     if data_from:
         return _selected(data_from, stored, snapshot)
-    if not _is_clear(named, list(results.values())):
+    if not _guards_can_decide(named, list(results.values())):
         raise DataUnclear(f"{UNCLEAR}, so no server was started or changed; {_choices(stored)}")
     return DataChoice(_unknown_successor(guards.read_guarded(environment, snapshot)) or named)
 
 
-def _is_whole(snapshot: Snapshot) -> bool:
-    """Say whether all other nodes copy one master."""
+def _all_replicate(snapshot: Snapshot) -> bool:
+    """Return True if there is one master, and all other nodes replicate from it."""
     linked = [
         replica for replica in snapshot.replicas if replica.link == "up" or replica.is_syncing
     ]
@@ -180,8 +180,8 @@ def _selected(master: str, stored: Sequence[StoredData], snapshot: Snapshot) -> 
     return DataChoice(master, is_selected=True, snapshots=tuple(snapshots))
 
 
-def _is_clear(named: str, stored: Sequence[StoredData]) -> bool:
-    """Say whether the guards can decide. Without marks they trust the Sentinels."""
+def _guards_can_decide(named: str, stored: Sequence[StoredData]) -> bool:
+    """Return True if the guards can decide. Without marks they trust the Sentinels."""
     if any(data.snapshot for data in stored):
         return False
     if not any(data.old_role and data.exists for data in stored):
@@ -204,7 +204,7 @@ def _choices(stored: Sequence[StoredData]) -> str:
 
 
 def _unknown_successor(guarded: GuardedSet) -> str | None:
-    """Return the next master if no Sentinel can promote it: they do not discover a held server."""
+    """Return the next master if the Sentinels do not know it: they never discover a held server."""
     sentinels = [sentinel for sentinel in guarded.snapshot.sentinels if not sentinel.error]
     known = {name for sentinel in sentinels for name in (sentinel.master, *dict(sentinel.replicas))}
     is_unknown = sentinels and not guarded.has_master and guarded.successor not in known
@@ -212,7 +212,7 @@ def _unknown_successor(guarded: GuardedSet) -> str | None:
 
 
 def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
-    """Pass an operator's choice on to the guards; return the state afterwards.
+    """Pass an operator's choice on to the guards, and return the new snapshot.
 
     If another master is running, all servers are stopped first, including the Sentinels.
     """
@@ -226,52 +226,52 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     for name, file in choice.snapshots:
         if name == choice.master:
             stored_data.load_snapshot(run, environment.node(name), file)
-        else:  # its first copy would overwrite the file
+        else:  # its first full sync would overwrite the file
             stored_data.save_data(run, environment.node(name))
     select(run, environment.node(choice.master))
     return snapshot
 
 
 def select(run: ScriptRun, node: Node) -> None:
-    """Tell the guard of a node that its data count as the newest."""
+    """Make the guard of a node treat its data as the newest."""
     node.run("install", "-D", "-m", "644", "/dev/null", node.path(CHOSEN), sudo=True)
     run.has_changed = True
 
 
 def wait_for_guards(run: ScriptRun, choice: DataChoice) -> bool:
-    """Wait for the decision of the guards; say whether the Sentinels need files for another master.
+    """Wait for the guards to decide. Return True if the Sentinels need files for another master.
 
-    Other problems than the data are left to the caller.
+    Problems that do not concern the data are left to the caller.
 
     Raises:
-        DataUnclear: no node has all data for certain; all servers run and are held.
-        CheckFailed: another node than the selected one has become master.
+        DataUnclear: no node is certain to have all data; all servers are running and held.
+        CheckFailed: a node other than the selected one has become master.
     """
     environment = run.environment
-    guarded = _decided(environment)
+    guarded = _wait_for_decision(environment)
     if guarded.is_stuck and (newest := guarded.newest):
         run.log(f"{newest} has the newest data, and becomes master although its priority is 0")
         select(run, environment.node(newest))
     elif guarded.is_stuck:
-        raise DataUnclear(f"{UNCLEAR}, so all servers wait with theirs; {guarded.choices}")
+        raise DataUnclear(f"{UNCLEAR}, so all servers keep their data and wait; {guarded.choices}")
     if choice.is_selected:
         master = wait.wait_healthy(environment).master
         if master != choice.master:
-            raise CheckFailed(f"{master} has taken over before {choice.master} was selected")
+            raise CheckFailed(f"{master} took over before {choice.master} was selected")
         guards.acknowledge(environment)
     return _unknown_successor(guarded) is not None
 
 
-def _decided(environment: Environment) -> GuardedSet:
-    """Return the set once it has a master, or will not get one by itself."""
+def _wait_for_decision(environment: Environment) -> GuardedSet:
+    """Wait until the set has a master or cannot get one by itself, and return its state."""
 
     def read() -> GuardedSet:
         return guards.read_guarded(environment, query.read_snapshot(environment))
 
-    def has_ended(guarded: GuardedSet) -> bool:
+    def is_decided(guarded: GuardedSet) -> bool:
         if guarded.is_stuck:
             return poll(read, accept=lambda later: not later.is_stuck, timeout_s=STUCK_S).is_stuck
         is_broken = health.needs_intervention(guarded.snapshot)
         return guarded.has_master or is_broken or _unknown_successor(guarded) is not None
 
-    return poll(read, accept=has_ended, timeout_s=DECIDE_S)
+    return poll(read, accept=is_decided, timeout_s=DECIDE_S)

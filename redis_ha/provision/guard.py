@@ -1,4 +1,4 @@
-"""The template variables of the guard, what it needs of adopted servers, and its old files."""
+"""The guard's template variables, its requirements on adopted servers, and its obsolete files."""
 
 import re
 from collections import defaultdict
@@ -32,7 +32,7 @@ RIGHTS = {
     "+exec": "EXEC",
     "+replicaof": "REPLICAOF NO ONE",
 }
-"""The rights of the guard on Redis, each with a command that needs it."""
+"""The ACL rights that the guard needs on Redis, each with a sample command."""
 HANDOVER_RIGHTS = handover_obstacles.RIGHTS["redis"]
 VOTE_RIGHT = "+sentinel|is-master-down-by-addr"
 SENTINEL_RIGHTS = (
@@ -45,7 +45,7 @@ SENTINEL_RIGHTS = (
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
-    """Return the servers, the preferred master first, the Sentinels, and the guard's folder."""
+    """Return the servers (preferred master first), the Sentinels, and the guard's directory."""
     del files
     servers = sorted(environment.redis_nodes, key=lambda node: node.spec.priority)
     return {
@@ -78,7 +78,7 @@ def _user(environment: Environment, role: str) -> str:
 
 
 def missing_rights(environment: Environment, node: Node) -> list[str]:
-    """Return in words what an adopted Redis denies its guard; nothing if it does not answer."""
+    """Describe the rights that an adopted Redis denies its guard; empty if it does not respond."""
     user, rights = _user(environment, "redis"), _rights(environment)
     with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
         pipeline = client.pipeline(transaction=False)
@@ -86,15 +86,18 @@ def missing_rights(environment: Environment, node: Node) -> list[str]:
             send(pipeline, "ACL", "DRYRUN", user, *command.split())
         replies = zip(rights, pipeline.execute(raise_on_error=False), strict=True)
         if rules := " ".join(rule for rule, reply in replies if reply != "OK"):
-            return [f"the guard needs `ACL SETUSER {user} {rules}`, and these commands unrenamed"]
+            return [
+                f"the guard needs `ACL SETUSER {user} {rules}`, and these commands must not be "
+                "renamed"
+            ]
     return []
 
 
 def require_rights(environment: Environment, node: Node) -> None:
-    """Check that an adopted Redis lets its guard work: otherwise it would stay held after a start.
+    """Check the guard's rights on an adopted Redis, which would otherwise stay held at a start.
 
     Raises:
-        NotApplicable: it does not.
+        NotApplicable: a right is missing.
     """
     if node.servers.adopted:
         for problem in missing_rights(environment, node):
@@ -102,13 +105,13 @@ def require_rights(environment: Environment, node: Node) -> None:
 
 
 def history_hours(config: str | None) -> int:
-    """Return `backup.history_hours` as the configuration file of a guard has it."""
+    """Return the value of `backup.history_hours` in a guard's configuration file."""
     match = re.search(r"^history_hours (\d+)$", config or "", re.MULTILINE)
     return int(match[1]) if match else 0
 
 
 def history_losses(files: Mapping[str, Sequence[NodeFile]]) -> Iterator[str]:
-    """Yield what the new files of the guards delete of the history, for the nodes that keep one."""
+    """Yield a line for each loss of history that the guards' new files would cause."""
     losses = defaultdict(list)
     for name, node_files in files.items():
         for file in node_files:
@@ -122,11 +125,11 @@ def history_losses(files: Mapping[str, Sequence[NodeFile]]) -> Iterator[str]:
 
 
 def _kept_hours(config: str | None) -> int:
-    """A guard keeps no history without an append-only file."""
+    """Return the hours of history that a guard keeps: none without an append-only file."""
     return 0 if "appendonly no" in (config or "").splitlines() else history_hours(config)
 
 
 def remove_old_files(node: Node) -> None:
-    """Remove the scripts of earlier releases, and the note of their guard."""
+    """Remove the scripts and the guard's note that earlier releases left behind."""
     scripts = (f"/usr/local/lib/redis-ha/{name}" for name in OLD_SCRIPTS)
     node.run("rm", "-f", *map(node.path, (*scripts, OLD_NOTE)), sudo=True)

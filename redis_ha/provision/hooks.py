@@ -1,4 +1,4 @@
-"""What a role can offer in its module `provision`. docs/development/roles.md explains each hook."""
+"""The hooks that a role's module `provision` can offer. See docs/development/roles.md."""
 
 from collections.abc import Callable, Mapping
 from typing import Protocol
@@ -14,7 +14,7 @@ Facts = Mapping[str, str | None]
 
 
 class Payloads(Protocol):
-    """Returns the content for each node besides its files."""
+    """Returns what to upload to each node in addition to its files."""
 
     def __call__(
         self, environment: Environment, nodes: list[Node], log: Log, *, is_check: bool

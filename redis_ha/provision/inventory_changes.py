@@ -1,8 +1,8 @@
-"""The record of the applied inventory, and another name of the inventory or of the master.
+"""Read the last applied inventory, and handle a renamed inventory or a new master name.
 
-The Sentinels get a new master name without a restart. If they restarted one after the other, they
-would watch different names meanwhile, without a quorum. So all of them learn the new name before
-the first one forgets the old one.
+The Sentinels get a new master name without a restart. During a rolling restart they would monitor
+different names, and have no quorum. So all of them learn the new name before any of them forgets
+the old one.
 """
 
 import shlex
@@ -33,12 +33,12 @@ RENAME_STEP = "master name"
 
 
 def last_applied(environment: Environment) -> Inventory | None:
-    """Return the inventory that was applied last, None if no reachable node has one."""
+    """Return the inventory that was applied last, or None if no reachable node has one."""
     return records.read(environment).applied.restored(environment.topology)
 
 
 def confirm_new_environment(environment: Environment, confirm: Confirm) -> None:
-    """Ask for confirmation if a new environment may be that of a renamed inventory.
+    """Ask for confirmation if an apparently new inventory may only have been renamed.
 
     Raises:
         ConfirmationNeeded: it was not confirmed.
@@ -48,8 +48,8 @@ def confirm_new_environment(environment: Environment, confirm: Confirm) -> None:
         return
     names = ", ".join(path.name for path in old)
     impact = (
-        f"{names} does not exist any more, but its nodes do: if {file.name} is the same inventory, "
-        "give it the old name, or else it gets new nodes without data"
+        f"{names} no longer exists, but its nodes do: if {file.name} is the same inventory, "
+        "give it the old name, or it will get new nodes without data"
     )
     if not confirm(impact):
         raise ConfirmationNeeded(f"{impact}; confirm with `--yes`")
@@ -57,12 +57,12 @@ def confirm_new_environment(environment: Environment, confirm: Confirm) -> None:
 
 @dataclass(frozen=True)
 class RenamedMaster:
-    """A Sentinel that watches the environment's master by an old name.
+    """A Sentinel that monitors the environment's master under an old name.
 
     Args:
         file: the Sentinel's configuration file.
-        old: the names by which it watches a Redis of this environment.
-        address: address and port of the master in this Sentinel.
+        old: the names under which it monitors a Redis of this environment.
+        address: the master's address and port according to this Sentinel.
     """
 
     node: Node
@@ -101,11 +101,10 @@ class RenamedMaster:
 def rename_master(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> tuple[Snapshot, LiveFiles]:
-    """Let every Sentinel watch the master by its name in the inventory.
+    """Make every Sentinel monitor the master under the name in the inventory.
 
     Returns:
-        The state of the cluster, and the files after the change; with `--check` the files as they
-        would be.
+        The snapshot and the files after the change; with `--check`, the files as they would be.
     """
     # A Sentinel that does not know the new name answers with an error.
     names = {node.name for node in run.nodes}
@@ -134,7 +133,7 @@ def rename_master(
 def _old_names(
     run: ScriptRun, sentinel: SentinelState, files: Sequence[NodeFile]
 ) -> RenamedMaster | None:
-    """Return the Sentinel with the old names of the master, None if it has no old name."""
+    """Return the Sentinel with its old names for the master, or None if it has none."""
     node, port = run.environment.nodes[sentinel.node], sentinel.port
     file = next((file for file in files if file.is_config_of(port)), None)
     try:
@@ -155,10 +154,10 @@ def _old_names(
 
 
 def require_known_master(files: LiveFiles) -> None:
-    """Check that it is certain for each Sentinel which of its masters is ours.
+    """Check that our master can be identified among the masters of each Sentinel.
 
     Raises:
-        NotApplicable: it is not.
+        NotApplicable: it is ambiguous.
     """
     for name in sorted(files):
         for file in files[name]:

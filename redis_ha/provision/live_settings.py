@@ -1,8 +1,8 @@
 """Change settings of running servers without a restart, and save them in their files.
 
-Each Redis is asked which settings it can change: CONFIG SET with the present value fails for
-those that need a restart. All new values of a Redis go in one command, which sets all or none.
-CONFIG REWRITE then saves them, so that file and server are as rendered. No client is disconnected.
+To learn whether Redis can change a setting live, it is set to its current value: CONFIG SET fails
+for settings that need a restart. All new values are then sent in one atomic command, and saved with
+CONFIG REWRITE, so that file and server match the rendered text. No client is disconnected.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -32,7 +32,7 @@ from redis_ha.roles.users import DEFAULT
 STEP = "settings"
 RIGHTS_STEP = "rights"
 ADDRESS_SETTINGS = frozenset({"bind", "port"})
-"""Other servers use these to connect, so they change with a restart."""
+"""Other servers connect through these, so changing them takes a restart."""
 SCRIPTS = frozenset({"notification-script", "client-reconfig-script"})
 """Every Sentinel is configured to refuse a change of these (`deny-scripts-reconfig`)."""
 LiveFiles = dict[str, list[NodeFile]]
@@ -61,7 +61,7 @@ class LiveChange:
 def restore_default_user(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> LiveFiles:
-    """Give `default` all rights where Sentinels lack one, if they log in as `default`.
+    """Give `default` all rights again, if the Sentinels log in as that user and are denied one.
 
     Returns:
         The files after the change.
@@ -96,7 +96,7 @@ def apply_live_changes(
     With `--check` nothing is changed, and the files are returned as they would be.
 
     Raises:
-        RedisHaError: a server refuses a value; its settings and its file are unchanged.
+        RedisHaError: a server rejects a value; its settings and its file are unchanged.
     """
     settings = _settings(snapshot)
     _switch_persistence(run, settings, files, master)
@@ -114,24 +114,24 @@ def apply_live_changes(
 
 
 def _settings(snapshot: Snapshot) -> dict[str, Mapping[str, str]]:
-    """Return the settings of each Redis that answers."""
+    """Return the settings of each Redis that responds."""
     return {server.name: server.settings for server in snapshot.nodes if not server.has_error}
 
 
 def check_persistence(snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
-    """Check that adopted servers run for a change of `appendonly`.
+    """Check that adopted servers are running if `appendonly` changes.
 
     Args:
         stops_all: all servers stop before the change.
 
     Raises:
-        NotApplicable: one does not.
+        NotApplicable: one of them is not running.
     """
     settings = {} if stops_all else _settings(snapshot)
     if silent := [name for name in _new_persistence(settings, files) if not settings.get(name)]:
         raise NotApplicable(
             f"{', '.join(silent)}: Redis does not answer, and would start without its data after a "
-            f"change of `{APPEND_ONLY}`: first `{CMD} up` with the old value"
+            f"change of `{APPEND_ONLY}`: first run `{CMD} up` with the old value"
         )
 
 
@@ -148,9 +148,9 @@ def _new_persistence(settings: Mapping[str, Mapping[str, str]], files: LiveFiles
 def _switch_persistence(
     run: ScriptRun, settings: Mapping[str, Mapping[str, str]], files: LiveFiles, master: str
 ) -> None:
-    """Let adopted servers write the data files that they load after a change of `appendonly`.
+    """Make adopted servers write the data files that they will load once `appendonly` changes.
 
-    With the new value only in its configuration, a Redis would start without its data.
+    If only its configuration file changed, a Redis would start without its data.
 
     Raises:
         CheckFailed: a Redis cannot write the file.
@@ -180,7 +180,7 @@ def _write_data(run: ScriptRun, node: Node) -> None:
 def _live_change(
     run: ScriptRun, node: Node, files: Sequence[NodeFile], settings: Mapping[str, str]
 ) -> LiveChange | None:
-    """Return the new settings of a Redis, None if there are none or it needs a restart."""
+    """Return the new settings of a Redis, or None if there are none or it needs a restart."""
     file = next(
         (
             file
@@ -212,7 +212,7 @@ def _live_change(
 
 
 def _is_saved_by_rewrite(diff: SettingDiff, settings: Mapping[str, str]) -> bool:
-    """Say whether CONFIG REWRITE corrects a setting in the file."""
+    """Return True if CONFIG REWRITE corrects this setting in the file."""
     name = diff.key[0]
     return diff.expected is not None and name in settings and name not in persist.PLACED
 
@@ -222,8 +222,8 @@ def _refused_changes(
 ) -> set[str]:
     """Return the settings that a Redis cannot change while it runs.
 
-    It is asked to set the present value. For `requirepass` that would remove all other passwords,
-    and `appendonly` may have changed since it was read.
+    Each one is tested by setting it to its current value. Two are skipped: for `requirepass` that
+    would remove all other passwords, and `appendonly` may have changed since it was read.
     """
     refused = set()
     with redis_client(run.environment, node) as client:
@@ -262,7 +262,7 @@ def preview(
     master: str,
     deleting: Collection[str],
 ) -> LiveFiles:
-    """Return all files after servers have rewritten theirs, or as they would be.
+    """Return all files after the servers have rewritten theirs; in a check, as they would be.
 
     Args:
         rewritten: node and path of the rewritten files.
@@ -295,7 +295,7 @@ class LiveSentinelChange:
 
     Args:
         file: its configuration file.
-        commands: the commands by the names of the settings; empty if only the file is outdated.
+        commands: the command for each setting, by name; empty if only the file is outdated.
     """
 
     node: Node
@@ -312,7 +312,7 @@ class LiveSentinelChange:
 def apply_sentinel_changes(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> LiveFiles:
-    """Change the settings of running Sentinels one after the other; return the new files."""
+    """Change the settings of running Sentinels one at a time, and return the new files."""
     changes = list(_sentinel_changes(run, snapshot, files))
     for change in changes:
         run.log(str(change))
@@ -338,10 +338,10 @@ def _sentinel_changes(
 def sentinel_values(
     file: NodeFile, running: Mapping[str, str]
 ) -> dict[str, tuple[str, ...]] | None:
-    """Return the commands for a Sentinel, None if nothing changes or it needs a restart.
+    """Return the commands for a Sentinel, or None if nothing changes or it needs a restart.
 
     Args:
-        running: its present settings.
+        running: its current settings.
     """
     outdated = config_file.differences_beside_users(file.text, file.current or "")
     changes = {diff.key: diff for diff in runtime_drift.sentinel_drift(file.text, running)}
@@ -359,7 +359,7 @@ def sentinel_values(
 
 
 def _live_key(diff: SettingDiff, running: Mapping[str, str]) -> Key | None:
-    """Return the name by which a running Sentinel changes a setting, None if it cannot."""
+    """Return the key under which a running Sentinel can change a setting, or None."""
     key, wanted, current = diff.key, diff.expected, diff.current
     if key[0] != "sentinel" or wanted is None:
         return None
@@ -387,5 +387,5 @@ def _sentinel_set(run: ScriptRun, change: LiveSentinelChange) -> None:
             try:
                 send(client, "SENTINEL", *command)
             except redis.ResponseError:
-                run.log(f"{name} cannot change {setting} while it runs: it restarts")
+                run.log(f"{name} cannot change {setting} while it is running, so it will restart")
         send(client, "SENTINEL", "FLUSHCONFIG")

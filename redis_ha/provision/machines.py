@@ -1,4 +1,4 @@
-"""Existing machines: check them before the first change, and take the services down."""
+"""Check existing machines before the first change, and take their services down."""
 
 import re
 import time
@@ -33,36 +33,36 @@ from redis_ha.text import endpoint, last_line, printable
 EXAMINE = "provision/common/examine.sh"
 AUTOMATIC = "provision/hosts/automatic.sh"
 TAKE_DOWN = "provision/common/take-down.sh"
-CLOCK_S = 60
-"""Packages and certificates are refused if a clock is far behind."""
+MAX_CLOCK_SKEW_S = 60
+"""Maximum clock difference. With a clock far behind, packages and certificates are rejected."""
 MEMORY_FILES = (
     "/proc/meminfo",
     "/sys/fs/cgroup/memory.max",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes",
 )
 REWRITE_FACTOR = 2
-"""While Redis has forked, each page that clients change exists twice."""
+"""While Redis has a forked child, each memory page that clients change exists twice."""
 
 Down = Literal["stop", "purge", "purge-data"]
-"""On existing machines `purge` also moves the data aside, `purge-data` deletes them."""
+"""On existing machines, `purge` also moves the data aside, and `purge-data` deletes them."""
 
 
 def check_machines(
     environment: Environment, login_problems: Mapping[str, str], on_step: OnStep, log: Log
 ) -> dict[str, str]:
-    """Check all machines before `up` changes one.
+    """Check all machines before `up` changes any of them.
 
-    If one with a Redis or a Sentinel cannot be used, the others only get their packages: servers
-    start and restart when all are there.
+    If a machine with a Redis or a Sentinel cannot be used, the others only get their packages. No
+    server starts or restarts until all of these machines are usable.
 
     Args:
-        login_problems: why machines do not accept the login, by name.
+        login_problems: why the login failed, by machine name.
 
     Returns:
-        Why other machines cannot be used, by name. They do not keep the servers from a change.
+        Why any other machines cannot be used, by name. They do not block changes to the servers.
 
     Raises:
-        RedisHaError: another tool's Redis runs on a machine, or a machine lacks its address;
+        RedisHaError: a machine runs another tool's Redis, or does not have its configured address;
             nothing was changed.
         CheckFailed: a machine with a Redis or a Sentinel cannot be used.
     """
@@ -94,11 +94,11 @@ def require_checked(environment: Environment) -> None:
         return
     identities = read_from_all(environment.server_nodes, identity.ON_NODE).values()
     if not identities or not all(identities):
-        raise NotApplicable(f"`{CMD} up` comes first: it checks what runs on the machines")
+        raise NotApplicable(f"run `{CMD} up` first: it checks what is running on the machines")
 
 
 class WrongMachine(RedisHaError):
-    """A machine lacks its address, or has a Redis that this tool has not installed."""
+    """A machine does not have its configured address, or runs a Redis from another tool."""
 
 
 def require_usable(environment: Environment, node: Node) -> None:
@@ -112,7 +112,7 @@ def require_usable(environment: Environment, node: Node) -> None:
 
 
 def _examine(environment: Environment, node: Node) -> RedisHaError | None:
-    """Return why a machine cannot be used, None if it can."""
+    """Return why a machine cannot be used, or None if it can."""
     servers = node.servers
     ports = ",".join(str(process.port) for process in servers) or "-"
     units = ",".join(unit for process in servers for unit in process.units) or "-"
@@ -120,18 +120,18 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
     try:
         with uploaded(node, EXAMINE) as script:
             output = script.run(
-                "--ports", ports, "--units", units, *_needs(environment, node)
+                "--ports", ports, "--units", units, *_check_flags(environment, node)
             ).stdout
     except CommandFailed as error:
         return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
-    except Unwritable as error:  # without its advice: `up` adds one for all machines
+    except Unwritable as error:  # drop its advice: `up` gives one for all machines
         return CheckFailed(error.diagnosis.problem, node=node.name)
     facts = [line.split(" ", 3) for line in output.splitlines()]
     now_s = (start_s + time.time()) / 2
     if problem := next(filter(None, (_problem(node, fact, now_s) for fact in facts)), None):
         return problem
     if commands := re.findall(r"^selinux (.+)", output, re.MULTILINE):
-        text = f"SELinux would stop its servers: run `{' && '.join(dict.fromkeys(commands))}`"
+        text = f"SELinux would block its servers: run `{' && '.join(dict.fromkeys(commands))}`"
         return CheckFailed(text, node=node.name)
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
     if found and not servers.adopted:
@@ -141,19 +141,19 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
 
 
 def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
-    """Return the problem in a line of the script."""
+    """Return the problem that a line of the script's output reports, if any."""
     match fact:
         case ["addresses", *addresses]:
             return WrongMachine(_address_text(node, " ".join(addresses)))
         case ["unwritable", folder, *reason]:
             return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
-        case ["clock", time_s] if abs(int(time_s) - now_s) > CLOCK_S:
+        case ["clock", time_s] if abs(int(time_s) - now_s) > MAX_CLOCK_SKEW_S:
             return CheckFailed(f"{node.name}: {_clock_text(int(time_s) - now_s)}")
     return None
 
 
-def _needs(environment: Environment, node: Node) -> tuple[str, ...]:
-    """Return the flags for the address and for SELinux. Adopted servers run already."""
+def _check_flags(environment: Environment, node: Node) -> tuple[str, ...]:
+    """Return the flags for the address and SELinux checks, which adopted servers do not need."""
     if not node.servers.names or node.servers.adopted:
         return ()
     ports = {str(process.port) for node in environment.nodes.values() for process in node.servers}
@@ -164,14 +164,14 @@ def _needs(environment: Environment, node: Node) -> tuple[str, ...]:
 
 def _address_text(node: Node, addresses: str) -> str:
     return (
-        f"{node.name}: the machine does not have the address {node.address}, as behind NAT; "
-        "nothing was changed. Set `address` to one of its own that nodes and clients reach "
-        f"({addresses}), and `login` to the one for SSH"
+        f"{node.name}: the machine does not have the address {node.address} (is it behind NAT?); "
+        "nothing was changed. Set `address` to one of its own that nodes and clients can reach "
+        f"({addresses}), and `login` to the address for SSH"
     )
 
 
 def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
-    """Yield the machines whose memory is too small for `maxmemory` and a rewrite."""
+    """Yield a warning if machines have too little memory for `maxmemory` and a rewrite."""
     redis = environment.topology.redis
     nodes = [node for node in environment.redis_nodes if node.is_machine]
     sizes = run_each(nodes, _memory_bytes)
@@ -187,7 +187,7 @@ def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
 
 
 def _memory_bytes(node: Node) -> int | None:
-    """Return the memory of a machine, or the limit of a container; None if it is unknown."""
+    """Return the memory of a machine or the limit of a container, or None if it is unknown."""
     text = node.run("cat", *MEMORY_FILES, check=False).stdout
     total = [int(kib) << 10 for kib in re.findall(r"^MemTotal: +(\d+) kB", text, re.MULTILINE)]
     return min([*total, *map(int, re.findall(r"^\d+$", text, re.MULTILINE))], default=None)
@@ -196,11 +196,11 @@ def _memory_bytes(node: Node) -> int | None:
 def _clock_text(ahead_s: float) -> str:
     minutes = abs(ahead_s) / 60
     direction = "ahead of" if ahead_s > 0 else "behind"
-    return f"its clock is {minutes:.0f} minutes {direction} this machine's: set it"
+    return f"its clock is {minutes:.0f} minutes {direction} this machine's: correct it"
 
 
 def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
-    """Return what runs on a machine, and the choices of the operator."""
+    """Describe the Redis that already runs on a machine, and the operator's options."""
     servers = ", ".join(f"{server} ({unit})" for unit, server in found)
     own_units = {unit for process in node.servers for unit in process.units}
     port = "" if own_units & {unit for unit, _ in found} else "set another port in the inventory, "
@@ -216,7 +216,7 @@ def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
         )
     return (
         f"{node.name}: redis-ha did not install the Redis that runs there: {servers}; nothing was "
-        f"changed. To go on, {keep}, {port}take another machine, or remove that Redis"
+        f"changed. To continue, {keep}, {port}use another machine, or remove that Redis"
     )
 
 
@@ -225,7 +225,7 @@ def _is_sentinel(node: Node, unit: str, server: str) -> bool:
 
 
 def _lone_redis_advice(node: Node, server: str, *, uses_tls: bool) -> str:
-    """Return how to keep the data of a Redis that has no Sentinel on its machine."""
+    """Return advice on keeping the data of a Redis that has no Sentinel on its machine."""
     port = server.rpartition(":")[2] if ":" in server else "PORT"
     url = f"{'rediss' if uses_tls else 'redis'}://{endpoint(node.address, port)}"
     move = f"move it to a set on other machines (`{CMD} up --from {url}`)"
@@ -234,7 +234,7 @@ def _lone_redis_advice(node: Node, server: str, *, uses_tls: bool) -> str:
 
 
 def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[str]]:
-    """Return the nodes on which a program upgrades or restarts Redis, by its kind and source."""
+    """Return the nodes where a program upgrades or restarts Redis, by its kind and source."""
     script = (PROJECT / AUTOMATIC).read_text(encoding="utf-8")
     results = run_each(
         environment.server_nodes, lambda node: node.feed(script, "bash", sudo=True, timeout_s=60)
@@ -248,7 +248,7 @@ def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[s
 
 
 def take_down(environment: Environment, how: Down, log: Log) -> None:
-    """Stop all services of this tool; they stay down when a machine boots.
+    """Stop and disable all services of redis-ha, so that they stay down after a reboot.
 
     Raises:
         RedisHaError: it failed on a machine; the others are done.
@@ -261,7 +261,7 @@ def take_down(environment: Environment, how: Down, log: Log) -> None:
 
 def stop_services(nodes: Sequence[Node], log: Log) -> None:
     """Stop the services of this tool on these machines."""
-    # Sentinels first: they would promote another master.
+    # Stop the Sentinels first, or they would start a failover.
     for_each(nodes, lambda node: _run(node, ("stop",), node.processes.of(SENTINEL).names, log))
     for_each(nodes, lambda node: _run(node, ("stop",), node.processes.names[::-1], log))
 
@@ -275,15 +275,15 @@ def _purge(environment: Environment, node: Node, how: Down, log: Log) -> None:
 
 
 def _data_names(environment: Environment, node: Node) -> list[str]:
-    """Return names and patterns for all that this set has written to the data folder."""
+    """Return names and patterns for everything that this set has written to the data directory."""
     names = stored_data.own_names(environment, node)
     names += [stored_data.UPLOAD_FOLDER, history.FOLDER, history.UNDO_FOLDER]
-    # The name of a temporary file does not tell which Redis has written it.
+    # The name of a temporary file does not show which Redis wrote it.
     return names if other_instances.used_names(environment, node) else [*names, "temp-*"]
 
 
 def _run(node: Node, arguments: tuple[str, ...], processes: Sequence[str], log: Log) -> None:
-    """Run `TAKE_DOWN` for those of the processes that we have installed."""
+    """Run `TAKE_DOWN` for these processes, skipping any that redis-ha did not install."""
     others = other_instances.not_installed(node)
     if own := tuple(name for name in processes if name not in others):
         with uploaded(node, TAKE_DOWN) as script:

@@ -1,8 +1,8 @@
-"""The order in which `min-replicas-max-lag` rises to its default.
+"""Raise `min-replicas-max-lag` to its default only after the guards are up to date.
 
-The longer lag is safe only if the guards stop a master that is cut off. Those of earlier releases
-do not, nor do those without the hand-over. But running servers get their settings before the guards
-get their files.
+The longer lag is safe only if the guards stop a master that is cut off. Guards of earlier releases
+do not, nor do guards without the hand-over. Normally, however, running servers get their settings
+before the guards get their files.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -45,7 +45,7 @@ def raised_last(
 
 
 def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:
-    """Return those that run with a shorter lag. One that is down starts together with its guard."""
+    """Return the running servers with a shorter lag. A stopped one starts with its new guard."""
     topology = run.environment.topology
     if not (run.has_servers and topology.has_default_lag):
         return []
@@ -54,6 +54,6 @@ def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:
         one.name: int(one.settings[SETTING]) for one in snapshot.nodes if SETTING in one.settings
     }
     if [*lags.values()].count(lag_s) > len(snapshot.nodes) // 2:
-        return []  # it has risen already, and the others have drifted
-    # A set that already has a long lag keeps it until it grows further with `down_after_ms`.
+        return []  # it was already raised, and the others have drifted
+    # A lag that is already long needs no such order when it grows further with `down_after_ms`.
     return [name for name, running_s in lags.items() if 0 < running_s < min(lag_s, FENCED_LAG_S)]

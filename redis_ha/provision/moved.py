@@ -1,7 +1,7 @@
-"""Machines whose servers are configured for another address: moved ones, and clones.
+"""Handle moved and cloned machines, whose servers are configured for another address.
 
-Such a server cannot restart with its old file, and no other one reaches it. So it stops, and the
-rest of the run starts it as it would start any stopped server. Its data remain.
+Such a server cannot restart with its old file, and no other server can reach it. So it is stopped,
+and the rest of the run starts it like any other stopped server. Its data are kept.
 """
 
 import re
@@ -22,10 +22,10 @@ MEMBERSHIP = re.compile(r"^sentinel (myid|known-\S+) .*\n", re.MULTILINE)
 
 
 def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Stop the services of the machines that have another address than their files.
+    """Stop the services of machines whose address differs from the one in their files.
 
     Raises:
-        RedisHaError: a machine lacks the address of the inventory; nothing was stopped.
+        RedisHaError: a machine does not have the inventory's address; nothing was stopped.
     """
     environment = run.environment
     if not (run.has_servers and isinstance(environment.provider, ExistingMachines)):
@@ -37,7 +37,7 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
     for node in moved:
         machines.require_usable(environment, node)
         run.log(
-            f"{node.name} has the files for {former[node.name]}: its servers stop, and start at "
+            f"{node.name} is configured for {former[node.name]}: its servers will restart at "
             f"{node.address}"
         )
     if moved and not run.is_check:
@@ -48,7 +48,7 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
 
 
 def _former_address(node: Node) -> str | None:
-    """Return the address that a server of a node announces, if it is not that of the node."""
+    """Return the address that a node's servers announce, if it differs from the node's."""
     if node.servers.adopted:
         return None
     texts = (text or "" for text in files.read_configs(node).values())
@@ -57,7 +57,7 @@ def _former_address(node: Node) -> str | None:
 
 
 def _renew_sentinels(run: ScriptRun, node: Node, master: str) -> None:
-    """Give the Sentinels of a node their own IDs. Those of a clone have the IDs of the original."""
+    """Give a node's Sentinels their own IDs. On a clone they still have the original's."""
     for process in node.processes.of(SENTINEL):
         if text := persist.read_config_file(node, process.config):
             own = files.initial_sentinel_config(run.environment, node, process, master)

@@ -1,7 +1,7 @@
 """Other Redis instances on existing machines. Commands leave their processes and files alone.
 
-Debian's `redis-server@NAME` shares /var/lib/redis and /etc/redis with our Redis. So scripts get the
-names of our data, and a command refuses if another instance may use one of them.
+Debian's `redis-server@NAME` shares /var/lib/redis and /etc/redis with our Redis. So scripts are
+given the names of our data files, and a command refuses to run if another instance may use one.
 """
 
 import re
@@ -22,14 +22,14 @@ from redis_ha.roles.redis import NAME as REDIS
 
 SCRIPT = "provision/redis/other-instances.sh"
 UNKNOWN_NAMES = "."
-"""In the output of that script: an instance with unknown settings works in the data folder."""
+"""The script prints this for an instance with unknown settings that uses the data directory."""
 
 
 def require_separate(environment: Environment, *, touches_data: bool = True) -> None:
-    """Check that a command can tell our servers and their data from those of other instances.
+    """Check that our servers and their data can be told apart from other instances.
 
     Raises:
-        RedisHaError: it cannot.
+        RedisHaError: they share a unit or a file.
     """
     if not isinstance(environment.provider, ExistingMachines):
         return
@@ -44,7 +44,7 @@ def conflicts(
 ) -> Iterator[Diagnosis]:
     """Yield the units and the files of a node that another instance uses too."""
     for process in map(node.processes.named, not_installed(node)):
-        # All names of the unit: an alias exists only while it is enabled.
+        # Check every name of the unit: an alias exists only while the unit is enabled.
         if node.run("systemctl", "is-active", "--quiet", *process.units, check=False).ok:
             problem = f"redis-ha did not install the Redis that runs there: {process.units[-1]}"
             yield Diagnosis(problem, node=node.name, fix="nothing was changed")
@@ -86,7 +86,7 @@ def _drop_in(process: Process) -> str:
 
 
 def used_names(environment: Environment, node: Node) -> dict[str, str]:
-    """Return what other instances use in the data folder of a node, each with one of its users."""
+    """Return the names that other instances use in a node's data directory, with one user each."""
     if not (isinstance(environment.provider, ExistingMachines) and node.processes.of(REDIS)):
         return {}
     redis = node.processes.named(REDIS)

@@ -16,7 +16,7 @@ from redis_ha.roles.role import CONFIGURE, Role
 
 PORT = ("port",)
 LISTED_FILES = 2
-"""More installed files are counted, not named."""
+"""Above this number, installed files are counted instead of listed."""
 
 
 @dataclass(frozen=True)
@@ -84,12 +84,12 @@ class Task:
 
     @property
     def moves_sentinels(self) -> bool:
-        """Say whether a Sentinel gets another port while Redis keeps running."""
+        """Return True if a Sentinel's port changes while Redis keeps running."""
         return not self.restarts_redis and any(map(has_new_port, self.changed_files))
 
     @property
     def sentinels_with_new_ports(self) -> tuple[str, ...]:
-        """Return the Sentinels whose file gets another port: their own, or that of Redis."""
+        """Return the Sentinels whose file gets a new port, either their own or Redis's."""
         if not any(file.is_managed and has_new_port(file) for file in self.changed_files):
             return ()
         return self.split()[0].processes_to_restart(Then.RESTART)
@@ -97,7 +97,7 @@ class Task:
     def describe(self, changed: Iterable[str]) -> str:
         """Return what the script has changed: `66 files installed; php, nginx started`.
 
-        Other steps, such as new folders, are named if nothing else has changed.
+        Other steps, such as new directories, are listed only if nothing else has changed.
 
         Args:
             changed: the names of the steps that changed something.
@@ -116,7 +116,7 @@ class Task:
         return "; ".join(f"{', '.join(names)} {action}" for action, names in actions.items())
 
     def _action(self, process: str) -> str:
-        """Return what a process did for its changed files."""
+        """Return whether a process was `started`, `restarted` or `reloaded` for its files."""
         files = [file for file in self.changed_files if process in file.affected_processes]
         if all(file.current is None for file in files):
             return "started"
@@ -144,8 +144,8 @@ class Stage:
     """Tasks that run in parallel.
 
     Args:
-        waits: whether these nodes have to be in sync again before the next stage.
-        is_rolling: it has one node, which `restart.node_by_node` changes.
+        waits: these nodes have to be back in sync before the next stage.
+        is_rolling: the stage has a single node, which `restart.node_by_node` changes.
     """
 
     tasks: tuple[Task, ...]
@@ -158,7 +158,7 @@ class Stage:
 
     @property
     def restarts_master(self) -> bool:
-        """Say whether it restarts the master of a running cluster."""
+        """Return True if the stage restarts the master of a running set."""
         return self.is_rolling and self.tasks[0].is_master and self.tasks[0].restarts_redis
 
     def lines(self, *, in_place: bool = False) -> Iterator[str]:
@@ -173,7 +173,7 @@ def _is_guard_code(file: NodeFile) -> bool:
 
 
 def has_new_port(file: NodeFile) -> bool:
-    """Say whether the file of a server changes its port."""
+    """Return True if the new file of a server has a different port."""
     if not file.target.file.is_rewritten or file.current is None:
         return False
     new, old = (config_file.parse_config(text).get(PORT) for text in (file.text, file.current))
@@ -193,7 +193,7 @@ def plan_stages(
     Args:
         running: whether a master is running.
         down: the nodes whose Redis is not running; they come first.
-        silent: the nodes with a Sentinel that does not answer. Their Sentinels come first too:
+        silent: the nodes with an unresponsive Sentinel. Their Sentinels come first too, because
             later stages wait for a quorum, and a switchover needs every Sentinel.
     """
     tasks = list(tasks)
@@ -209,7 +209,7 @@ def plan_stages(
 def _rolling_stages(
     tasks: list[Task], master: str, down: Collection[str], silent: Collection[str]
 ) -> Iterator[Stage]:
-    """Yield the stages of a running cluster: what stops no server, and then node by node."""
+    """Yield the stages for a running set: first the tasks that stop no server, then each node."""
     waits = len(tasks) > 1
     safe, others = [], []
     for task in tasks:
@@ -221,8 +221,8 @@ def _rolling_stages(
             others.append(rest)
     if safe:
         yield Stage(tuple(safe), waits=waits)
-    # Sentinels change their ports together: one that learns the new port of another rewrites its
-    # own file, and would undo a change that is not active yet.
+    # Sentinels change their ports together. One that learns another's new port rewrites its own
+    # file, which would undo its own pending change.
     if moving := [task for task in others if task.moves_sentinels]:
         yield Stage(tuple(moving), waits=waits)
     for task in sorted(others, key=lambda task: task.node == master):
@@ -256,9 +256,9 @@ def with_dependencies(name: str) -> list[Role]:
 
 
 def split_available(environment: Environment) -> tuple[list[Role], dict[str, str]]:
-    """Return the roles that are available here, and why others are not, by their display names.
+    """Return the available roles, and why each other role is unavailable, by display name.
 
-    If several roles have one display name, the reason of the first is returned.
+    If several roles share a display name, the first one's reason is returned.
     """
     available, missing = required_roles(), dict[str, str]()
     for role in optional_roles(environment):
@@ -275,7 +275,7 @@ def available_roles(environment: Environment) -> list[Role]:
 
 
 def role_obstacle(environment: Environment, role: Role) -> str | None:
-    """Return why a role is not available here, None if it is."""
+    """Return why a role is not available here, or None if it is."""
     if not environment.nodes_with(role.name):
         return f"no node of `{environment.topology.name}` has the role {role.name}"
     obstacle = hooks.OBSTACLE.of(role.name)

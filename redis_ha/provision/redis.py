@@ -10,14 +10,14 @@ from redis_ha.provision import hooks
 from redis_ha.roles.redis import DROP_IN, NAME
 
 UNIT = "unit"
-"""The fact with the text of Redis's unit and of all its drop-ins."""
+"""The name of the fact that holds the text of Redis's unit and all its drop-ins."""
 DROP_IN_HEADER = re.compile(r"^# /\S+\.d/(\S+\.conf)$", re.MULTILINE)
 """`systemctl cat` prints this line before each drop-in."""
 
 
 @hooks.FACTS.offer
 def facts(environment: Environment, node: Node) -> dict[str, str | None]:
-    """Return the unit of a machine's Redis, if the hand-over adds a command to its stop."""
+    """Return the unit of a machine's Redis, if the hand-over adds a stop command to it."""
     if not (node.is_machine and environment.topology.sentinel.handover):
         return {}
     unit = node.processes.named(NAME).unit
@@ -37,7 +37,7 @@ def variables(
 
 
 def stop_commands(unit: str) -> list[str]:
-    """Return the values of `ExecStop` that systemd has read when it comes to our drop-in.
+    """Return the `ExecStop` values that are in effect when systemd reaches our drop-in.
 
     Args:
         unit: the output of `systemctl cat`. systemd reads drop-ins in the order of their names.

@@ -1,4 +1,4 @@
-"""Disable the lines that keep a stopped server from starting, and that only the server can find."""
+"""Disable the lines that keep a stopped server from starting, and that only it can detect."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,14 +14,16 @@ from redis_ha.provision import config_check, current_master
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 
-NO_DIRECTIVE = re.compile("Bad directive|Unbalanced quotes|Unrecognized sentinel configuration")
+INVALID_DIRECTIVE = re.compile(
+    "Bad directive|Unbalanced quotes|Unrecognized sentinel configuration"
+)
 """A line with another error, such as a missing module, is left to the operator."""
 
 
 def disable_refused_lines(
     run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
 ) -> dict[str, list[NodeFile]]:
-    """Let stopped servers test the unmanaged lines of their files; return all files afterwards."""
+    """Test the unmanaged lines of stopped servers, disable invalid ones, and return all files."""
     stopped = current_master.stopped_servers(snapshot)
 
     def repaired(node: Node) -> Iterator[NodeFile]:
@@ -37,7 +39,7 @@ def _repair(run: ScriptRun, node: Node, file: NodeFile) -> NodeFile:
     while refused := _refused_line(run, node, file):
         text = file.current or ""
         numbers = [n for n, line in enumerate(text.split("\n"), 1) if line.strip() == refused]
-        run.log(f"{node.name}: line {numbers[0]} of {file.path} is no directive, and is disabled")
+        run.log(f"{node.name}: disabling line {numbers[0]} of {file.path}: not a valid directive")
         file = replace(file, current=config_damage.without_lines(text, numbers))
     if file is not before:
         write = partial(persist.replace_config, node, node.path(file.path), file.current or "")
@@ -56,5 +58,5 @@ def _refused_line(run: ScriptRun, node: Node, file: NodeFile) -> str | None:
     except RedisHaError as error:
         message, masked = error.diagnosis.problem, run.environment.secrets.masked
         lines = (line for line in file.unmanaged if masked(f"'{line}'") in message)
-        return next(lines, None) if NO_DIRECTIVE.search(message) else None
+        return next(lines, None) if INVALID_DIRECTIVE.search(message) else None
     return None

@@ -1,7 +1,7 @@
-"""Machines that have left the inventory: their servers stop, and the Sentinels forget them.
+"""Stop the servers of machines that have left the inventory, and make the Sentinels forget them.
 
-Their services are disabled, so that they do not join again when they boot. Their data remain. The
-provider of local nodes stops the processes itself.
+Their services are disabled, so that they do not rejoin after a reboot. Their data are kept. For
+local nodes, the provider stops the processes itself.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -31,9 +31,9 @@ class PreviousSet:
     """The set before a change of its nodes.
 
     Args:
-        environment: with the nodes, the ports and the master name that the set has now.
-        removed: its nodes with servers that have left the inventory.
-        running: the nodes that run. Another program may have the address of any other.
+        environment: has the set's current nodes, ports and master name.
+        removed: the server nodes that have left the inventory.
+        running: the running nodes. The address of any other node may now belong to another program.
     """
 
     environment: Environment
@@ -51,7 +51,7 @@ class Removal:
     """The machines with servers that have left the inventory.
 
     Args:
-        needed: those that still run, because the master takes no writes without them.
+        needed: the ones that still run, because the master accepts no writes without them.
         changes: what has been done so far, for the message of a later error.
     """
 
@@ -61,13 +61,13 @@ class Removal:
 
 
 def require_known_machines(environment: Environment, confirm: Confirm) -> None:
-    """Refuse an inventory with none of the existing machines that have the data.
+    """Refuse an inventory that lists none of the existing machines that hold the data.
 
     Args:
         confirm: asks whether the old machines are gone for good.
 
     Raises:
-        NotApplicable: one of them still answers; nothing was changed.
+        NotApplicable: one of them still responds; nothing was changed.
         ConfirmationNeeded: it was not confirmed; nothing was changed.
     """
     applied = restore_inventory(environment.topology, records.applied_here(environment))
@@ -98,7 +98,7 @@ def require_known_machines(environment: Environment, confirm: Confirm) -> None:
 
 @contextmanager
 def previous_set(environment: Environment) -> Iterator[PreviousSet | None]:
-    """Yield the set as it is now, or None if it is new or already has the nodes of the inventory.
+    """Yield the set as it is now, or None if it is new or already has the inventory's nodes.
 
     Raises:
         ProviderError: the provider cannot make the change.
@@ -112,7 +112,7 @@ def previous_set(environment: Environment) -> Iterator[PreviousSet | None]:
         yield None
         return
     with _opened(environment, _with_current_ports(environment, topology)) as previous:
-        # A container that left in an earlier run still exists, and its services are disabled.
+        # A container that was removed in an earlier run still exists, with its services disabled.
         names = {spec.name for spec in applied.nodes}
         removed = [
             node
@@ -136,7 +136,7 @@ def _applied(environment: Environment) -> Inventory:
 def _with_current_ports(environment: Environment, recorded: Inventory) -> Inventory:
     """Return the recorded inventory, with the new ports and master name if the servers have them.
 
-    `provision` can apply those, but records them only on existing machines.
+    `provision` can apply both, but records them only on existing machines.
     """
     wanted = environment.topology
     ports = {spec.host: spec.sentinels for spec in wanted.nodes}
@@ -166,7 +166,7 @@ def still_to_remove(environment: Environment) -> list[str]:
 
 
 def _recorded(environment: Environment) -> Inventory:
-    """Return the applied inventory, with the machines of changes that have not ended."""
+    """Return the applied inventory, plus the machines of unfinished changes."""
     topology, recorded = environment.topology, records.read(environment)
     specs: dict[str, NodeSpec] = {}
     for spec in recorded.nodes(topology):
@@ -191,7 +191,7 @@ def _needs_restart(environment: Environment) -> bool:
 
 
 def _existing_nodes(environment: Environment, applied: Inventory) -> Iterator[NodeSpec]:
-    """Yield the nodes before the change. An unknown one of the provider counts as a Redis node."""
+    """Yield the nodes before the change. An unrecorded node is assumed to be a Redis node."""
     if not isinstance(environment.provider, NodeLister):
         yield from applied.nodes
         return
@@ -218,10 +218,10 @@ def _opened(environment: Environment, topology: Inventory) -> Iterator[Environme
 def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     """Move the master away from nodes that have left the inventory, and stop their machines.
 
-    They stop first if possible: with the new files, no guard knows of their confirmations.
+    They stop first if possible: with the new files, no guard knows which writes they confirm.
 
     Raises:
-        NotApplicable: one is master, and no other node can take over; nothing was changed.
+        NotApplicable: one of them is master, and no other node can take over; nothing was changed.
     """
     previous, removed = current.environment, current.removed
     silent = [node for node in removed if node.name in previous.dead]
@@ -232,7 +232,7 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     changes = []
     if leaving:
         snapshot = current.read_snapshot()
-        if _must_wait(environment, snapshot, leaving):
+        if _needs_leaving_nodes(environment, snapshot, leaving):
             down = {server.name for server in snapshot.nodes if server.is_down}
             needed = [node for node in running if node.name not in down]
         _require_new_names(environment, needed)
@@ -242,7 +242,7 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     if removed:
         records.begin(environment, running)
     for node in silent:
-        log(f"{_label(node)} and cannot be stopped: {_fence(environment, node)}")
+        log(f"{_label(node)} and cannot be stopped: {_rejoin_advice(environment, node)}")
     _stop([node for node in running if node not in needed], log)
     if stopped := [node.name for node in removed if node not in (*silent, *needed)]:
         changes.append(f"stopped {', '.join(stopped)}")
@@ -263,7 +263,7 @@ def _move_master(
     except RedisHaError as error:
         raise NotApplicable(
             f"{', '.join(sorted(removed))} cannot be removed: {error}; put it back into the "
-            f"inventory, then `{CMD} up`"
+            f"inventory, then run `{CMD} up`"
         ) from None
 
 
@@ -281,7 +281,7 @@ def _choose_successor(snapshot: Snapshot, removed: Collection[str]) -> str:
 
 
 def finish(environment: Environment, removal: Removal, snapshot: Snapshot, log: Log) -> Snapshot:
-    """Stop the last removed machines, and make the Sentinels forget all; return the new state."""
+    """Stop the remaining removed machines, make the Sentinels forget all, and return a snapshot."""
 
     def are_gone(snapshot: Snapshot) -> bool:
         known = (server for server in peers.unexpected_servers(snapshot) if server.lives)
@@ -296,17 +296,20 @@ def finish(environment: Environment, removal: Removal, snapshot: Snapshot, log: 
 
 
 def _is_own(previous: Environment, node: Node) -> bool:
-    """Say whether a machine answers, and has not gone to another environment."""
+    """Return True if a machine responds and still belongs to this environment."""
     try:
         return bool(identity.require_own(previous.without(previous.nodes.keys() - {node.name})))
     except RedisHaError:
         return False
 
 
-def _must_wait(environment: Environment, snapshot: Snapshot, leaving: Collection[str]) -> bool:
-    """Say whether existing machines need the leaving ones until the new ones are in sync.
+def _needs_leaving_nodes(
+    environment: Environment, snapshot: Snapshot, leaving: Collection[str]
+) -> bool:
+    """Return True if leaving machines must keep running until the new ones are in sync.
 
-    Other providers forget the login of a removed node when they start the new one.
+    This applies only to existing machines. Other providers forget the login of a removed node when
+    they start the new one.
     """
     in_sync = {
         node.name for node in snapshot.nodes if node.is_in_sync or node.name == snapshot.master
@@ -317,7 +320,7 @@ def _must_wait(environment: Environment, snapshot: Snapshot, leaving: Collection
 
 
 def _require_new_names(environment: Environment, needed: Sequence[Node]) -> None:
-    """The ID of a Sentinel comes from the name of its node, and two must not share one."""
+    """Refuse to reuse the name of a node that still runs: its Sentinel's ID is derived from it."""
     if names := ", ".join(node.name for node in needed if node.name in environment.nodes):
         raise NotApplicable(
             f"{names} has to run until its replacement is in sync; nothing was changed",
@@ -329,12 +332,12 @@ def _label(node: Node) -> str:
     return f"{node.name} at {node.address} has left the inventory"
 
 
-def _fence(environment: Environment, node: Node) -> str:
-    """Return what keeps a machine out that may return with its passwords."""
+def _rejoin_advice(environment: Environment, node: Node) -> str:
+    """Return advice on keeping out a machine that may come back with valid passwords."""
     allowed = environment.topology.table(Access).allow_from
     if allowed and not any(ip_address(node.address) in network for network in allowed):
         return "the firewall keeps it out"
-    return f"if it may return, keep it out with `{CMD} secrets.rotate`"
+    return f"if it may come back, lock it out with `{CMD} secrets.rotate`"
 
 
 def _stop(nodes: Sequence[Node], log: Log) -> None:
@@ -346,7 +349,7 @@ def _stop(nodes: Sequence[Node], log: Log) -> None:
 
 
 def _drop_links(environment: Environment, snapshot: Snapshot, addresses: Collection[str]) -> None:
-    """The master lists a replica without power until `repl-timeout`, and Sentinels read that."""
+    """Disconnect removed replicas, or Sentinel would see them listed until `repl-timeout`."""
     for master in snapshot.masters:
         with redis_client(environment, environment.node(master.name)) as client:
             for link in client.client_list(_type="replica"):

@@ -11,16 +11,16 @@ class ProvisionRequest:
 
     Args:
         is_check: change nothing, and log the planned changes in order.
-        is_planned: the run makes a saved plan, or applies one.
+        is_planned: the run creates a saved plan, or applies one.
         in_place: restart the master without a switchover; writers wait until it has loaded its
             data.
         may_evict: apply a `maxmemory` that is below the memory in use.
-        starts_only_redis: a move keeps guards and Sentinels off, so no master is expected.
-        keys_fit: `up` has seen that the keys fit the new settings, so stopped servers need not
-            start to show them.
+        starts_only_redis: during a move, guards and Sentinels stay off, so no master is expected.
+        keys_fit: `up` has already checked that the keys fit the new settings, so stopped servers
+            need not be started for that check.
         data_from: the node whose data to keep if the newest data cannot be determined.
         confirm: asks for confirmation of a change that affects users; not called by a check.
-        confirm_tls: the same for a change of TLS that shuts other clients out.
+        confirm_tls: the same for a change of TLS that locks other clients out.
     """
 
     is_check: bool = False

@@ -1,7 +1,7 @@
 """Install files and restart processes, in the order of the plan.
 
-Nodes change in parallel on the first run, and as long as no file differs. A running cluster
-changes node by node. Each node has to be in sync again before the next one changes.
+Nodes change in parallel on the first run, and whenever no file differs. A running set changes node
+by node, and each node has to be back in sync before the next one changes.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -36,7 +36,7 @@ _ANNOUNCE: ContextVar[Announce | None] = ContextVar("announce", default=None)
 
 @contextmanager
 def announcing_history_gaps(announce: Announce) -> Iterator[None]:
-    """Let `announce_history_gap` call a function during a block. An error there ends the run."""
+    """Route `announce_history_gap` to a callback within the block. Its errors abort the run."""
     token = _ANNOUNCE.set(announce)
     try:
         yield
@@ -45,7 +45,7 @@ def announcing_history_gaps(announce: Announce) -> Iterator[None]:
 
 
 def announce_history_gap(names: Collection[str]) -> None:
-    """Say that the history of some nodes is about to get a gap, as by a full copy."""
+    """Announce that the history of these nodes is about to get a gap, as a full sync causes."""
     if names and (announce := _ANNOUNCE.get()):
         announce(names)
 
@@ -53,11 +53,11 @@ def announce_history_gap(names: Collection[str]) -> None:
 def install(
     run: ScriptRun, snapshot: Snapshot, files: Mapping[str, list[NodeFile]], master: str
 ) -> None:
-    """Install the files, which are rendered for this master; a check logs the stages.
+    """Install the files, which were rendered for this master. A check logs the stages instead.
 
     Raises:
         CheckFailed: the switchover failed; the master still has its old files.
-        TimedOut: a node was not in sync again after its change.
+        TimedOut: a node did not get back in sync after its change.
     """
     in_place = run.request.in_place or not _has_successor(run.environment, master)
     stages = plan_stages(
@@ -99,13 +99,13 @@ def _stop_for_new_ports(run: ScriptRun, stage: Stage) -> None:
 
 
 def _restarted_as_replicas(stages: Sequence[Stage], staying_master: str) -> set[str]:
-    """Return the nodes whose Redis restarts while the set runs, and so gets a full copy."""
+    """Return the nodes whose Redis restarts while the set runs, and so needs a full sync."""
     tasks = (task for stage in stages if stage.waits for task in stage.tasks)
     return {task.node for task in tasks if task.restarts_redis} - {staying_master}
 
 
 def announce_restarts(run: ScriptRun) -> None:
-    """Name the nodes with changed processes: `up` applies those, and `provision` cannot."""
+    """Log the nodes whose processes have changed, which only `up` can apply."""
     restarts = run.environment.provider.pending_restarts()
     if not (run.has_servers and (names := (*restarts.before, *restarts.after))):
         return
@@ -121,8 +121,8 @@ def restart_nodes(run: ScriptRun, provider: Provider, names: Collection[str]) ->
     """Have the provider restart nodes with their new processes, the master last.
 
     Args:
-        run: has the servers as they run now.
-        provider: has the new inventory.
+        run: describes the servers as they run now.
+        provider: uses the new inventory.
 
     Raises:
         TimedOut: a Redis did not come back; the remaining nodes are unchanged.
@@ -145,16 +145,18 @@ def _restart(run: ScriptRun, provider: Provider, name: str, before: Snapshot) ->
     with restart.reboot_period(environment, in_place=True) if in_place else nullcontext():
         run.log(f"restarting {name} with its new processes")
         provider.restart_node(name, run.log)
-        if _serves(before, name) and name in redis_nodes:
-            snapshot = wait.wait_while_syncing(environment, lambda now: _serves(now, name))
-            if not _serves(snapshot, name):
+        if _is_master_or_in_sync(before, name) and name in redis_nodes:
+            snapshot = wait.wait_while_syncing(
+                environment, lambda now: _is_master_or_in_sync(now, name)
+            )
+            if not _is_master_or_in_sync(snapshot, name):
                 raise timed_out(
                     f"{name} in sync", wait.SETTLE_S, wait.explain(environment, snapshot)
                 )
 
 
 def _switch_over(run: ScriptRun, master: str) -> bool:
-    """Try to move the master. The Sentinels that this needs may be among the new processes."""
+    """Try a switchover. It may fail, because the Sentinels that it needs may not be running yet."""
     if run.request.in_place or not _has_successor(run.environment, master):
         return False
     try:
@@ -165,7 +167,7 @@ def _switch_over(run: ScriptRun, master: str) -> bool:
     return True
 
 
-def _serves(snapshot: Snapshot, name: str) -> bool:
+def _is_master_or_in_sync(snapshot: Snapshot, name: str) -> bool:
     """Return True if the Redis of a node is the master, or in sync with it."""
     return name == snapshot.master or any(
         server.is_in_sync for server in snapshot.nodes if server.name == name
@@ -173,7 +175,7 @@ def _serves(snapshot: Snapshot, name: str) -> bool:
 
 
 def _has_successor(environment: Environment, master: str) -> bool:
-    """Say whether the inventory lets another node become master."""
+    """Return True if the inventory allows another node to become master."""
     return any(node.spec.priority for node in environment.redis_nodes if node.name != master)
 
 

@@ -27,7 +27,7 @@ class RuntimeDrift:
 
     @property
     def name(self) -> str:
-        """Return the name of the setting, without the master's."""
+        """Return the name of the setting, without the master name."""
         key = self.difference.key
         return key[1] if key[0] == "sentinel" else key[0]
 
@@ -70,7 +70,7 @@ def redis_drift(text: str, settings: Mapping[str, str]) -> Iterator[SettingDiff]
 
     Args:
         text: the configuration file.
-        settings: the reply to CONFIG GET; directives that it does not have are not compared.
+        settings: the reply to CONFIG GET; directives that are not in it are not compared.
     """
     for key, values in config_file.parse_config(text).items():
         running = config_file.read_values(settings, key)
@@ -82,7 +82,7 @@ def sentinel_drift(text: str, running: Mapping[str, str]) -> Iterator[SettingDif
     """Yield the settings of a running Sentinel that differ from its configuration file.
 
     Args:
-        running: the replies to SENTINEL MASTER and SENTINEL CONFIG GET, which lack some settings.
+        running: the replies to SENTINEL MASTER and SENTINEL CONFIG GET, which omit some settings.
     """
     for key, values in config_file.parse_config(text).items():
         if key[:2] == config_file.MONITOR:

@@ -32,8 +32,8 @@ REPLACED = "provision/common/replaced.sh"
 class StepResult:
     """The result of one provisioning step: `changed`, `ok` or `failed`, and `due` in a check.
 
-    For a process that was killed because it did not stop in time, a step with the result `killed`
-    comes before that of its restart.
+    If a process was killed because it did not stop in time, a step with the result `killed`
+    precedes the step for its restart.
     """
 
     node: str
@@ -47,16 +47,16 @@ class StepResult:
 
 
 OnStep = Callable[[StepResult], None]
-"""Takes each step when it has ended, in the thread of its node."""
+"""Called for each finished step, in the thread of its node."""
 
 
 def run_script(
     node: Node, script: Script, flags: tuple[str, ...], on_step: OnStep, log: Log = no_log
 ) -> list[str]:
-    """Run a script, and report its steps (`:: NAME RESULT`); return those that changed something.
+    """Run a script and report its steps (`:: NAME RESULT`). Return the ones that made changes.
 
     Args:
-        log: gets its notes (`note TEXT`).
+        log: receives the script's notes (`note TEXT`).
 
     Raises:
         CommandFailed: the exit status is not 0; this is reported as a step as well.
@@ -91,7 +91,7 @@ def run_script(
 
 
 def process_flags(node: Node, names: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the flags that name processes with their units and reload signals."""
+    """Return the flags that list processes with their units and reload signals."""
     processes = [node.processes.named(name) for name in names]
     units = [f"{process.name}={','.join(process.units)}" for process in processes]
     signals = [
@@ -110,7 +110,7 @@ class ScriptRun:
     """One provisioning run.
 
     Args:
-        only_on: the nodes to change, None for all.
+        only_on: the nodes to change, or None for all.
         has_changed: whether this run has changed anything so far.
     """
 
@@ -139,7 +139,7 @@ class ScriptRun:
 
     @property
     def has_servers(self) -> bool:
-        """Say whether the roles include Redis or the Sentinels."""
+        """Return True if the roles include Redis or the Sentinels."""
         return any(role.is_clustered for role in self.roles)
 
     def prepare(self) -> None:
@@ -184,9 +184,9 @@ class ScriptRun:
                 self._prepare_later_roles(node)
 
     def _prepare_later_roles(self, node: Node) -> None:
-        """Install all packages of a new node now: later, that would compete with its services.
+        """Install the packages of a new node's other roles now, before its services need the CPU.
 
-        These roles are optional. Their own runs try again after a failure, and report it.
+        These roles are optional, so a failure is ignored here. Their own runs retry and report it.
         """
         later_roles = (
             role
@@ -211,7 +211,7 @@ class ScriptRun:
         return changed
 
     def _has_own_kernel(self, node: Node) -> bool:
-        """Say whether a node is no container that this tool has created."""
+        """Return True for a physical or virtual machine, as opposed to one of our containers."""
         return node.is_machine and self.environment.choice.name != "docker"
 
     def _configure(self, task: Task, payloads: Mapping[str, Mapping[str, Payload]]) -> None:
@@ -242,7 +242,7 @@ class ScriptRun:
                     settle(self.environment, node)
 
     def _keep_replaced(self, node: Node, folder: str, task: Task) -> None:
-        """Copy the files that a task replaces, for an operator who wants them back."""
+        """Save a copy of the files that a task replaces, in case an operator wants them back."""
         replaced = [file.path for file in task.changed_files if file.current is not None]
         if replaced and self._has_own_kernel(node) and not self.is_check:
             Script(node, REPLACED, folder).run(*replaced)

@@ -1,4 +1,4 @@
-"""Change the data files of nodes: follow a new name, save them, load a backup."""
+"""Change the data files on nodes: follow a rename, set them aside, or load a backup."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -24,7 +24,7 @@ FILE_SETTINGS = {FOLDER: "appendonlydir", FILE: "appendonly.aof"}
 DUMP = "dbfilename"
 DEFAULT_NAMES = {**FILE_SETTINGS, DUMP: "dump.rdb"}
 UPLOAD_FOLDER = "restore"
-"""The uploaded backup in the data folder. Redis does not load it, and `save_data` leaves it."""
+"""Holds an uploaded backup in the data directory. Redis and `save_data` both ignore it."""
 STOP_SCRIPT = "provision/redis/stop.sh"
 KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
@@ -34,9 +34,9 @@ GAP_STEP, NOTICE_STEP = "half a transaction", "notice for the repair"
 
 
 def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Deal with append-only files that are incomplete or have half a transaction.
+    """Handle append-only files that are incomplete or contain half a transaction.
 
-    This comes before any Redis stops or starts.
+    This runs before any Redis stops or starts.
 
     Raises:
         CheckFailed: a running Redis cannot write its file.
@@ -45,7 +45,7 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
 
     def close(node: Node) -> None:
         if servers[node.name].is_down:
-            _announce_gaps(run, node)
+            _leave_gap_notice(run, node)
         elif _repair_files(run, node):
             return
         elif gaps.exist(node, servers[node.name].settings, run.log):
@@ -56,7 +56,7 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
 
 
 def _repair_files(run: ScriptRun, node: Node) -> bool:
-    """Have a running Redis rewrite its files if they are incomplete; return whether they were."""
+    """Have a running Redis rewrite its files if they are incomplete. Return True if they were."""
     with suppress(ServerRefused, Unreachable), redis_client(run.environment, node) as client:
         if damage := data_files.find_damage(client, node):
             run.step(node, DAMAGE_STEP, partial(data_files.repair, client, node, damage, run.log))
@@ -64,8 +64,8 @@ def _repair_files(run: ScriptRun, node: Node) -> bool:
     return False
 
 
-def _announce_gaps(run: ScriptRun, node: Node) -> None:
-    """Leave the gaps of a stopped Redis to the repair before its start."""
+def _leave_gap_notice(run: ScriptRun, node: Node) -> None:
+    """Log the gaps in a stopped Redis's files, and leave a notice for the repair at its start."""
     settings, adopted = run.environment.topology.redis, node.servers.adopted
     if not settings.is_append_only:
         return
@@ -78,7 +78,7 @@ def _announce_gaps(run: ScriptRun, node: Node) -> None:
 
 
 def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
-    """Check that every Redis finds its data with its new file.
+    """Check that every Redis will still find its data with its new configuration.
 
     Raises:
         RedisHaError: `appendfilename` changes.
@@ -93,7 +93,7 @@ def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
 
 
 def follow_renames(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
-    """Link the data folder to its new name if `appenddirname` changes."""
+    """If `appenddirname` changes, create the new name as a link to the old directory."""
     if not run.is_check:
         renames = {node.name: _renames(files[node.name]) for node in run.nodes}
         nodes = [node for node in run.nodes if renames[node.name]]
@@ -105,7 +105,7 @@ def _renames(files: Sequence[NodeFile]) -> dict[str, tuple[str, str]]:
     for file in files:
         if file.target.role.name == redis.NAME and file.target.file.is_rewritten and file.current:
             if not (file.is_managed or _is_append_only(file.current)):
-                return {}  # the file of a new package: its Redis has written no append-only file
+                return {}  # a new package's default file: its Redis has written no append-only file
             names = {
                 key: (_file_name(file.current, key), _file_name(file.text, key))
                 for key in FILE_SETTINGS
@@ -133,14 +133,14 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
 
 
 def stop_servers(run: ScriptRun, node: Node) -> None:
-    """Stop the Sentinels first: they would promote another master."""
+    """Stop a node's servers, the Sentinels first so that they do not start a failover."""
     handover.keep_roles(run.environment, [node])
     names = sorted(node.servers.names, key=lambda name: node.processes.named(name).role == "redis")
     stop_processes(run, node, names)
 
 
 def stop_processes(run: ScriptRun, node: Node, names: Sequence[str]) -> None:
-    """Stop processes of a node in this order; the next configuration starts them again."""
+    """Stop a node's processes in this order. The next configuration step starts them again."""
     flags = (
         *provision_scripts.process_flags(node, tuple(names)),
         *node.provision_flags(),
@@ -158,7 +158,7 @@ def place_flags(node: Node) -> tuple[str, ...]:
 
 
 def own_names(environment: Environment, node: Node) -> list[str]:
-    """Return the names of our Redis in the data folder, by the inventory and by the node's file."""
+    """Return the names our Redis uses in the data directory, from the inventory and its file."""
     settings, path = environment.topology.redis, node.path(node.processes.named(redis.NAME).config)
     texts, current = ["\n".join(settings.lines)], node.read(path)[path] or ""
     if config_file.MANAGED in current:
@@ -168,15 +168,16 @@ def own_names(environment: Environment, node: Node) -> list[str]:
 
 
 def name_flags(names: Iterable[str]) -> tuple[str, ...]:
-    """Return the flags that tell a script which entries of the data folder are ours."""
+    """Return the flags that tell a script which entries of the data directory are ours."""
     return tuple(word for name in names for word in ("--name", name))
 
 
 def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
-    """Add the date to the names of a stopped Redis's data files.
+    """Set a stopped Redis's data files aside, by adding the date to their names.
 
     Args:
-        is_required: fail if the disk has no room for them and a copy. Otherwise they stay in place.
+        is_required: fail if the disk has no room for both them and a full sync. By default they are
+            then left in place.
     """
     names = name_flags(own_names(run.environment, node))
     flags = (*names, *(("--without-room", "fail") if is_required else ()), *place_flags(node))
@@ -187,10 +188,10 @@ def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
 
 
 def load_snapshot(run: ScriptRun, node: Node, snapshot: str) -> None:
-    """Let a stopped Redis load a snapshot at its next start.
+    """Make a stopped Redis load a snapshot at its next start.
 
     Args:
-        snapshot: its path in the data folder.
+        snapshot: its path in the data directory.
     """
     dump = run.environment.topology.redis.dump
     options = ("--snapshot", snapshot, *(("--dump", dump) if dump else ()))
@@ -199,11 +200,11 @@ def load_snapshot(run: ScriptRun, node: Node, snapshot: str) -> None:
 
 
 def load_append_only(run: ScriptRun, node: Node, folder: str, manifest: str) -> None:
-    """Let a stopped Redis load append-only files at its next start.
+    """Make a stopped Redis load append-only files at its next start.
 
     Args:
-        folder: their folder in the data folder, which is renamed.
-        manifest: the lines that name them.
+        folder: the subdirectory of the data directory that holds them; it is renamed.
+        manifest: the manifest that lists them.
     """
     _run_load_script(run, node, LOAD_AOF_SCRIPT, "--from", folder, manifest=manifest)
     run.log(f"{node.name}: Redis will load the append-only files")

@@ -32,7 +32,7 @@ REPLACED = "/var/lib/redis-ha/replaced"
 def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bool) -> None:
     """Remove the guard with its mark and history, the scripts and the drop-ins. No server restarts.
 
-    The next run continues an interrupted one.
+    The next run resumes an interrupted one.
 
     Args:
         opens_ports: also remove the firewall.
@@ -64,7 +64,7 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
 
 
 def _release(environment: Environment, state: RedisState) -> None:
-    """Set what a Redis keeps without its guard; an adopted one gets its own priority back."""
+    """Set what a Redis needs without a guard. An adopted one gets its own priority back."""
     node, priority = environment.node(state.name), state.priority
     if priority and not node.servers.adopted:
         priority = CANDIDATE
@@ -84,7 +84,7 @@ def irreversible(environment: Environment) -> Iterator[str]:
     if any(_histories(environment, node) for node in environment.redis_nodes):
         yield "the history is deleted for good, so no earlier mistake can be undone"
     if environment.tls.is_used:
-        yield f"redis-ha cannot manage this set again, because `{CMD} adopt` takes no set with TLS"
+        yield f"redis-ha cannot manage this set again, because `{CMD} adopt` does not support TLS"
 
 
 def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
@@ -98,7 +98,7 @@ def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
         if names := [name for name in _data_files(environment, node) if ".replaced-" in name]:
             yield f"{node.name} keeps replaced data in {_data(environment)}: {', '.join(names)}"
     if environment.phase is not Phase.ONE_PASSWORD:
-        yield "the ACL users stay, also those of redis-ha"
+        yield "the ACL users stay, including the ones that redis-ha created"
     if environment.tls.is_used:
         ends = [
             certificate.until
@@ -116,12 +116,12 @@ def _data(environment: Environment) -> str:
 
 
 def _data_files(environment: Environment, node: Node) -> list[str]:
-    """Return the names in the data folder of a node."""
+    """Return the names in a node's data directory."""
     return node.run("ls", _data(environment), sudo=True, check=False).stdout.splitlines()
 
 
 def _remove_history(environment: Environment, node: Node, log: Log, *, is_check: bool) -> None:
-    """Remove the history, which has deleted data. Without the guard nothing would prune it."""
+    """Remove the history: it contains deleted data, and nothing prunes it without the guard."""
     for name in _histories(environment, node):
         path = f"{_data(environment)}/{name}"
         log(f"{node.name}: removes {path}")
@@ -130,5 +130,5 @@ def _remove_history(environment: Environment, node: Node, log: Log, *, is_check:
 
 
 def _histories(environment: Environment, node: Node) -> list[str]:
-    """Return the folders with the history of a node, and with the files of an unfinished undo."""
+    """Return the directories that hold a node's history and the files of an unfinished undo."""
     return sorted({history.FOLDER, history.UNDO_FOLDER} & {*_data_files(environment, node)})

@@ -23,7 +23,7 @@ def unmanaged_users(snapshot: Snapshot, node: Node) -> UserSource:
 
 
 def unmanaged_names(file: NodeFile, running: UserSource) -> Iterator[str]:
-    """Yield the settings of a server that are not rendered, without secrets."""
+    """Yield the names of a server's unmanaged settings, without revealing secrets."""
     if file.is_adopted:
         yield "all other lines of this adopted file"
         return
@@ -60,13 +60,13 @@ def _memory_users(file: NodeFile, running: UserSource) -> tuple[str, ...]:
 def keep_unmanaged(
     before: Iterable[NodeFile], after: Iterable[NodeFile], *, has_deleted: bool = False
 ) -> list[NodeFile]:
-    """Return the files as read again, with the unmanaged lines that they had before.
+    """Return the reread files, with the unmanaged lines that they had before.
 
     A server that rewrites its file drops lines that were added after its start.
 
     Args:
-        has_deleted: the server may have deleted users. A user that its rewritten file no longer
-            has stays deleted.
+        has_deleted: the server may have deleted users. A user that is missing from its rewritten
+            file stays deleted.
     """
     unmanaged = {file.path: file.unmanaged for file in before}
     files = []

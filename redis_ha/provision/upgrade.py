@@ -61,12 +61,13 @@ def require_packages(environment: Environment) -> None:
     """
     if (programs := environment.topology.table(Adopted).programs) != Adopted.programs:
         raise RedisHaError(
-            f"the Redis in {programs} is no package: replace it, then `{CMD} restart --rolling`"
+            f"the Redis in {programs} was not installed from a package: replace it, then run "
+            f"`{CMD} restart --rolling`"
         )
     if not all(node.is_machine for node in environment.nodes.values()):
         raise RedisHaError(
             f"the nodes of `{environment.choice.name}` are processes without packages of their "
-            f"own; upgrade the redis-server of this machine, then `{CMD} restart --rolling`"
+            f"own; upgrade redis-server on this machine, then run `{CMD} restart --rolling`"
         )
 
 
@@ -81,10 +82,10 @@ def pending(environment: Environment) -> Todo:
 
 
 def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None:
-    """Upgrade these nodes: first those that are down, then the replicas, then the master.
+    """Upgrade these nodes: first any that are down, then the replicas, then the master.
 
     Raises:
-        CheckFailed: a node did not come back, or the cluster is not healthy; the remaining nodes
+        CheckFailed: a node did not come back, or the set is not healthy; the remaining nodes
             were not changed.
     """
     if not todo:
@@ -101,7 +102,7 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
         with node.journaled("upgrade", ""), uploaded(node, SCRIPT) as script:
             provision_scripts.run_script(node, script, _processes(node), on_step)
 
-    # An upgrade may have broken these nodes. The others need a healthy cluster.
+    # An earlier upgrade may have broken these nodes, and the others need a healthy set.
     for number, node in enumerate(broken, 1):
         with restart.report_remaining_nodes(node, [*broken[number:], *healthy]):
             upgrade(node)

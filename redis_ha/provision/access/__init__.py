@@ -1,1 +1,1 @@
-"""Who may reach the servers: ACL users, TLS with its certificates, and the firewall."""
+"""Access control for the servers: ACL users, TLS and its certificates, and the firewall."""

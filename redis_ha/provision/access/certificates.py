@@ -1,6 +1,6 @@
-"""Install certificates on the nodes, and let running servers use them.
+"""Install certificates on the nodes, and make running servers use them.
 
-Redis reads new files at once. Sentinel needs a restart, so one node changes after the other.
+Redis can reload its certificate. Sentinel needs a restart, so the nodes change one at a time.
 """
 
 from collections.abc import Sequence
@@ -36,17 +36,17 @@ from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 
 ROLE = Role(name="certificates")
-"""Stands for the files of no other role."""
+"""A placeholder role for the certificate files, which belong to no real role."""
 CA = File("", NODE_CA, then=Then.RESTART)
-CA_OF_CLIENTS = replace(CA, then=Then.RELOAD)
+CLIENT_CA = replace(CA, then=Then.RELOAD)
 PAIR = File("", NODE_CERTIFICATE, mode=0o640, group=ACCOUNT, then=Then.RESTART)
 NEW_CA = "a new CA"
-CALM = ("master",)
-"""The flags of a master that a Sentinel reaches."""
+REACHABLE_FLAGS = ("master",)
+"""The flags that a Sentinel shows for a master that it can reach."""
 
 
 def store_of(environment: Environment) -> Store:
-    """Return the certificates of an environment."""
+    """Return the certificate store of an environment."""
     topology = environment.topology
     name = topology.table(Access).certificates
     own = None if name in ("", ON_NODES) else topology.path.parent / name
@@ -54,10 +54,10 @@ def store_of(environment: Environment) -> Store:
 
 
 def check(environment: Environment) -> None:
-    """Check the certificates that redis-ha does not make; nothing is changed.
+    """Validate the certificates that redis-ha does not issue itself. Change nothing.
 
     Raises:
-        RedisHaError: one does not fit.
+        RedisHaError: a certificate is not valid for its node.
     """
     store, access = store_of(environment), environment.topology.table(Access)
     if store.own:
@@ -69,22 +69,22 @@ def check(environment: Environment) -> None:
 
 
 def install(run: ScriptRun) -> None:
-    """Install the certificates on all nodes, and let running servers use them.
+    """Install the certificates on all nodes, and make running servers use them.
 
-    A node keeps a certificate of this tool that fits, and missing ones are made. If the CA changes,
-    every program first trusts both, then the servers get their new certificates, and the old CA
-    goes last. Without TLS nothing happens.
+    A node keeps a valid certificate that redis-ha issued; missing ones are created. If the CA
+    changes, every program first trusts both CAs, then the servers get their new certificates, and
+    finally the old CA is removed. Without TLS this does nothing.
 
     Raises:
-        RedisHaError: a certificate of the operator does not fit, and nothing was changed; or a
-            server refuses its certificate, and the other nodes keep theirs.
+        RedisHaError: a certificate from the operator is invalid, and nothing was changed; or a
+            server rejects its certificate, and the other nodes keep theirs.
     """
     environment = run.environment
     if not environment.tls.is_used:
         return
     store, nodes = store_of(environment), run.nodes
     if environment.topology.table(Access).certificates == ON_NODES:
-        _read_again(run, store)
+        _reload_renewed(run, store)
         return
     if store.own and (warning := strict_warning(store.own, environment.server_nodes)):
         run.log(warning)
@@ -104,7 +104,7 @@ def install(run: ScriptRun) -> None:
 
 
 def follow_nodes(environment: Environment, store: Store) -> None:
-    """Take the certificates that the nodes have into the store."""
+    """Update the store with the certificates that are installed on the nodes."""
     for name, installed in read_from_all(environment.server_nodes, NODE_CERTIFICATE).items():
         store.follow(environment.nodes[name], installed)
 
@@ -114,8 +114,8 @@ def _trust(environment: Environment, store: Store, authorities: str) -> None:
     identity.publish(environment)
 
 
-def _read_again(run: ScriptRun, store: Store) -> None:
-    """Let servers use the certificates that something else has put on the nodes."""
+def _reload_renewed(run: ScriptRun, store: Store) -> None:
+    """Make the servers use certificates that another tool has installed on the nodes."""
     environment = run.environment
     if run.is_check:
         return
@@ -129,9 +129,9 @@ def _read_again(run: ScriptRun, store: Store) -> None:
 
 
 def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bool = False) -> None:
-    """Change all nodes at once, or one after the other if running Sentinels restart.
+    """Update all nodes at once, or one at a time if running Sentinels have to restart.
 
-    With an expired certificate none of them reaches the others before all have changed.
+    With an expired certificate all change at once: they cannot reach each other until then.
     """
     environment = run.environment
     tasks = for_each(nodes, lambda node: _task(node, store, only_ca=only_ca)).values()
@@ -151,7 +151,7 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
 
 
 def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
-    """Return the installation on a node, with the running processes that use TLS already."""
+    """Return the installation task for a node, with the running processes that already use TLS."""
     configs = {
         process.name: node.path(process.config) for process in node.processes.of(SENTINEL, PROXY)
     }
@@ -159,7 +159,7 @@ def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
     names = [name for name, path in configs.items() if NODE_CA in (texts[path] or "")]
     users = tuple(sorted(node.units.active(*names))) if names else ()
     sentinels = tuple(name for name in users if name in node.processes.of(SENTINEL).names)
-    trusted = CA if sentinels else CA_OF_CLIENTS
+    trusted = CA if sentinels else CLIENT_CA
     files = [_file(node, trusted, store.trusted, texts, users)]
     if node.servers and not only_ca:
         installed = texts[node.path(NODE_CERTIFICATE)] or ""
@@ -177,23 +177,23 @@ def _file(
 
 
 def reload(environment: Environment, node: Node) -> None:
-    """Let a running Redis with TLS read its certificate again; connections stay.
+    """Make a running Redis with TLS reload its certificate. Connections stay open.
 
     Raises:
-        RedisHaError: it refuses the files, and goes on with the old ones.
+        RedisHaError: Redis rejects the files, and keeps using the old ones.
     """
     if not node.processes.of(REDIS):
         return
     path = node.path(CONFIG.format(process=REDIS))
     text = node.read(path)[path] or ""
-    # A Redis that gets another port restarts, and reads the files then.
+    # A Redis whose port changes will restart, and read the files then.
     has_port = str(environment.redis_port(node)) in identity.PORT_LINE.findall(text)
     if not (has_tls(text) and has_port and node.units.is_active(REDIS)):
         return
     pair, trusted = node.path(NODE_CERTIFICATE), node.path(NODE_CA)
     with redis_client(environment, node) as client:
         try:
-            # In one command: it compares certificate and key.
+            # Set both in one command, because Redis checks that the key matches the certificate.
             send(client, "CONFIG", "SET", "tls-cert-file", pair, "tls-key-file", pair)
             send(client, "CONFIG", "SET", "tls-ca-cert-file", trusted)
         except redis.ResponseError as error:
@@ -201,23 +201,23 @@ def reload(environment: Environment, node: Node) -> None:
 
 
 def wait_for_sentinels(environment: Environment, node: Node, *, needs_quorum: bool = True) -> None:
-    """Wait until the Sentinels of a node reach the master, and enough others for a failover.
+    """Wait until a node's Sentinels reach the master, and enough peers for a failover.
 
     Raises:
-        RedisHaError: they do not; the other nodes are unchanged.
+        RedisHaError: they do not in time; the other nodes are unchanged.
     """
 
     def are_ready(snapshot: Snapshot) -> bool:
         return all(
             (sentinel.quorum_ok or not needs_quorum)
             and sentinel.master_seen
-            and sentinel.master_seen.flags == CALM
+            and sentinel.master_seen.flags == REACHABLE_FLAGS
             for sentinel in snapshot.sentinels
             if sentinel.node == node.name
         )
 
     if not are_ready(wait.wait_for(environment, are_ready)):
         raise RedisHaError(
-            f"the Sentinel of {node.name} does not reach the others after its restart; "
-            f"`{CMD} logs.sentinel` may say why"
+            f"the Sentinel on {node.name} cannot reach the others after its restart; "
+            f"check its log with `{CMD} logs.sentinel`"
         )

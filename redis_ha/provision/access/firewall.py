@@ -1,8 +1,8 @@
-"""The firewall: only the networks of `access.allow_from` reach Redis, Sentinel and the console.
+"""The firewall: only the networks in `access.allow_from` reach Redis, Sentinel and the console.
 
 Each node has one nftables table, which matches no other port; firewalld gets a policy instead. New
-rules are on trial: a timer on the node loads the previous ones again, unless this machine confirms
-the new ones through a new SSH connection. Nodes are changed one at a time.
+rules are provisional: a timer on the node restores the previous ones, unless this machine confirms
+the new ones over a new SSH connection. Nodes are changed one at a time.
 """
 
 import re
@@ -28,22 +28,22 @@ from redis_ha.wait import now_s, poll
 Network = IPv4Network | IPv6Network
 SCRIPT = "provision/access/firewall.sh"
 RULES = ("/etc/redis-ha/firewall.nft", "/etc/redis-ha/firewall.xml")
-"""The installed rules: those for nftables, or those for firewalld."""
+"""The files with the installed rules, for nftables and for firewalld."""
 INSTALLED = re.compile(r'(?:flags interval\s+elements = \{ |<source address=")([^"}]*[^"} ])')
-"""The allowed networks in both kinds of rules."""
+"""Matches the allowed networks in either format."""
 CLOSED = re.compile(r'(?:inet_service\s+elements = \{ |<port port=")([\d, ]+)')
-"""The closed ports in both kinds of rules."""
+"""Matches the closed ports in either format."""
 LISTENING = re.compile(r"^ *\d+: \w+:(\w+) \S+ 0A ", re.MULTILINE)
-"""The port of a listening socket in /proc/net/tcp, in hexadecimal digits."""
+"""Matches the hexadecimal port of a listening socket in /proc/net/tcp."""
 OPERATORS = "/etc/redis-ha/firewall-operators"
-"""The operators who have applied the inventory, in lines of the form `ADDRESS NAME`."""
+"""Lists the operators who have applied the inventory, one `ADDRESS NAME` per line."""
 FILES = ("firewall.sh", "redis-firewall.service")
 TEMPLATES = {"firewall.nft": "firewall.nft.j2", "firewall.xml": "firewalld.xml.j2"}
 STEP = "firewall"
-BACK_S = 20
-"""After this time the node loads the previous rules again."""
-MORE_S = 30
-"""More time until a locked out machine gets in again: an attempt to connect takes 5 s."""
+ROLLBACK_S = 20
+"""Delay after which the node restores the previous rules."""
+RECONNECT_S = 30
+"""Extra time for a locked-out machine to get back in: a connection attempt takes 5 s."""
 
 
 @dataclass(frozen=True)
@@ -51,8 +51,8 @@ class Rules:
     """The rules for a node.
 
     Args:
-        closed: the ports that only allowed networks reach.
-        allowed: all allowed networks, with the nodes and the machines of operators.
+        closed: the ports that only the allowed networks can reach.
+        allowed: all allowed networks, including the nodes and the operators' machines.
     """
 
     closed: Sequence[int]
@@ -61,7 +61,9 @@ class Rules:
     def files(self) -> dict[str, str]:
         """Return the rules for nftables and for firewalld, by file name."""
         by_version = {
-            version: [_short(network) for network in self.allowed if network.version == version]
+            version: [
+                _format_network(network) for network in self.allowed if network.version == version
+            ]
             for version in (4, 6)
         }
         return {
@@ -70,17 +72,20 @@ class Rules:
         }
 
     def __str__(self) -> str:
-        numbers, networks = ", ".join(map(str, self.closed)), ", ".join(map(_short, self.allowed))
+        numbers, networks = (
+            ", ".join(map(str, self.closed)),
+            ", ".join(map(_format_network, self.allowed)),
+        )
         return f"only {networks} reach the ports {numbers}"
 
 
-def _short(network: Network) -> str:
-    """Return a network as text, without the length of its prefix if it is one address."""
+def _format_network(network: Network) -> str:
+    """Format a network, omitting the prefix length for a single address."""
     return str(network[0] if network.num_addresses == 1 else network)
 
 
 def concerns(selected: Iterable[Role], environment: Environment) -> bool:
-    """Say whether one of the roles has ports that the firewall can close."""
+    """Return True if one of the roles has ports that the firewall can close."""
     return any(
         connection.source is Outside.NETWORKS
         for role in selected
@@ -91,18 +96,18 @@ def concerns(selected: Iterable[Role], environment: Environment) -> bool:
 def apply(
     environment: Environment, on_step: OnStep, log: Log, *, is_check: bool, is_planned: bool = False
 ) -> bool:
-    """Apply `access.allow_from` to all nodes, one at a time; without this key remove the firewall.
+    """Apply `access.allow_from` to one node at a time; if it is unset, remove the firewall.
 
     Args:
-        is_planned: the address of this machine alone is no reason for a change, because a saved
+        is_planned: do not change the rules only to add this machine's address, because a saved
             plan has to be the same on every machine.
 
     Returns:
-        Whether it also closes ports that have left the inventory, because servers still have them.
+        True if the rules also cover ports that left the inventory but that servers still use.
 
     Raises:
         NotApplicable: local nodes have no firewall.
-        RedisHaError: new rules lock this machine out; the node has the previous ones again.
+        RedisHaError: the new rules locked this machine out; the previous ones were restored.
     """
     machines = [node for node in environment.nodes.values() if node.is_machine]
     if environment.topology.table(Access).allow_from and len(machines) < len(environment.nodes):
@@ -134,7 +139,7 @@ class _Wanted:
 
     Args:
         result: `ok` or `due`; empty if the node has no firewall and needs none.
-        new_operators: the text of `OPERATORS` if it changes, else empty.
+        new_operators: the new content of `OPERATORS`, empty if it is unchanged.
     """
 
     rules: Rules | None
@@ -160,13 +165,13 @@ def _examine(
 
 
 def _installed(node: Node) -> str | None:
-    """Return the text of the rules of a node, None if it has none."""
+    """Return the rules that are installed on a node, or None if there are none."""
     texts = [text for text in node.read(*RULES).values() if text is not None]
     return " ".join(texts) if texts else None
 
 
 def _old_ports(environment: Environment, node: Node) -> set[int]:
-    """Return the ports that have left the inventory, and that a server has or may open again."""
+    """Return the ports that left the inventory, but that a server still uses or may reopen."""
     if not environment.topology.table(Access).allow_from:
         return set()
     wanted = ports.closed_ports(environment, node)
@@ -179,17 +184,17 @@ def _old_ports(environment: Environment, node: Node) -> set[int]:
 
 
 def _read_operators(environment: Environment, nodes: Sequence[Node]) -> dict[str, dict[str, str]]:
-    """Return the operators of each node. A new node gets those of the others."""
+    """Return the operators known to each node. A new node inherits them from the others."""
     # Only existing machines have more than one operator.
     is_shared = isinstance(environment.provider, ExistingMachines)
     has_firewall = bool(environment.topology.table(Access).allow_from)
     texts = read_from_all(nodes, OPERATORS) if is_shared and has_firewall else {}
-    of_all = "\n".join(texts.values())
-    return {node.name: _parse_operators(texts.get(node.name) or of_all) for node in nodes}
+    combined = "\n".join(texts.values())
+    return {node.name: _parse_operators(texts.get(node.name) or combined) for node in nodes}
 
 
 def _parse_operators(text: str) -> dict[str, str]:
-    """Return the address of each operator by name; a damaged line is left out."""
+    """Return each operator's address by name, skipping malformed lines."""
     operators = {}
     for line in text.splitlines():
         address, _, name = line.partition(" ")
@@ -204,11 +209,11 @@ def rules_for(
     operators: Iterable[str] = (),
     old_ports: Iterable[int] = (),
 ) -> Rules | None:
-    """Return the rules for a node, None for no firewall. No machine is contacted.
+    """Return the rules for a node, or None if it needs no firewall. Contacts no machine.
 
     Args:
-        operators: the addresses of their machines.
-        old_ports: more ports to close.
+        operators: the addresses of the operators' machines.
+        old_ports: additional ports to close.
     """
     allowed = environment.topology.table(Access).allow_from
     closed = sorted({*ports.closed_ports(environment, node), *old_ports}) if allowed else []
@@ -216,11 +221,11 @@ def rules_for(
         return None
     nodes = (other.address for other in environment.whole.nodes.values())
     addresses = {*nodes, *operators} - {ports.ANY_ADDRESS}
-    return Rules(closed, _without_parts({*allowed, *map(ip_network, addresses)}))
+    return Rules(closed, _without_subnets({*allowed, *map(ip_network, addresses)}))
 
 
 def _describe(node: Node, rules: Rules | None) -> str:
-    """Return what new rules allow, and which networks of the installed ones they shut out."""
+    """Describe what the new rules allow, and which networks lose their access."""
     if rules is None:
         return "the firewall is removed"
     installed = _installed(node) or ""
@@ -228,37 +233,39 @@ def _describe(node: Node, rules: Rules | None) -> str:
     with suppress(ValueError):  # the file is damaged
         networks = {*map(ip_network, names)}
         if lost := [
-            network for network in _without_parts(networks) if not _is_part(network, rules.allowed)
+            network
+            for network in _without_subnets(networks)
+            if not _is_covered(network, rules.allowed)
         ]:
-            return f"{rules}; no longer allowed: {', '.join(map(_short, lost))}"
+            return f"{rules}; no longer allowed: {', '.join(map(_format_network, lost))}"
     return str(rules)
 
 
-def _is_part(network: Network, others: Iterable[Network]) -> bool:
+def _is_covered(network: Network, others: Iterable[Network]) -> bool:
     return any(
         network.version == other.version and network.subnet_of(other)  # type: ignore[arg-type]
         for other in others
     )
 
 
-def _without_parts(networks: Iterable[Network]) -> list[Network]:
-    """Return the networks without those that are part of another: nftables refuses an overlap."""
+def _without_subnets(networks: Iterable[Network]) -> list[Network]:
+    """Drop networks that are contained in another one, because nftables rejects overlaps."""
     kept: list[Network] = []
     for network in sorted(networks, key=lambda network: network.prefixlen):
-        if not _is_part(network, kept):
+        if not _is_covered(network, kept):
             kept.append(network)
     return sorted(kept, key=lambda network: (network.version, network))
 
 
 def _connection(node: Node) -> str:
-    """Return both ends of the present SSH connection: address and port of each."""
+    """Return the address and port of both ends of the current SSH connection."""
     return node.run("printenv", "SSH_CONNECTION").stdout.strip()
 
 
 def _own_address(node: Node) -> str:
     """Return the address of this machine as the node sees it.
 
-    If SSH goes through another address, such as a forwarded port, connections to Redis do not.
+    SSH may use another address, such as a forwarded port, but connections to Redis never do.
     """
     client, _, server, _ = _connection(node).split()
     return client if server == node.address else ports.own_address(node.address)
@@ -272,7 +279,7 @@ def _result(node: Node, rules: Rules | None) -> str:
 
 
 def installer(rules: Rules | None) -> dict[str, bytes]:
-    """Return the script, and the rules with their service in the folder `files`."""
+    """Return the files to upload: the script, and the rules and their service under `files/`."""
     texts = {name: read_source(f"access/{name}") for name in FILES}
     if rules:
         texts |= rules.files()
@@ -288,27 +295,27 @@ def _change(node: Node, rules: Rules | None) -> None:
 
 
 def _replace(node: Node, script: Script, rules: Rules) -> None:
-    """Load new rules, and keep them if this machine still reaches the node."""
+    """Load new rules, and keep them only if this machine can still reach the node."""
     files = ("--files", f"{script.folder}/files")
     before = _open_ports(node, rules)
-    trial = ("--connection", _connection(node), "--seconds", str(BACK_S))
+    trial = ("--connection", _connection(node), "--seconds", str(ROLLBACK_S))
     try:
-        script.run("try", *files, *trial)  # wrong rules may end this connection as well
-        node.close()  # a connection that exists would prove nothing
+        script.run("try", *files, *trial)  # bad rules may cut this connection too
+        node.close()  # an established connection would prove nothing
         connection = _connection(node)
     except Unreachable:
-        poll(lambda: _answers(node), timeout_s=BACK_S + MORE_S, interval_s=1)
+        poll(lambda: _answers(node), timeout_s=ROLLBACK_S + RECONNECT_S, interval_s=1)
         raise RedisHaError(
             "the new firewall locked this machine out",
             node=node.name,
-            fix="the previous state is back",
+            fix="the previous rules were restored",
         ) from None
     if lost := before - _open_ports(node, rules):
         raise RedisHaError(
-            f"with the new firewall this machine does not reach the ports "
+            f"the new firewall blocks this machine from the ports "
             f"{', '.join(map(str, sorted(lost)))}",
             node=node.name,
-            fix=f"the previous state is back within {BACK_S} s",
+            fix=f"the previous rules will be restored within {ROLLBACK_S} s",
         )
     script.run("keep", *files, "--connection", connection)
 

@@ -1,4 +1,4 @@
-"""The users of an environment, and the login with which a program asks the Sentinels."""
+"""The users of an environment, and the login that each of them uses for the Sentinels."""
 
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.accounts import Phase
@@ -13,7 +13,7 @@ IN_SENTINELS = {
     users.CONSOLE: users.CONSOLE,
     users.DEFAULT: users.DEFAULT,
 }
-"""The other users of redis-ha ask as `monitor`, who can read no data."""
+"""All other redis-ha users log in to the Sentinels as `monitor`, which cannot read data."""
 
 
 def user_names(environment: Environment) -> list[str]:
@@ -31,17 +31,17 @@ def secrets_of(user: str) -> tuple[str, ...]:
 
 
 def rotating_users(environment: Environment) -> list[str]:
-    """Return the users who have an old password beside their new one."""
+    """Return the users who still have an old password alongside their new one."""
     rotating = {*environment.secrets.rotating}
     return [user for user in user_names(environment) if rotating & {*secrets_of(user)}]
 
 
 def sentinel_user(environment: Environment, user: str) -> str:
-    """Return a user of the Sentinels whose password opens no more data than that of `user`."""
+    """Return a Sentinel user whose password gives no more access to data than `user` has."""
     if user in users.USERS or user == users.DEFAULT:
         return IN_SENTINELS.get(user, users.MONITOR)
     access = environment.topology.table(Access)
     is_known = user in (application.name for application in access.applications)
     if access.default:
-        return users.DEFAULT  # its password for the Sentinels opens no data
+        return users.DEFAULT  # its Sentinel password gives no access to data
     return user if is_known else users.MONITOR

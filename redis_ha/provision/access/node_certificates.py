@@ -1,4 +1,4 @@
-"""Certificates on the nodes that something else renews: servers only read them again."""
+"""Certificates that another tool renews on the nodes. The servers only need to reload them."""
 
 from collections.abc import Iterator
 
@@ -18,10 +18,10 @@ SCRIPT = "provision/redis/certificate.sh"
 
 
 def read_serial(node: Node) -> str:
-    """Return the serial number of a node's certificate, in hexadecimal digits.
+    """Return the serial number of a node's certificate, in hexadecimal.
 
     Raises:
-        RedisHaError: the certificate does not fit.
+        RedisHaError: the certificate is not valid for the node.
     """
     with uploaded(node, SCRIPT) as script:
         try:
@@ -33,10 +33,10 @@ def read_serial(node: Node) -> str:
 
 
 def trust(environment: Environment, store: Store) -> None:
-    """Check the certificates of all nodes, and trust their CAs.
+    """Validate the certificates of all nodes, and trust their CAs.
 
     Raises:
-        RedisHaError: one does not fit; nothing was changed.
+        RedisHaError: a certificate is not valid for its node; nothing was changed.
     """
     nodes = environment.server_nodes
     for_each(nodes, read_serial)
@@ -45,7 +45,7 @@ def trust(environment: Environment, store: Store) -> None:
 
 
 def outdated_sentinels(environment: Environment) -> Iterator[tuple[Node, str]]:
-    """Yield the Sentinels that still show an older certificate, each with its node."""
+    """Yield the node and process name of each Sentinel that still serves an old certificate."""
     shown = {entry.server: entry.serial for entry in served_certificates(environment)}
     for node in environment.sentinel_nodes:
         serial = read_serial(node)

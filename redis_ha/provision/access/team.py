@@ -1,7 +1,7 @@
-"""Operators who share existing machines, each with a copy of the inventory that may be old.
+"""Protect operators who share existing machines from each other's outdated inventories.
 
-A command compares its inventory with the records of the nodes, and shows what it changes in the
-work of another operator. It needs a confirmation if that takes protection away.
+A command compares its inventory with the records on the nodes, and shows which changes by other
+operators it would overwrite. If that weakens a protection, it asks for confirmation.
 """
 
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ from redis_ha.text import printable
 
 @dataclass(frozen=True)
 class ForeignChange:
-    """A difference from the work of another operator.
+    """A difference between the inventory and what another operator has applied.
 
     Args:
         table: the name of a table, or `nodes`.
@@ -46,10 +46,10 @@ class ForeignChange:
 
 
 def require_agreement(environment: Environment, log: Log, confirm: Confirm = never_confirm) -> None:
-    """Show what the inventory changes in the work of other operators, or have it confirmed.
+    """Show how the inventory changes other operators' work, and ask if that is harmful.
 
     Raises:
-        ConfirmationNeeded: it takes protection away, and was not confirmed; nothing was changed.
+        ConfirmationNeeded: a harmful change was not confirmed; nothing was changed.
     """
     if not isinstance(environment.provider, ExistingMachines):
         return
@@ -70,7 +70,7 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
 
 def _changes_of_others(environment: Environment, recorded: Records) -> list[ForeignChange]:
     operator, wanted = records.operator(environment), tables_of(environment.topology)
-    if recorded.pending and _has_begun(environment, recorded.pending[-1], wanted):
+    if recorded.pending and _is_resuming(environment, recorded.pending[-1], wanted):
         return []
     changes = [
         _change(environment.topology, record, difference, author)
@@ -82,8 +82,8 @@ def _changes_of_others(environment: Environment, recorded: Records) -> list[Fore
     return list({(change.table, change.text): change for change in changes}.values())
 
 
-def _has_begun(environment: Environment, record: Record, wanted: Tables) -> bool:
-    """Say whether this operator has begun to apply the same inventory, and so has agreed to it."""
+def _is_resuming(environment: Environment, record: Record, wanted: Tables) -> bool:
+    """Return True if this operator already began to apply this inventory, and so agreed to it."""
     return (
         record.operator == records.operator(environment)
         and protected(record.inventory).keys() == protected(wanted).keys()
@@ -92,7 +92,7 @@ def _has_begun(environment: Environment, record: Record, wanted: Tables) -> bool
 
 
 def _differences(environment: Environment, record: Record, wanted: Tables) -> Iterator[Difference]:
-    """Yield the differences from a record. An inventory without `handover` keeps its value."""
+    """Yield the differences from a record. An unset `handover` keeps the recorded value."""
     for difference in differences(record.inventory, wanted):
         if not (difference.subject == "sentinel.handover" and environment.assumes_handover):
             yield difference
@@ -111,13 +111,13 @@ def _change(
 
 
 def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
-    """Return an inventory with one table of a record, as far as this release can read it."""
+    """Return the inventory with one table taken from a record, if this release can read it."""
     kind = tables()[name].kind
     return topology.with_tables(read_table(record.inventory[name], kind, ()).value or kind())
 
 
 def _impact(changes: list[ForeignChange]) -> tuple[str, list[str]]:
-    """Return a sentence, and for several changes a line each, the harmful ones first."""
+    """Return a summary and, for several changes, one line each with the harmful ones first."""
     authors = dict.fromkeys(change.operator for change in changes)
     if len(changes) == 1:
         (change,) = changes

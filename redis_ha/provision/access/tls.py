@@ -1,14 +1,14 @@
-"""Change a running set from plain connections to TLS and back while clients write.
+"""Switch a running set from plain connections to TLS, or back, while clients keep writing.
 
-The ports stay the same. Connections that exist go on until they are renewed.
+The ports stay the same. Established connections keep working until they are closed.
 
 1. The roles with `has_tls_fallback` get a configuration that works with both.
 2. Every Redis accepts only the new kind of connections, the replicas first.
-3. The Sentinels restart one after the other.
-4. Replicas connect again, one after the other.
-5. Everything else gets its new configuration, and older connections without TLS are closed.
+3. The Sentinels restart one at a time.
+4. The replicas reconnect one at a time.
+5. Everything else gets its new configuration, and remaining plain connections are closed.
 
-An interrupted change continues with the next run.
+The next run resumes an interrupted change.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -42,10 +42,10 @@ from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
 from redis_ha.wait import now_s, pause_until
 
 STEP = "TLS"
-APART_S = 1.0
-"""The least time between the restarts of two Sentinels: clients find one of them."""
+RESTART_GAP_S = 1.0
+"""Minimum delay between two Sentinel restarts, so that clients can always reach one."""
 TRIAL = ("--port", "0", "--tls-port", "1", "--save", "")
-"""The options of a server that ends at once, because it has no certificate or no TLS."""
+"""Options that make a server exit at once: it has either no certificate or no TLS support."""
 NO_CERTIFICATE = "No tls-cert-file configured"
 TRIAL_S = 10
 Apply = Callable[[ScriptRun, Sequence[Role]], object]
@@ -53,10 +53,10 @@ Apply = Callable[[ScriptRun, Sequence[Role]], object]
 
 
 def require_support(environment: Environment) -> None:
-    """Check that the server of local nodes has TLS, if the inventory wants it.
+    """Check that the server binary of local nodes supports TLS, if the inventory enables it.
 
     Raises:
-        NotApplicable: it has none.
+        NotApplicable: it was built without TLS.
     """
     is_local = not all(node.is_machine for node in environment.server_nodes)
     if not environment.topology.table(Access).tls or not is_local:
@@ -72,7 +72,7 @@ def require_support(environment: Environment) -> None:
 
 
 def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Change at once if no server runs: all get their new files at the next start."""
+    """Switch at once if no server is running: all of them start with their new files."""
     end = run.environment.next_tls.end
     if end is run.environment.tls.phase or _answering(snapshot):
         return
@@ -83,18 +83,18 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
 
 
 def is_interrupted(run: ScriptRun, snapshot: Snapshot) -> bool:
-    """Say whether a change has to continue, and can: a server that is down has to start first."""
+    """Return True if an interrupted change can be resumed, which needs every server to be up."""
     return run.environment.tls.is_changing and run.has_servers and _all_answer(snapshot)
 
 
 def _all_answer(snapshot: Snapshot) -> bool:
-    """Say whether all servers answer. In the middle of a change the master may refuse writes."""
+    """Return True if all servers respond. During a change the master may still reject writes."""
     are_loaded = all(state.info.get("loading") == 0 for state in snapshot.nodes)
     return are_loaded and not any(state.error for state in snapshot.sentinels)
 
 
 def save_changed(environment: Environment, snapshot: Snapshot) -> None:
-    """Save the ports of running servers if a change was interrupted right before that."""
+    """Save the ports of running servers, in case a change was interrupted before it saved them."""
     if environment.tls.is_changing:
         for state in snapshot.nodes:
             if state.info:
@@ -104,7 +104,7 @@ def save_changed(environment: Environment, snapshot: Snapshot) -> None:
 
 
 def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Start the servers that an interrupted change needs; return the state afterwards."""
+    """Start the servers that an interrupted change needs, and return the new snapshot."""
     environment, stopped = run.environment, current_master.stopped_servers(snapshot)
     if not (environment.tls.is_changing and run.has_servers and stopped and _answering(snapshot)):
         return snapshot
@@ -120,7 +120,7 @@ def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
 
 
 def _start(run: ScriptRun, node: Node, process: Process, master: str) -> None:
-    """Start a server with its file. If that is not whole, it gets the one for after the change."""
+    """Start a server. If its file is incomplete, first install the final one of the change."""
     role = roles.registry()[process.role]
     kinds = (run.environment.with_tls(phase) for phase in (TlsPhase.PLAIN, TlsPhase.TLS))
     files = (
@@ -138,10 +138,10 @@ def _answering(snapshot: Snapshot) -> list[str]:
 
 
 def change(run: ScriptRun, apply: Apply) -> None:
-    """Change all servers to the kind of connections that the inventory wants.
+    """Switch all servers to TLS or to plain connections, as the inventory specifies.
 
     Raises:
-        NotApplicable: a server does not answer; nothing more was changed.
+        NotApplicable: a server does not respond; nothing further was changed.
     """
     environment = run.environment
     phase = environment.next_tls
@@ -162,13 +162,16 @@ def change(run: ScriptRun, apply: Apply) -> None:
     run.environment = environment.with_tls(phase.end)
     apply(run, run.roles)
     if phase is TlsPhase.ADDING:
-        for_each(environment.redis_nodes, lambda node: _close_older(environment, node, begun_s))
+        for_each(
+            environment.redis_nodes,
+            lambda node: _close_plain_connections(environment, node, begun_s),
+        )
     save_phase(environment.folder, phase.end)
     identity.publish(environment)
 
 
 def confirm_clients(environment: Environment, snapshot: Snapshot, confirm: Confirm) -> None:
-    """Name the clients that a change would shut out, and ask for confirmation.
+    """List the clients that a change would lock out, and ask for confirmation.
 
     Raises:
         ConfirmationNeeded: it was not confirmed.
@@ -181,7 +184,7 @@ def confirm_clients(environment: Environment, snapshot: Snapshot, confirm: Confi
     kind = "with TLS" if phase is TlsPhase.ADDING else "without TLS"
     impact = (
         f"{', '.join(clients)} {'is' if len(clients) == 1 else 'are'} connected to Redis, and "
-        f"can then connect only {kind}"
+        f"will only be able to connect {kind}"
     )
     if not confirm(impact):
         raise ConfirmationNeeded(f"{impact}; add `--confirm {environment.topology.name}`")
@@ -203,21 +206,21 @@ def other_clients(environment: Environment, snapshot: Snapshot) -> list[str]:
 
 
 def _show(run: ScriptRun, phase: TlsPhase) -> None:
-    kind = "only TLS" if phase is TlsPhase.ADDING else "no TLS any more"
+    kind = "only TLS" if phase is TlsPhase.ADDING else "only plain connections"
     for node in run.environment.server_nodes:
         run.log(f"last: {node.name} accepts {kind}; its Sentinel restarts")
         run.step(node, STEP, lambda: None)
 
 
 def _require_all(environment: Environment, snapshot: Snapshot) -> None:
-    """Check that every server answers: one that returns later could not replicate.
+    """Check that every server responds: one that comes back later could not replicate.
 
     Raises:
-        NotApplicable: one does not.
+        NotApplicable: a server does not respond.
     """
     if silent := silent_servers(snapshot):
-        change_name = "change to TLS" if environment.topology.table(Access).tls else "end of TLS"
-        raise NotApplicable(f"{', '.join(silent)} must answer before the {change_name}")
+        direction = "on" if environment.topology.table(Access).tls else "off"
+        raise NotApplicable(f"{', '.join(silent)} must answer before TLS is turned {direction}")
 
 
 def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
@@ -229,16 +232,16 @@ def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
     for node in environment.sentinel_nodes:
         begun_s = now_s()
         _install(run, node, SENTINEL_ROLE, master)
-        if snapshot.master == master:  # or else only all Sentinels together find one
-            # The first one does not reach the others until they have changed.
+        if snapshot.master == master:  # otherwise none finds a master until all have changed
+            # The first Sentinel cannot reach the others until they have changed too.
             certificates.wait_for_sentinels(environment, node, needs_quorum=False)
-        pause_until(begun_s + APART_S)
+        pause_until(begun_s + RESTART_GAP_S)
     for state in query.read_snapshot(environment).masters:
         renew_links(environment, environment.nodes[state.name], Account("", ""), is_old=True)
 
 
 def _change_redis(environment: Environment, node: Node, phase: TlsPhase) -> None:
-    """Let a Redis accept only the new kind of connections, and save that."""
+    """Make a Redis accept only the new kind of connection, and save that in its file."""
     with node.journaled("provision", STEP), redis_client(environment, node) as client:
         for settings in _settings(environment, node, phase):
             try:
@@ -251,8 +254,8 @@ def _change_redis(environment: Environment, node: Node, phase: TlsPhase) -> None
 def _settings(environment: Environment, node: Node, phase: TlsPhase) -> Iterator[tuple[str, ...]]:
     """Yield the arguments of CONFIG SET in order.
 
-    The certificates come before the port that uses them, and a port is closed before its number is
-    used again.
+    The certificates are set before the port that needs them, and a port is closed before its number
+    is reused.
     """
     port = str(environment.redis_port(node))
     if phase is TlsPhase.ADDING:
@@ -267,15 +270,15 @@ def _settings(environment: Environment, node: Node, phase: TlsPhase) -> Iterator
 
 
 def _install(run: ScriptRun, node: Node, role: Role, master: str) -> None:
-    """Install the files that a node's servers have after the change, which restarts them."""
+    """Install the files that a node's servers need after the change, which restarts them."""
     planned = run.environment.with_tls(run.environment.tls.phase.end)
     files = provision_files.read_files(planned, node, master, [role])
     names = node.processes.of(role.name).names
     run.configure(Stage((Task(node.name, (role,), names, tuple(files)),)))
 
 
-def _close_older(environment: Environment, node: Node, begun_s: float) -> None:
-    """Close the connections of clients that began without TLS."""
+def _close_plain_connections(environment: Environment, node: Node, begun_s: float) -> None:
+    """Close the client connections that were opened before the switch to TLS."""
     with redis_client(environment, node) as client:
         age_s = now_s() - begun_s
         for entry in client.client_list():

@@ -1,4 +1,4 @@
-"""Change a running set from one password to ACL users, and back, while clients write.
+"""Switch a running set from one password to ACL users, or back, while clients keep writing.
 
 Each login remains valid until no program uses it:
 
@@ -7,7 +7,7 @@ Each login remains valid until no program uses it:
 3. The other programs get their new configuration.
 4. `default` gets the rights of an application.
 
-The way back has the same steps in reverse order. An interrupted change continues with the next run.
+Switching back takes the same steps in reverse order. The next run resumes an interrupted change.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -49,19 +49,19 @@ STEP = "ACL users"
 DEFAULT_OFF = (users.DEFAULT, "reset", "off")
 SAVE = {REDIS: ("CONFIG", "REWRITE"), SENTINEL: ("SENTINEL", "FLUSHCONFIG")}
 """The command that writes the users of a server to its file."""
-LINK_S = 10.0
-"""The longest time in which a replica or a Sentinel connects again."""
+RECONNECT_S = 10.0
+"""Maximum time for a replica or a Sentinel to reconnect."""
 PAUSE_MS = "1000"
-"""The longest pause of writes while the only replicas connect again; usually it takes 30 ms."""
+"""Maximum pause of writes while a required replica reconnects. That usually takes 30 ms."""
 POLL_S = 0.01
 
 
 @dataclass(frozen=True)
 class RunningServer(Server):
-    """A server that answers.
+    """A server that responds.
 
     Args:
-        users: its users with their rules.
+        users: its ACL users and their rules.
     """
 
     users: acl.Users
@@ -72,7 +72,7 @@ Commands = tuple[tuple[str, ...], ...]
 
 
 def next_phase(environment: Environment) -> Phase:
-    """Return the phase that a change by the inventory begins with, or the present one."""
+    """Return the first phase of the change that the inventory asks for, or the current phase."""
     phase, wanted = environment.phase, environment.topology.table(Access).wants_users
     if wanted is None:
         wanted = phase in (Phase.ADDING, Phase.USERS)
@@ -82,16 +82,16 @@ def next_phase(environment: Environment) -> Phase:
 
 
 def as_wanted(environment: Environment) -> Environment:
-    """Return an environment whose files are rendered for its inventory, also before a change."""
+    """Return the environment as it will be once users and TLS match the inventory."""
     ends = {Phase.ADDING: Phase.USERS, Phase.REMOVING: Phase.ONE_PASSWORD}
     phase = next_phase(environment)
     return environment.with_tls(environment.next_tls.end).planned(ends.get(phase, phase))
 
 
 def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
-    """Begin the change if no server runs: all get their new files at the next start.
+    """Begin the change if no server is running: all of them start with their new files.
 
-    New nodes start with users, unless the inventory decides otherwise.
+    New nodes start with ACL users, unless the inventory says otherwise.
     """
     environment = run.environment
     if _servers(environment, snapshot):
@@ -108,7 +108,7 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
 
 
 def _is_new(environment: Environment) -> bool:
-    """Say whether no Redis and no Sentinel has been configured yet."""
+    """Return True if no Redis or Sentinel has been configured yet."""
     configs = for_each(environment.server_nodes, provision_files.read_configs).values()
     return not any(
         config_file.MANAGED in (text or "") for config in configs for text in config.values()
@@ -123,10 +123,10 @@ def _enter(run: ScriptRun, phase: Phase) -> None:
 
 
 def check(environment: Environment, snapshot: Snapshot, files: LiveFiles) -> None:
-    """Check that the servers can get the users of the inventory; nothing is changed.
+    """Check that the inventory's users can be created on the servers. Change nothing.
 
     Raises:
-        NotApplicable: a server has an ACL file, or another user with one of the names.
+        NotApplicable: a server has an ACL file, or an unrelated user with one of the names.
     """
     phase = next_phase(environment)
     if phase in (Phase.ADDING, Phase.USERS):
@@ -141,8 +141,7 @@ def change(
     """Change the users of running servers, and the logins of replicas and Sentinels.
 
     Returns:
-        The state of the cluster, and the files after the change; with `--check` the files as they
-        would be.
+        The snapshot and the files after the change; with `--check`, the files as they would be.
     """
     environment = run.environment
     phase, servers = next_phase(environment), _servers(environment, snapshot)
@@ -166,12 +165,12 @@ def change(
 
 
 def is_changing(environment: Environment) -> bool:
-    """Say whether a change has begun, or would begin in a check, and has not ended."""
+    """Return True if a change of users is in progress, or would be if this were not a check."""
     return environment.accounts.phase in (Phase.ADDING, Phase.REMOVING)
 
 
 def finish(run: ScriptRun) -> None:
-    """End the change when all programs have their new logins."""
+    """Complete the change, once all programs have their new logins."""
     environment, phase = run.environment, run.environment.accounts.phase
     if run.is_check:
         last = "gets the rights of an application" if phase is Phase.ADDING else "is the only user"
@@ -182,7 +181,10 @@ def finish(run: ScriptRun) -> None:
     failing += [sentinel.name for sentinel in snapshot.sentinels if sentinel.error]
     failing += environment.dead  # their programs may still have the old logins
     if failing:
-        run.log(f"{', '.join(failing)}: not healthy; `{CMD} provision` ends the change of users")
+        run.log(
+            f"{', '.join(failing)}: not healthy; run `{CMD} provision` later to finish the change "
+            "of users"
+        )
         return
     servers, end = _servers(environment, snapshot), Phase.ONE_PASSWORD
     commands: dict[str, Commands] = {}
@@ -203,7 +205,7 @@ def finish(run: ScriptRun) -> None:
 
 
 def _servers(environment: Environment, snapshot: Snapshot) -> list[RunningServer]:
-    """Return the servers that answer."""
+    """Return the servers that respond."""
     answering = [
         *((state.name, REDIS, state.port, state.users) for state in snapshot.nodes),
         *((state.node, SENTINEL, state.port, state.users) for state in snapshot.sentinels),
@@ -245,7 +247,7 @@ def _commands(
 
 
 def _own_users(environment: Environment, server: RunningServer) -> Iterator[str]:
-    """Yield the users of a server that have a password of this environment."""
+    """Yield the users on a server whose password belongs to this environment."""
     for name, rules in server.users.items():
         secret = users.secret(name)
         if secret in environment.secrets and rules & {*environment.accounts.rule(secret).split()}:
@@ -253,35 +255,35 @@ def _own_users(environment: Environment, server: RunningServer) -> Iterator[str]
 
 
 def _require_free_names(environment: Environment, servers: Iterable[RunningServer]) -> None:
-    """Check that no server has users of others with the same names.
+    """Check that no server has an unrelated user with a name that redis-ha needs.
 
     Raises:
-        NotApplicable: one has.
+        NotApplicable: a server has such a user.
     """
     applications = {user.name for user in environment.topology.table(Access).applications}
     for server in servers:
         others = {*server.users} - {*_own_users(environment, server)}
         if taken := sorted(others & ({*users.USERS} | applications)):
             raise NotApplicable(
-                f"has another user `{taken[0]}`, whose name access.users needs: give "
-                f"that one another name, then `ACL DELUSER {taken[0]}` there",
+                f"already has a user `{taken[0]}`, and access.users needs that name: recreate "
+                f"the user under another name, then run `ACL DELUSER {taken[0]}` there",
                 server=server.name,
             )
 
 
 def _require_no_acl_file(files: LiveFiles) -> None:
-    """Check that no server keeps its users in another file.
+    """Check that no server keeps its users in an ACL file.
 
     Raises:
-        NotApplicable: one does; with users in both files it would not start.
+        NotApplicable: a server does; it would not start with users in both files.
     """
     for name, node_files in files.items():
         for file in node_files:
             current = file.current or "" if file.target.file.is_rewritten else ""
             if path := acl.acl_file(current):
                 raise NotApplicable(
-                    f"{file.path} names the ACL file {path}, and access.users needs the "
-                    "users in the first one: move their lines there, remove `aclfile`, and restart",
+                    f"{file.path} uses the ACL file {path}, but access.users needs the users in "
+                    "the configuration file: move their lines there, remove `aclfile`, and restart",
                     node=name,
                 )
 
@@ -289,7 +291,7 @@ def _require_no_acl_file(files: LiveFiles) -> None:
 def _run_commands(
     run: ScriptRun, servers: Iterable[RunningServer], commands: Mapping[str, Commands]
 ) -> bool:
-    """Change the users of servers, and save them in the same step; say whether any differs."""
+    """Change and save the users of the servers in one step. Return True if any had to change."""
     changing = [server for server in servers if commands[server.name]]
     for server in changing:
         names = ", ".join(command[2] for command in commands[server.name])
@@ -317,7 +319,7 @@ def _set_users(run: ScriptRun, server: RunningServer, commands: Commands) -> Non
 
 
 def _with_lockout(server: RunningServer, commands: Commands) -> Iterator[tuple[str, ...]]:
-    """Yield the commands. `default` loses its connections before it is off with all rights."""
+    """Yield the commands, disconnecting `default` before it is disabled with all its rights."""
     for command in commands:
         if server.role == REDIS and command[2:5] == DEFAULT_OFF:
             yield "ACL", "SETUSER", users.DEFAULT, "off"
@@ -328,9 +330,9 @@ def _with_lockout(server: RunningServer, commands: Commands) -> Iterator[tuple[s
 def _read_again(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
 ) -> tuple[Snapshot, LiveFiles]:
-    """Return the state and the files after a change.
+    """Return the snapshot and the files after a change.
 
-    With `--check` the files of running servers stay as they are: the change rewrites them.
+    With `--check`, running servers keep their files as read: the change itself would rewrite them.
     """
     running = {server.node.name for server in _servers(run.environment, snapshot)}
 
@@ -349,7 +351,7 @@ def _read_again(
 
 
 def _change_logins(run: ScriptRun, snapshot: Snapshot, planned: Environment) -> None:
-    """Let replicas and Sentinels log in as planned, without a failed login."""
+    """Switch replicas and Sentinels to their planned logins, without any failed login."""
     replica = planned.accounts.of(REDIS, users.REPLICA)
     running = [state.name for state in snapshot.nodes if state.users]
     environment = run.environment
@@ -365,9 +367,9 @@ def _change_logins(run: ScriptRun, snapshot: Snapshot, planned: Environment) -> 
 
 
 def _change_guards(run: ScriptRun, nodes: Iterable[Node], master: str) -> None:
-    """Give guards their new logins before their Redis starts with its new file.
+    """Give the guards their new logins before their Redis starts with its new file.
 
-    It may no longer have their user, and it gets the user for replication from its guard.
+    That file may drop the guard's old user, and Redis gets its replication login from the guard.
     """
 
     def task(node: Node) -> Task:
@@ -387,12 +389,12 @@ def _set_master_login(environment: Environment, node: Node, replica: Account) ->
 def renew_links(
     environment: Environment, master: Node, replica: Account, *, is_old: bool = False
 ) -> None:
-    """Close the connections of replicas with another login, one after the other.
+    """Disconnect the replicas that use another login, one at a time, so that they log in again.
 
-    They continue where they were. Their old login will lose its rights.
+    Replication resumes without a full sync. The old login is about to lose its rights.
 
     Args:
-        is_old: close also those of this user, whose password has changed.
+        is_old: also disconnect replicas that use this user, because its password has changed.
     """
     user = replica.user or users.DEFAULT
     with redis_client(environment, master) as client:
@@ -409,7 +411,7 @@ def renew_links(
                 accept=lambda count: count >= len(links),
                 show=lambda count: f"{count} of {len(links)} replicas",
                 what=f"the replicas of {master.name} log in as {user}",
-                timeout_s=LINK_S,
+                timeout_s=RECONNECT_S,
                 interval_s=POLL_S,
             )
             if needs_all:
@@ -422,17 +424,17 @@ def _online_replicas(info: Mapping[str, object]) -> int:
 
 
 def _set_sentinel_login(planned: Environment, node: Node, port: int) -> None:
-    """Change the logins of a Sentinel; it connects again by itself."""
+    """Change the logins of a Sentinel, which then reconnects by itself."""
     accounts, master = planned.accounts, planned.topology.sentinel.master_name
     own, peer = accounts.of(REDIS, users.SENTINEL), accounts.of(SENTINEL, users.PEER)
     login = (("sentinel-user", peer.user), ("sentinel-pass", peer.password))
     down = {*_unreachable(planned, node, port)}
     with sentinel_connection(planned, node, port) as client:
-        # In one command: each half alone would be refused.
+        # Set both in one command: the new user would not work with the old password.
         send(client, "SENTINEL", "SET", master, "auth-user", own.user, "auth-pass", own.password)
         try:
             send(client, "SENTINEL", "CONFIG", "SET", *login[0], *login[1])
-        except redis.ResponseError:  # before Redis 7.2 it takes one setting
+        except redis.ResponseError:  # before Redis 7.2 it takes only one setting at a time
             for setting in login:
                 send(client, "SENTINEL", "CONFIG", "SET", *setting)
         send(client, *SAVE[SENTINEL])
@@ -441,13 +443,13 @@ def _set_sentinel_login(planned: Environment, node: Node, port: int) -> None:
         accept=down.issuperset,
         show=", ".join,
         what=f"Sentinel {node.name}:{port} is connected again",
-        timeout_s=LINK_S,
+        timeout_s=RECONNECT_S,
         interval_s=POLL_S,
     )
 
 
 def _unreachable(environment: Environment, node: Node, port: int) -> list[str]:
-    """Return the servers that a Sentinel does not reach."""
+    """Return the servers that a Sentinel cannot reach."""
     with sentinel_client(environment, node, port) as sentinel:
         info = sentinel.info()
     entries = [info.master, *info.replicas, *info.peers]

@@ -1,7 +1,7 @@
-"""What the nodes record: the whole applied inventory, and the changes that have begun since.
+"""The records on the nodes: the whole applied inventory, and the changes begun since.
 
-Each record names its operator, because the operators of existing machines share them. A command
-calls `begin` before its first change, and `finish` after its last. Only `_write` changes the files.
+Each record includes its operator, because existing machines may have several. A command calls
+`begin` before its first change, and `finish` after its last. Only `_write` changes the files.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -48,13 +48,13 @@ def servers(topology: Inventory) -> dict[str, NodeSpec]:
 
 
 def applied_here(environment: Environment) -> str:
-    """Return the text of the inventory that this state folder has applied last, or none."""
+    """Return the text of the inventory last applied from this state folder; empty if none was."""
     file = environment.folder / state.APPLIED
     return file.read_text(encoding="utf-8") if file.exists() else ""
 
 
 def restored_here(environment: Environment) -> Inventory | None:
-    """Return the inventory that this state folder has applied last, None if there is none."""
+    """Return the inventory last applied from this state folder, or None."""
     records = parse({INVENTORY: applied_here(environment), ACCESS_FILE: None})
     return records.applied.restored(environment.topology)
 
@@ -64,10 +64,10 @@ def _is_shared(environment: Environment) -> bool:
 
 
 def read(environment: Environment) -> Records:
-    """Return the newest records of the nodes that answer.
+    """Return the newest records on the nodes that respond.
 
-    A machine that returns to the inventory has old ones. Earlier releases do not number theirs, so
-    such a file counts if most nodes have it.
+    A machine that returns to the inventory has outdated records. Earlier releases do not number
+    theirs, so an unnumbered file wins if most nodes have it.
     """
     results = run_each(environment.server_nodes, _read_files)
     texts = {name: files for name, files in results.items() if isinstance(files, dict)}
@@ -98,17 +98,17 @@ def _read_files(node: Node) -> dict[str, str | None]:
 
 
 def _parse(environment: Environment, texts: Mapping[str, str | None]) -> Records:
-    """Return the records of one node. Those of 0.4.0 and earlier do not name their operator."""
+    """Return the records of one node. Up to 0.4.0, records do not include their operator."""
     records = parse(texts)
     if records.number or texts[INVENTORY] != applied_here(environment):
         return records
-    # An import brings the colleague's copy, so only the table `access` tells who it was.
+    # An import brings in the colleague's copy, so only the table `access` identifies the author.
     author = records.access_author or operator(environment)
     return replace(records, applied=replace(records.applied, operator=author))
 
 
 def _with_history(environment: Environment, records: Records) -> Records:
-    """Complete the record of an earlier release with the history that the guards keep."""
+    """Add the guards' history setting to a record from an earlier release, which omits it."""
     applied = records.applied
     is_incomplete = NODES in applied.inventory and "backup" not in applied.inventory
     if not (is_incomplete and _is_shared(environment)):
@@ -123,10 +123,10 @@ def _with_history(environment: Environment, records: Records) -> Records:
 
 
 def _guard_author(environment: Environment, recorded: str) -> str:
-    """Return who has changed the guards' file last. Earlier releases left the record as it was.
+    """Return who last changed the guards' file. Earlier releases did not update the record.
 
     Args:
-        recorded: the operator of the record. The log has only the first part of such a name.
+        recorded: the operator in the record. The audit log has only the first part of this name.
     """
     entries, _ = audit.read(environment.redis_nodes)
     for entry in reversed(entries):
@@ -139,7 +139,7 @@ def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
     """Record the inventory as pending, right before the first change that it causes.
 
     Args:
-        leaving: machines that are no longer in it. An old inventory may name only such ones.
+        leaving: machines that were removed from it. An outdated inventory may list only those.
     """
     records = read(environment)
     old, new = records.applied.inventory, _wanted_without_pending_tls(environment)
@@ -152,7 +152,7 @@ def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
 
 
 def begin_firewall(environment: Environment) -> None:
-    """Record other networks as pending. The firewall changes before the rest has been checked."""
+    """Record changed networks as pending: the firewall changes before the rest is checked."""
     if not _is_shared(environment):
         return
     records, networks = (
@@ -164,7 +164,7 @@ def begin_firewall(environment: Environment) -> None:
 
 
 def finish(environment: Environment) -> None:
-    """Record the inventory as applied. A change of users or TLS stays pending until its end."""
+    """Record the inventory as applied. An unfinished change of users or TLS stays pending."""
     records, new, pending = read(environment), _wanted_without_pending_tls(environment), []
     if environment.tls.is_changing or environment.phase in CHANGING:
         record = Record(operator(environment), new)
@@ -179,7 +179,7 @@ def finish_tables(environment: Environment, names: Collection[str]) -> None:
     """Record some tables as applied, after a run that has left the servers alone.
 
     Such a run can add an application server. So it also records the nodes, unless that would hide a
-    change of the servers that is still due.
+    pending change of the servers.
     """
     records, topology = read(environment), environment.topology
     if not (applied := records.applied.restored(topology)):
@@ -195,7 +195,7 @@ def finish_tables(environment: Environment, names: Collection[str]) -> None:
 
 
 def _wanted_without_pending_tls(environment: Environment) -> Tables:
-    """Return the inventory without a change of TLS that has not begun: it may still be refused."""
+    """Return the inventory, omitting a change of TLS that has not begun and may be refused."""
     inventory = tables_of(environment.topology)
     if not _is_shared(environment):  # `ACCESS_FILE` only serves teams
         del inventory[ACCESS]
@@ -206,7 +206,7 @@ def _wanted_without_pending_tls(environment: Environment) -> Tables:
 
 
 def _merged(old: Tables, new: Tables) -> Tables:
-    """Return an inventory in which the given tables, and the given keys of `access`, are new."""
+    """Return the old inventory with the new tables. `access` is merged key by key."""
     access = {ACCESS: old.get(ACCESS, {}) | new[ACCESS]} if ACCESS in new else {}
     return old | new | access
 
@@ -219,7 +219,7 @@ def _applying(records: Records, new: Tables, name: str) -> Records:
     applied = Record(name if has_changed else old.operator, inventory)
     values = protected(applied.without_access)
     authors = dict.fromkeys(values, name)
-    for record in reversed((old, *records.pending)):  # the first one with a value has set it
+    for record in reversed((old, *records.pending)):  # credit the oldest record with the value
         known = records.authors if record is old else {}
         for subject, value in protected(record.inventory).items():
             if subject in values and values[subject] == value:
@@ -243,7 +243,7 @@ def _write(
     required: Sequence[Node] = (),
     leaving: Sequence[Node] = (),
 ) -> None:
-    """Write the files that differ, on the nodes that have answered and on the required ones."""
+    """Write the files that differ, on the nodes that responded and on the required ones."""
     number = old.number + (new != old or not old.number)
     texts = render(environment.topology.name, replace(new, number=number))
 
@@ -253,4 +253,4 @@ def _write(
                 write_file(node, path, text)
 
     for_each([n for n in environment.server_nodes if n.name in old.texts or n in required], write)
-    for_each(leaving, write)  # they may have the same names
+    for_each(leaving, write)  # separately: they may share names with current nodes

@@ -15,7 +15,7 @@ from redis_ha.roles.sentinel import NAME as SENTINEL
 
 @dataclass(frozen=True)
 class Difference:
-    """A key with another value, or a service that only one of the inventories has.
+    """A key whose value differs, or a service that only one of the inventories has.
 
     Args:
         key: empty for a service that is added or removed.
@@ -34,7 +34,7 @@ class Difference:
 
 
 def differences(old: Tables, new: Tables) -> Iterator[Difference]:
-    """Yield the differences in the parts that both have. A record may lack tables and keys."""
+    """Yield the differences in the parts that both have. A record may omit tables and keys."""
     if NODES in old and NODES in new:
         yield from _node_differences(old, new)
     for name in new:
@@ -86,7 +86,7 @@ def _node_differences(old: Tables, new: Tables) -> Iterator[Difference]:
 
 
 def _missing(inventory: Tables, other: Tables) -> Iterator[tuple[str, str]]:
-    """Yield each service that the other inventory lacks, with a description."""
+    """Yield each service that is missing from the other inventory, with a description."""
     kept, places = services(other), {*map(_place, other[NODES])}
     for service, node in services(inventory).items():
         if service not in kept:
@@ -102,9 +102,9 @@ def _changed_keys(name: str, old: Table, new: Table) -> Iterator[tuple[str, str]
 
 
 def _describe(old: Any, new: Any) -> str:
-    """Describe the change of a value; of a list or a table, only the entries that differ."""
+    """Describe how a value changes. For a list or a table, list only the entries that differ."""
     if is_digest(old) or is_digest(new):
-        return "has another value"
+        return "has a different value"
     if not (isinstance(old, list | dict) or isinstance(new, list | dict)):
         shown = ("unset" if value is None else json.dumps(value) for value in (old, new))
         return "from {} to {}".format(*shown)
@@ -115,7 +115,7 @@ def _describe(old: Any, new: Any) -> str:
         "changes": {name for name in before.keys() & after.keys() if before[name] != after[name]},
     }
     parts = [f"{verb} {', '.join(sorted(names))}" for verb, names in kinds.items() if names]
-    return " and ".join(parts) or "has another order"
+    return " and ".join(parts) or "has a different order"
 
 
 def _entries(value: Any) -> dict[str, Any]:

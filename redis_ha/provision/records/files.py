@@ -1,7 +1,6 @@
-"""The records of a node, and their form in its files.
+"""The records of a node, and their file format.
 
-Earlier releases read and write the same files, which fixes their layout: the table `access` has a
-file of its own, and the nodes and the tables `redis` and `sentinel` must not get new keys.
+Earlier releases read and write the same files, so the layout is fixed: the table `access` has a
 """
 
 import json
@@ -29,9 +28,9 @@ class Record:
     """An inventory, and the operator who has applied it.
 
     Args:
-        operator: empty if an earlier release has not recorded the name.
-        inventory: as in `tables_of`. It lacks what an earlier release has not recorded, and a
-            pending one lacks what has not begun to change.
+        operator: empty if an earlier release did not record the name.
+        inventory: as in `tables_of`. It omits what an earlier release did not record. A pending
+            record also omits what has not begun to change.
     """
 
     operator: str = ""
@@ -47,7 +46,7 @@ class Record:
         return {name: table for name, table in self.inventory.items() if name != ACCESS}
 
     def restored(self, topology: Inventory) -> Inventory | None:
-        """Return an inventory with its nodes, Redis and Sentinel, None if it lacks them."""
+        """Return the inventory with the recorded nodes, Redis and Sentinel; None if missing."""
         return restore_inventory(topology, json.dumps(self.inventory))
 
 
@@ -56,11 +55,11 @@ class Records:
     """The newest records of a set.
 
     Args:
-        applied: the inventory of the last change that has ended.
-        authors: the operator who has added each service and set each value of `protected`.
-        access_author: the operator who has changed the table `access` last.
-        number: counts the changes of the records; 0 for those of 0.4.0 and earlier.
-        texts: both files of each node that answers, by its name.
+        applied: the inventory of the last completed change.
+        authors: the operator who added each service and set each value of `protected`.
+        access_author: the operator who last changed the table `access`.
+        number: incremented whenever the records change; 0 for 0.4.0 and earlier.
+        texts: both files of each node that responds, by node name.
     """
 
     applied: Record = field(default_factory=Record)
@@ -71,7 +70,7 @@ class Records:
     texts: Mapping[str, Mapping[str, str | None]] = field(default_factory=dict, compare=False)
 
     def authors_of(self, record: Record, difference: Difference) -> tuple[str, ...]:
-        """Return the operators whose work a difference from one of the records changes."""
+        """Return the operators whose work is affected by a difference from a record."""
         if record is not self.applied:
             return (record.operator,)
         if difference.table == ACCESS:
@@ -92,7 +91,7 @@ class Records:
 
 
 def place(spec: NodeSpec) -> str:
-    """Return what identifies the machine of a node in all inventories."""
+    """Return the key that identifies a node's machine across inventories."""
     return str(spec.address or spec.host)
 
 
@@ -117,7 +116,7 @@ class _StoredRecord(BaseModel):
 
 
 class _StoredNode(BaseModel, extra="allow"):
-    """Unlike `NodeSpec`, it may have roles that only a colleague has."""
+    """A recorded node. Unlike `NodeSpec`, it may have roles that only a colleague has."""
 
     name: str
     host: int

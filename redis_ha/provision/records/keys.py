@@ -1,4 +1,4 @@
-"""A rule for each key of the inventory: how the nodes record it, and whether a change asks first.
+"""The rule for each inventory key: how the nodes record it, and if a change needs confirmation.
 
 A new key needs a row in `RULES`. The tables of additional roles have none, and count as `SECRET`.
 """
@@ -20,24 +20,24 @@ Table = dict[str, Any]
 Tables = dict[str, Any]
 """An inventory as JSON: the list `nodes` and the tables, by name."""
 Question = Callable[[Inventory, Inventory], bool]
-"""Says whether the change from a colleague's inventory to another one needs a confirmation."""
+"""Returns True if changing a colleague's inventory to another one needs confirmation."""
 DIGEST = "digest:"
 
 
 def is_digest(value: Any) -> bool:
-    """Say whether a recorded value stands for one that may be secret."""
+    """Return True if a recorded value is the digest of a possible secret."""
     return isinstance(value, str) and value.startswith(DIGEST)
 
 
 def _digest(value: Any) -> Any:
-    """Replace text by a digest that shows a change, but is too short to identify a password."""
+    """Replace text with a digest that reveals a change, but is too short to identify a password."""
     if not value or isinstance(value, int | float) or is_digest(value):
         return value
     return DIGEST + sha256(json.dumps(value).encode()).hexdigest()[:6]
 
 
 def _shared_path(path: Any) -> Any:
-    """Keep a path beside the inventory. Others are personal, and a URL may hold a password."""
+    """Keep a relative path, and digest others: they are personal, and a URL may hold a password."""
     is_relative = not str(path).startswith(("/", "~")) and ":" not in str(path)
     return path if is_relative else _digest(path)
 
@@ -56,9 +56,9 @@ class Rule:
     """What the records do with a key.
 
     Args:
-        asks: None if no change needs a confirmation.
-        effect: what a change that needs one does, unless the values make that clear.
-        record: returns the form in which the nodes keep a value; None if they keep none.
+        asks: decides whether a change needs confirmation; None if no change does.
+        effect: describes the effect of such a change, unless the values make it clear.
+        record: converts a value to the form that the nodes store; None if it is not stored.
         is_compared: whether a different value is shown.
     """
 
@@ -68,12 +68,12 @@ class Rule:
     is_compared: bool = True
 
 
-def _falls(protection: Callable[[Inventory], int]) -> Question:
+def _when_lowered(protection: Callable[[Inventory], int]) -> Question:
     return lambda old, new: protection(new) < protection(old)
 
 
 def _raises_lag(old: Inventory, new: Inventory) -> bool:
-    """The default is longer only where the guards stop a master that is cut off."""
+    """Return True if the lag grows, unless to the default, which is long only where it is safe."""
     is_longer = new.redis.min_replicas_max_lag > old.redis.min_replicas_max_lag
     return is_longer and not new.has_default_lag
 
@@ -89,17 +89,17 @@ def _history_hours(inventory: Inventory) -> int:
 SHOWN = Rule()
 """A change is shown, and needs no confirmation."""
 PATH = Rule(record=_shared_path)
-"""The same for a path that may be one of the operator's machine."""
+"""Like `SHOWN`, for a path that may be specific to the operator's machine."""
 SECRET = Rule(record=_digest)
-"""The same for text that may contain a password."""
+"""Like `SHOWN`, for text that may contain a password."""
 CONFIRMED = Rule(lambda _old, _new: True)
 """Each change needs a confirmation."""
 PERSONAL = Rule(record=None)
 """Each operator has a value of their own."""
 UNCOMPARED = Rule(is_compared=False)
-"""It may differ between operators, but is needed to stop a machine that has left the inventory."""
+"""May differ between operators, but is needed to stop a machine that has left the inventory."""
 SERVICES = Rule(is_compared=False)
-"""It says which services run where. The removal of one needs a confirmation."""
+"""Determines which services run where. Removing a service needs confirmation."""
 
 RULES: Mapping[str, Rule] = {
     "nodes.name": SHOWN,
@@ -115,14 +115,14 @@ RULES: Mapping[str, Rule] = {
     "redis.maxmemory_policy": SHOWN,
     "redis.databases": SHOWN,
     "redis.min_replicas_to_write": Rule(
-        _falls(lambda inventory: inventory.redis.min_replicas_to_write)
+        _when_lowered(lambda inventory: inventory.redis.min_replicas_to_write)
     ),
     "redis.min_replicas_max_lag": Rule(_raises_lag),
-    "redis.appendfsync": Rule(_falls(_durability)),
+    "redis.appendfsync": Rule(_when_lowered(_durability)),
     "redis.restart_grace_s": SHOWN,
     "redis.purposes": SHOWN,
-    "redis.directives": Rule(_falls(_durability), record=_without_passwords),
-    "sentinel.quorum": Rule(_falls(lambda inventory: inventory.sentinel.quorum)),
+    "redis.directives": Rule(_when_lowered(_durability), record=_without_passwords),
+    "sentinel.quorum": Rule(_when_lowered(lambda inventory: inventory.sentinel.quorum)),
     "sentinel.master_name": SHOWN,
     "sentinel.down_after_ms": SHOWN,
     "sentinel.failover_timeout_ms": SHOWN,
@@ -177,7 +177,9 @@ RULES: Mapping[str, Rule] = {
     "backup.keep": SHOWN,
     "backup.recipient": SHOWN,
     "backup.after": SECRET,
-    "backup.history_hours": Rule(_falls(_history_hours), effect="deletes history on all nodes"),
+    "backup.history_hours": Rule(
+        _when_lowered(_history_hours), effect="deletes history on all nodes"
+    ),
     "monitor.precious": SHOWN,
     "monitor.backup_hours": SHOWN,
     "docker.subnet": SHOWN,
@@ -237,7 +239,7 @@ def _as_json(kind: Any, value: Any) -> Any:
 
 
 def redacted(inventory: Tables) -> Tables:
-    """Return an inventory without passwords, and without paths of the operator's machine."""
+    """Return an inventory without passwords, and without paths on the operator's machine."""
     return {
         name: [_redacted(name, node) for node in table] if name == NODES else _redacted(name, table)
         for name, table in inventory.items()

@@ -41,7 +41,7 @@ def test_new_environment_beside_that_of_a_missing_inventory_needs_a_confirmation
     topology = replace(inventory.load("default"), name="store", path=tmp_path / "store.toml")
     environment = builders.folders(tmp_path, topology)
     inventory_changes.confirm_new_environment(environment, lambda impact: True)
-    with pytest.raises(ConfirmationNeeded, match=r"shop\.toml does not exist .* its nodes do"):
+    with pytest.raises(ConfirmationNeeded, match=r"shop\.toml no longer exists, but its nodes do"):
         inventory_changes.confirm_new_environment(environment, never_confirm)
     state.remember("store", "local")
     inventory_changes.confirm_new_environment(environment, never_confirm)

@@ -86,8 +86,8 @@ def test_missing_web_node_does_not_keep_the_servers(tmp_path: Path, prepared: li
 
 PROBLEMS = {
     "unwritable /var/lib Read-only file system": "cannot write /var/lib: Read-only file system",
-    "selinux one\nselinux two": "SELinux would stop its servers: run `one && two`",
-    "clock 1000000000": "minutes behind this machine's: set it",
+    "selinux one\nselinux two": "SELinux would block its servers: run `one && two`",
+    "clock 1000000000": "minutes behind this machine's: correct it",
 }
 
 
@@ -132,7 +132,7 @@ def test_redis_with_a_sentinel_can_be_adopted(sentinel, tmp_path, prepared):
 
 def test_other_changes_need_up_first(tmp_path: Path) -> None:
     built = builders.on_machines(builders.environment((), TOPOLOGY, tmp_path))
-    with pytest.raises(NotApplicable, match="up` comes first"):
+    with pytest.raises(NotApplicable, match="up` first: it checks"):
         machines.require_checked(built)
     state.remember(TOPOLOGY.name, HOSTS)
     machines.require_checked(built)

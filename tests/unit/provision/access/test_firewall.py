@@ -197,7 +197,7 @@ def test_lost_port_ends_the_change(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         return Reachability.REFUSED if log and port == 26379 else Reachability.OPEN
 
     monkeypatch.setattr(ports, "connect", connect)
-    with pytest.raises(RedisHaError, match="does not reach the ports 26379; the previous state"):
+    with pytest.raises(RedisHaError, match="from the ports 26379; the previous rules"):
         apply(built)
     assert log == ["redis1 try 40000"]
 

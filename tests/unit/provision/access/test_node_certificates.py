@@ -71,8 +71,8 @@ def change_ca(own: Path, other: Path) -> None:
     [
         (remove, r"Redis cannot read .*node\.pem"),
         (copy, "IP address mismatch"),
-        (leave_key_out, "it has no key"),
-        (change_key, "or that of another certificate"),
+        (leave_key_out, "its key is missing"),
+        (change_key, "or belongs to another certificate"),
         (change_ca, "unable to get local issuer certificate"),
     ],
 )

@@ -80,7 +80,7 @@ def test_an_acl_file_is_refused_on_stopped_nodes_with_users(
     save_phase(built.folder, USERS)
     files = provision_files.read_files(built, built.node("redis1"), "redis1", [ROLE])
     edited = [replace(file, current=f"{MANAGED}\naclfile /etc/users.acl\n") for file in files]
-    with pytest.raises(NotApplicable, match=r"names the ACL file /etc/users\.acl"):
+    with pytest.raises(NotApplicable, match=r"uses the ACL file /etc/users\.acl"):
         users.check(built, None, {"redis1": edited})
 
 

@@ -71,7 +71,7 @@ def test_text_of_an_additional_role_is_compared_but_not_recorded():
         for port, token in ((8000, "hunter2"), (8001, "hunter3"))
     )
     assert "hunter" not in json.dumps(old)
-    assert texts(old, new) == ["`port` from 8000 to 8001", "`token` has another value"]
+    assert texts(old, new) == ["`port` from 8000 to 8001", "`token` has a different value"]
 
 
 def test_nodes_are_compared_by_machine():
