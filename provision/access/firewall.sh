@@ -2,8 +2,8 @@
 # Change the firewall of this node. New rules are on trial until a new SSH connection confirms them.
 # usage: firewall.sh check|keep|remove [--files FOLDER] [--connection TEXT]
 #        firewall.sh try --files FOLDER --connection TEXT [--seconds N]
-#   check   say whether the node has these files and rules
-#   try     load the rules; after N seconds (20) the node loads the previous ones again
+#   check   report whether the node has these files and rules
+#   try     load the rules; after N seconds (20) the node restores the previous ones
 #   keep    install the files, and end the trial
 #   remove  remove rules and files
 #   --files FOLDER     has firewall.nft, firewall.sh, redis-firewall.service, and firewall.xml for firewalld
@@ -19,9 +19,10 @@ set -euo pipefail
 
 TABLE=redis_ha_firewall
 SERVICE=redis-firewall.service
-# Each trial has units of its own: systemd may still delete those of the last one, and new ones of the same name with them
+# Each trial gets its own unit names: systemd may still be removing the last trial's units, and
+# would remove new ones of the same name too
 TIMER=redis-ha-firewall-back
-# The connection that has loaded the rules on trial, and its timer
+# Records the connection that loaded the rules on trial, and their timer
 TRIAL=/run/redis-ha-firewall
 RULES=/etc/redis-ha/firewall.nft
 OPERATORS=/etc/redis-ha/firewall-operators
@@ -91,7 +92,7 @@ try() {
 		return
 	fi
 	have nft || install_packages nftables
-	nft -c -f "$FILES/firewall.nft" || die "nft refuses the rules"
+	nft -c -f "$FILES/firewall.nft" || die "nft rejects the rules"
 	# The installed rules are the previous ones; without any, there was no firewall
 	begin_trial "nft -f $RULES || nft delete table inet $TABLE"
 	quietly nft -f "$FILES/firewall.nft"
@@ -110,7 +111,7 @@ begin_trial() {
 keep() {
 	require keep
 	if [ ! -e "$TRIAL" ] || ! systemctl is-active --quiet "$(sed -n 2p "$TRIAL")"; then
-		die "no rules are on trial: the previous ones are back"
+		die "no rules are on trial: the previous ones were restored"
 	fi
 	[ "$(head -n 1 "$TRIAL")" != "$CONNECTION" ] || die "only a new SSH connection can confirm the rules"
 	if firewalld_runs; then
@@ -137,7 +138,7 @@ keep_table() {
 remove_table() {
 	if [ -e "$UNIT" ]; then quietly systemctl disable --now "$SERVICE"; fi
 	! loaded || quietly nft delete table inet "$TABLE"
-	# The rules come last: they show that there is something to remove
+	# Remove the rules last: their presence shows that there is something to remove
 	writing "$UNIT" rm -f "$UNIT" "$PROGRAM" "$RULES"
 	quietly systemctl daemon-reload
 }

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Functions for nodes with firewalld: its policy redis_ha has the rules, not an nftables table. To be sourced.
+# Functions for nodes with firewalld, where the policy redis_ha holds the rules instead of an
+# nftables table. To be sourced.
 # A policy adds rules for some ports in all zones. A zone would also take over the other ports of its networks.
 
-# The installed rules. The policy itself has others during a trial
+# The installed rules. During a trial, the loaded policy differs from them
 POLICY_RULES=/etc/redis-ha/firewall.xml
 POLICY=/etc/firewalld/policies/redis_ha.xml
 
@@ -13,7 +14,7 @@ policy_installed() {
 	cmp -s "$1" "$POLICY_RULES" && cmp -s "$1" "$POLICY" && firewall-cmd --get-active-policies | grep -qx redis_ha
 }
 
-# restore_policy - replace the permanent policy by the installed rules; without any, delete it
+# restore_policy - reset the permanent policy to the installed rules, or delete it if there are none
 restore_policy() {
 	if [ -e "$POLICY_RULES" ]; then
 		writing "$POLICY" replace_file "$POLICY" "$POLICY_RULES" -m 644
@@ -28,7 +29,7 @@ try_policy() {
 	if ! firewall-cmd --quiet --check-config || ! firewall-cmd --quiet --reload; then
 		restore_policy
 		quietly firewall-cmd --reload
-		die "firewalld refuses the rules"
+		die "firewalld rejects the rules"
 	fi
 	restore_policy
 }

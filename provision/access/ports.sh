@@ -17,7 +17,7 @@ ATTEMPT_S=3
 # The kernel's lists of TCP sockets
 SOCKETS=/proc/net/tcp
 
-# attempt ADDRESS:PORT - Bash connects by itself, so that no program has to be installed
+# attempt ADDRESS:PORT - connect with Bash itself, so that no program has to be installed
 attempt() {
 	local output host=${1%:*}
 	host=${host#[} host=${host%]}
@@ -56,7 +56,7 @@ listen() {
 }
 
 end() {
-	# It may not run, or have failed
+	# It may not be running, or may have failed
 	systemctl stop "$UNIT" 2>/dev/null || true
 	systemctl reset-failed "$UNIT" 2>/dev/null || true
 }

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Find out whether an existing machine can take a Redis. It changes nothing.
+# Check whether Redis can be installed on an existing machine. Changes nothing.
 # usage: examine.sh --ports PORT,... --units UNIT,... [--address ADDRESS] [--all-ports PORT,...] [--scripts yes]
-#   --address    the one on which its servers listen
-#   --all-ports  those of all servers of the set, to which this machine's servers connect
+#   --address    the address on which its servers listen
+#   --all-ports  the ports of all servers in the set, to which this machine's servers connect
 #   --scripts    Sentinel runs scripts
 # Prints a line for each fact:
-#   addresses ADDRESS...       this machine has these addresses, and lacks that of --address
+#   addresses ADDRESS...       this machine has these addresses, but not the one in --address
 #   clock SECONDS              the time of this machine (epoch)
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
-#   selinux COMMAND            SELinux would stop a server; this command allows what it needs
+#   selinux COMMAND            SELinux would block a server; this command allows what it needs
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -24,7 +24,7 @@ PROC=${PROC:-/proc}
 # This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
 OURS=${OURS:-/usr/local/lib/redis-ha/mend-aof.sh}
 FOLDERS=(/etc /var/lib)
-# Less is too little for packages and a configuration
+# The minimum free space for packages and configuration
 FREE_KIB=51200
 # The ports of the type redis_port_t in the distributions' policy
 SELINUX_PORTS=(6379 16379 26379)
@@ -73,7 +73,7 @@ unwritable() {
 	done
 }
 
-# The command line of a server may have a password: only the program and its address are printed.
+# A server's command line may contain a password, so only the program and its address are printed.
 servers() {
 	local folder name unit words place
 	for folder in "$PROC"/[0-9]*; do

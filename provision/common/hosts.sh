@@ -25,7 +25,7 @@ parse() {
 	[ -r "$BLOCK" ] && [ -n "$NAME" ] || die "--block and --name are needed"
 }
 
-# new_text - the hosts file with the new block. Without its end marker, the end of the old one is unknown.
+# new_text - print the hosts file with the new block. Fails if the old block has no end marker.
 new_text() {
 	local begin="# redis-ha $NAME begin" end="# redis-ha $NAME end"
 	awk -v begin="$begin" -v end="$end" '

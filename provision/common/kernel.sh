@@ -57,13 +57,13 @@ needed() {
 	[[ ! $value =~ ^[0-9]+$ || $value -ge $OPEN_FILES ]] || echo "$LIMITS LimitNOFILE=65536"
 }
 
-# at_boot PATTERN - whether a line of the configuration for the boot matches it
+# at_boot PATTERN - whether a line of the boot-time configuration matches it
 at_boot() {
 	grep -qsE "^[^#;]*$1" "$ROOT"/{etc,run,usr/lib}/{sysctl,tmpfiles}.d/*.conf \
 		"$ROOT/etc/sysctl.conf" "$ROOT/proc/cmdline"
 }
 
-# unsaved - print the same for right settings that the next boot may lose, such as those made by hand
+# unsaved - like `needed`, for correct settings that a reboot may lose, such as manual ones
 unsaved() {
 	local value
 	value=$(kernel_value vm.overcommit_memory)
@@ -101,7 +101,7 @@ main() {
 	parse "$@"
 	lines=$(needed)
 	if is_container; then
-		# The limit of open files is the container's own
+		# Only the limit of open files can be set inside a container
 		line=$(grep -v "^$LIMITS" <<<"$lines" | cut -d ' ' -f 2- | paste -sd ';' || true)
 		[ -z "$line" ] || echo "note a container cannot change its kernel; set on its host: ${line//;/; }"
 		lines=$(grep "^$LIMITS" <<<"$lines" || true)

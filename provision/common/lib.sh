@@ -26,10 +26,10 @@ due() {
 report_fault_time() {
 	# Other locales may have a decimal comma
 	local LC_ALL=C
-	printf ':: struck %s\n' "${EPOCHREALTIME:-$(date +%s.%N)}" # bash 4 lacks the variable
+	printf ':: struck %s\n' "${EPOCHREALTIME:-$(date +%s.%N)}" # bash 4 has no EPOCHREALTIME
 }
 
-# Errors of a disk that is not writable, often far above the last line of a program's output
+# Errors from an unwritable disk, which are often far above the last line of a program's output
 UNWRITABLE=$'[^:\n]*: (No space left on device|Read-only file system|Disk quota exceeded)'
 
 # quietly COMMAND... - run it; print the last lines of its output only if it fails
@@ -48,7 +48,8 @@ writing() {
 	output=$("${@:2}" 2>&1 </dev/null) || die "cannot write $1: ${output##*: }"
 }
 
-# replace_file FILE NEW OPTION... - replace FILE by a copy of NEW atomically, with options of install
+# replace_file FILE NEW OPTION... - atomically replace FILE with a copy of NEW; OPTIONs go to
+# install
 replace_file() {
 	if ! install "${@:3}" "$2" "$1.new" || ! mv -f "$1.new" "$1"; then
 		rm -f "$1.new"

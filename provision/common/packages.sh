@@ -29,7 +29,7 @@ use_packages() {
 	local holder deadline=$((SECONDS + PACKAGE_WAIT_S))
 	while holder=$("$1_lock_holder") && [ -n "$holder" ]; do
 		[ "$SECONDS" -lt "$deadline" ] ||
-			die "$holder still holds the package lock after $PACKAGE_WAIT_S s; repeat the command when it has ended"
+			die "$holder still holds the package lock after $PACKAGE_WAIT_S s; repeat the command when it has finished"
 		sleep 1
 	done
 	"$1_options"
@@ -55,7 +55,7 @@ dnf_lock_holder() {
 	done
 }
 
-# No hook of apt may ask a question, and needrestart must not restart other services.
+# Keep apt's hooks from asking questions, and needrestart from restarting other services.
 apt_options() {
 	export DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none APT_LISTBUGS_FRONTEND=none
 	export UCF_FORCE_CONFFOLD=1 NEEDRESTART_SUSPEND=1 NEEDRESTART_MODE=l
@@ -67,7 +67,7 @@ apt_options() {
 
 dnf_options() {
 	[ -n "$PACKAGE_FOLDER" ] || return 0
-	[ -d "$PACKAGE_FOLDER/repodata" ] || die "hosts.packages: $PACKAGE_FOLDER is no repository; createrepo_c makes it one"
+	[ -d "$PACKAGE_FOLDER/repodata" ] || die "hosts.packages: $PACKAGE_FOLDER is not a repository; run createrepo_c on it"
 	SOURCES=("--repofrompath=redis-ha,file://${PACKAGE_FOLDER// /%20}" --repo=redis-ha --refresh)
 }
 
@@ -186,8 +186,8 @@ dnf_installed() {
 	rpm -q --queryformat '%{NAME}\n' "$@" || true
 }
 
-# Package lists are used for an hour, because fetching them takes as long as the installation. If the
-# installation fails, they are fetched, and it is tried again.
+# Package lists are reused for an hour, because fetching them takes as long as the installation. If
+# the installation fails, it is retried with fresh lists.
 apt_install() {
 	local install=(apt_get -qq install --no-install-recommends "$@")
 	apt_resume
@@ -196,7 +196,7 @@ apt_install() {
 	without_starting quietly "${install[@]}"
 }
 
-# apt_update OPTION... - fetch the package lists; a folder has none
+# apt_update OPTION... - fetch the package lists, unless the packages come from a directory
 apt_update() {
 	[ -n "$PACKAGE_FOLDER" ] || quietly apt-get -qq "$@" update
 }
@@ -232,7 +232,7 @@ apt_newer() {
 	apt_update -o APT::Update::Error-Mode=any
 	if ! plan=$(LC_ALL=C apt-get -s "${SOURCES[@]}" --only-upgrade --no-install-recommends --no-remove install "$@" 2>&1); then
 		[[ $plan == *'remove is disabled'* ]] || die "apt cannot upgrade $*: ${plan##*$'\n'}"
-		die "the newer packages would remove others, as those of another release do; upgrade the whole system of each node during its maintenance"
+		die "the newer packages would remove others, as if they came from another release; put each node into maintenance and upgrade its whole system"
 	fi
 	awk '
 		# Inst NAME [FROM] (TO …; a new package has no FROM. Conf NAME (TO … for an unfinished one

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Keep copies of files that are about to be replaced, of the last five changes.
+# Keep copies of files that are about to be replaced, for the last five changes.
 # usage: replaced.sh [--root FOLDER] PATH...; prints the folder with the copies
 set -euo pipefail
 
@@ -9,7 +9,7 @@ set -euo pipefail
 KEPT=/var/lib/redis-ha/replaced
 GENERATIONS=5
 
-# The copies have passwords: only root can read them.
+# The copies contain passwords, so only root may read them.
 main() {
 	local root='' folder path
 	if [ "${1-}" = --root ]; then

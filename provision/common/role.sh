@@ -24,9 +24,9 @@ ROOT=
 FILES=
 PAYLOAD=
 PROCESSES=()
-# The action for changed files, by process: restart or reload
+# The pending action (restart or reload) of each process whose files have changed
 declare -gA PENDING=()
-# Pending actions, below ROOT. After an interrupted run, the next one continues with them.
+# Pending actions are saved here, below ROOT, so that the next run can resume an interrupted one.
 DUE=/var/lib/redis-ha/due
 UNIT_FOLDER=/etc/systemd/system
 
@@ -146,7 +146,7 @@ install_one() {
 	due "$step" || return 0
 	[ -d "${file%/*}" ] || writing "${file%/*}" mkdir -p "${file%/*}"
 	if [ -n "$ROOT" ]; then
-		# Only the owner keeps its rights
+		# Keep only the owner's permissions
 		writing "$file" replace_file "$file" "$new" -m "${2:0:1}00"
 	else
 		writing "$file" replace_file "$file" "$new" -m "$2" -o "$3" -g "$4"
@@ -154,7 +154,8 @@ install_one() {
 	report "$step" changed
 }
 
-# mark_pending THEN PROCESSES - let these processes reload or restart; a restart replaces a reload
+# mark_pending THEN PROCESSES - schedule a reload or restart of these processes; a restart overrides
+# a reload
 mark_pending() {
 	local process processes
 	if [ "$1" = nothing ] || [ "$2" = - ]; then return; fi
@@ -170,7 +171,7 @@ mark_pending() {
 # The former name of mark_pending, for the scripts of additional roles
 announce() { mark_pending "$@"; }
 
-# reload_units - let systemd read changed units, also those of an interrupted run
+# reload_units - make systemd reload changed units, including any from an interrupted run
 reload_units() {
 	[ -n "$(pending daemon-reload)" ] || return 0
 	due daemon-reload || return 0

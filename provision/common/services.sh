@@ -9,9 +9,9 @@ NODE=
 STOPS_S=30
 # The output of `supervisorctl status` for the node, empty if it is outdated
 STATES=
-# The possible names of a process's unit, separated by commas, by process
+# The possible unit names of each process, separated by commas
 declare -gA UNITS=()
-# The signal that reloads a process, if not HUP, by process
+# The reload signal of each process that does not use HUP
 declare -gA SIGNALS=()
 # The folders of unit files
 UNIT_FOLDERS=(/etc/systemd/system /usr/lib/systemd/system /lib/systemd/system)
@@ -19,7 +19,7 @@ UNIT_FOLDERS=(/etc/systemd/system /usr/lib/systemd/system /lib/systemd/system)
 # finish_restarts - ignore SIGTERM from now on: it would leave a process stopped between its stop and its start
 finish_restarts() { trap '' TERM; }
 
-# read_states - read the states of all supervisord processes with one command, because each takes long;
+# read_states - read the states of all supervisord processes at once, because each call is slow;
 # valid until a process is started
 read_states() {
 	[ -z "$SUPERVISOR" ] || STATES=$(supervisor_control status "$NODE:*")
@@ -135,14 +135,14 @@ supervisor_restart() {
 	supervisor_start "$1"
 }
 
-# `supervisorctl stop` sends SIGKILL, as drills need it, so this sends SIGTERM first. It waits for a
-# process that is starting: supervisord would count its end as a failed start.
+# `supervisorctl stop` sends SIGKILL, which drills need, so this sends SIGTERM first. It waits for a
+# process that is still starting: supervisord would count its exit as a failed start.
 supervisor_stop() {
 	! grep -Eq "^$NODE:$1 +STOPPED" <<<"$STATES" || return 0
 	# A process that fails at every start stays in this state
 	supervisor_leaves STARTING "$1" || true
 	if supervisor_active "$1"; then
-		# It may have just ended
+		# It may have just exited
 		supervisor_control signal TERM "$NODE:$1" >/dev/null || true
 		within "$STOPS_S" supervisor_has_ended || {
 			supervisor_control stop "$NODE:$1" >/dev/null
@@ -159,8 +159,8 @@ supervisor_has_left() {
 	! grep -q "$1" <<<"$STATES"
 }
 
-# supervisor_has_ended - whether the process of STATES has ended. This reads /proc: supervisorctl takes
-# longer than most processes need to end, and Sentinels measure how long a Redis is down.
+# supervisor_has_ended - whether the process in STATES has exited. This reads /proc: supervisorctl
+# takes longer than most processes need to exit, and Sentinels measure how long a Redis is down.
 supervisor_has_ended() { ! [[ $STATES =~ pid\ ([0-9]+) && -e /proc/${BASH_REMATCH[1]} ]]; }
 
 # The exit status of `supervisorctl status` only repeats its output

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Stop the processes of an existing machine; they stay down when it boots.
+# Stop the processes of an existing machine, and disable them so that they stay down after a reboot.
 # usage: take-down.sh stop|purge|purge-data [--name NAME]... --process NAME=UNIT,...; see role.sh for --process
-#   purge        also move the data aside, and bring back the configuration of the distribution
-#   purge-data   the same, but delete the data, also those that were moved aside before
+#   purge        also move the data aside, and restore the distribution's configuration
+#   purge-data   the same, but delete the data, including any that were moved aside before
 #   --name NAME  a name or a pattern for our entries of the data folder; others may belong to another instance
 set -euo pipefail
 
@@ -26,7 +26,8 @@ stop_all() {
 	done
 }
 
-# own_data - print the entries of our Redis. Without that process, files with its names are those of another one.
+# own_data - print our Redis's entries. On a node without our Redis, files with those names belong
+# to another one.
 own_data() { [[ " ${PROCESSES[*]} " != *' redis '* ]] || entries_named "$ROOT$DATA" "${NAMES[@]}"; }
 
 # move_data - add the date to the names of our data, and print a note for each
@@ -64,7 +65,8 @@ own_configs() {
 	done < <(server_configs)
 }
 
-# remove_files - remove the configuration with its passwords, after a copy, and what refers to it
+# remove_files - save a copy of the configuration, then remove it with its passwords and all that
+# refers to it
 remove_files() {
 	local files file
 	mapfile -t files < <(own_configs)

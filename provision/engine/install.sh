@@ -38,7 +38,7 @@ compose_works() {
 		((BASH_REMATCH[1] > 2 || (BASH_REMATCH[1] == 2 && BASH_REMATCH[2] >= 15)))
 }
 
-# require_debian FILE - die if the os-release file names another distribution
+# require_debian FILE - die if the os-release file describes another distribution
 require_debian() {
 	local ids
 	ids=$(sed -n -E 's/^(ID|ID_LIKE)=//p' "$1" 2>/dev/null | tr -d '"' | tr '\n' ' ')
@@ -142,8 +142,8 @@ start_engine() {
 	await_engine
 }
 
-# delegate_cgroups - with cgroup v2, only a group without processes passes controllers on. The root group of a machine
-# is exempt, and has no type. That of a container is not.
+# delegate_cgroups - with cgroup v2, only a group without processes can delegate controllers. A
+# machine's root group is exempt, and has no cgroup.type; a container's root group is not exempt.
 delegate_cgroups() {
 	[ -e "$CGROUPS/cgroup.type" ] && [ -z "$(cat "$CGROUPS/cgroup.subtree_control")" ] || return 0
 	writing "$CGROUPS" mkdir -p "$CGROUPS/init"
@@ -170,14 +170,14 @@ await_engine() {
 	local deadline=$((SECONDS + START_TIMEOUT_S))
 	until engine_answers; do
 		if [[ -n ${daemon:-} ]] && ! kill -0 "$daemon" 2>/dev/null; then
-			die "dockerd ended during its start: $(log_summary)"
+			die "dockerd exited during startup: $(log_summary)"
 		fi
 		((SECONDS < deadline)) || die "dockerd does not answer after $START_TIMEOUT_S s: $(log_summary)"
 		sleep 0.2
 	done
 }
 
-# log_summary - print the most relevant line of the daemon's log, and the place of the log
+# log_summary - print the most relevant line of the daemon's log, and where the log is
 log_summary() {
 	local log=$LOG line
 	if systemd_runs; then
@@ -205,7 +205,7 @@ stop_engine() {
 	pid=$(cat "$RUN_DIR/docker.pid")
 	kill "$pid"
 	within "$STOP_TIMEOUT_S" engine_ended ||
-		die "dockerd (pid $pid) does not stop within $STOP_TIMEOUT_S s: $(log_summary)"
+		die "dockerd (pid $pid) did not stop within $STOP_TIMEOUT_S s: $(log_summary)"
 	report engine-stopped changed
 }
 
@@ -247,7 +247,7 @@ main() {
 		;;
 	*) die "unknown arguments: $* (usage: install.sh [--stop])" ;;
 	esac
-	! is_podman || die "the command docker runs Podman, which is no Docker engine: remove the package podman-docker, then repeat this"
+	! is_podman || die "the command docker runs Podman, which is not a Docker engine: remove the package podman-docker, then try again"
 	ensure engine engine_answers provide_engine
 	ensure compose compose_works install_compose
 }

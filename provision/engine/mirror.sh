@@ -9,7 +9,7 @@ DEBIAN_KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 # the main archive first; nothing on other distributions.
 #
 # Only this mirror is known to be reachable. Origin and codename come from the signed release files, so a
-# third-party repository is not taken for Debian's.
+# third-party repository is not mistaken for Debian's.
 debian_archives() {
 	# apt expands these, not the shell
 	# shellcheck disable=SC2016

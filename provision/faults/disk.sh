@@ -7,7 +7,7 @@
 #   look     report `changed` if it is mounted, and change nothing
 #   unmount  copy the files that Redis has written to the real folder, and unmount the file system
 # Redis has to rewrite its append-only file (BGREWRITEAOF) after `mount` and after `unmount`: only
-# then it opens a new file in the folder.
+# then does it open a new file in the directory.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -37,7 +37,7 @@ redis_folder() {
 mount_over() {
 	local pid options="size=$SIZE,mode=750,uid=redis,gid=redis"
 	pid=$(redis_pid)
-	[ "$pid" != 0 ] || die "Redis does not run"
+	[ "$pid" != 0 ] || die "Redis is not running"
 	[ -d "$(redis_folder "$pid")" ] || die "$FOLDER is missing or not accessible: this needs Redis 7 or newer, and root with CAP_SYS_PTRACE"
 	if mounted "$pid"; then
 		report disk ok

@@ -90,9 +90,9 @@ cut() {
 	[ -n "$OTHERS" ] || die "--others is needed"
 	case $DIRECTION in
 	in | out | both) ;;
-	*) die "--direction is in, out or both" ;;
+	*) die "--direction must be in, out or both" ;;
 	esac
-	table | nft -f - || die "nft refuses the table"
+	table | nft -f - || die "nft rejects the table"
 	report_fault_time
 	report network changed
 }

@@ -10,7 +10,7 @@ set -euo pipefail
 main_pid() {
 	local pid
 	pid=$(systemctl show --property=MainPID --value "$1")
-	[ "${pid:-0}" != 0 ] || die "$1 does not run"
+	[ "${pid:-0}" != 0 ] || die "$1 is not running"
 	echo "$pid"
 }
 

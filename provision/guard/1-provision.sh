@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Prepare a machine for the guard: the way to its folder, and Python where it is missing or too old.
+# Prepare a machine for the guard: make its directory accessible, and install Python if it is
+# missing or too old.
 # usage: 1-provision.sh [--check] [--root FOLDER]; see ../common/role.sh
 set -euo pipefail
 
@@ -8,7 +9,7 @@ set -euo pipefail
 
 STATE=/var/lib/redis-ha
 PROGRAMS=/usr/bin
-# Our programs look for python3 here first. So the system keeps its own python3.
+# Our programs look for python3 here first, so the system's own python3 can stay as it is.
 LINKS=/usr/local/lib/redis-ha/bin
 # The python3 of Enterprise Linux 8 is 3.6. This package stays supported as long as that system.
 NEWER=python3.12
@@ -34,7 +35,8 @@ install_python() {
 main() {
 	parse_role "$@"
 	[ -z "$ROOT" ] || return 0
-	# The guard is not root. A script with a strict umask would make this folder private.
+	# The guard does not run as root, and a script with a strict umask would make this directory
+	# private.
 	[ -n "$CHECK" ] || writing "$STATE" install -d -m 755 "$STATE"
 	if has_python; then return; fi
 	install_python

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Find the programs that upgrade or restart Redis by themselves. It changes nothing.
+# Find the programs that upgrade or restart Redis automatically. Changes nothing.
 # usage: automatic.sh [ROOT]; prints `:: KIND: SOURCE` for each
 set -u
 

@@ -2,7 +2,7 @@
 # Replace the placeholders for passwords in the folders that `render --to` has written.
 # usage: passwords.sh NAME...
 #   NAME  the password in the file NAME.password; without this file, a new one is written there
-# Only bash itself gets a password as an argument, so no list of processes shows it.
+# Passwords are passed only to bash builtins, so they never appear in a process list.
 set -euo pipefail
 export LC_ALL=C
 
@@ -11,7 +11,7 @@ export LC_ALL=C
 
 hexadecimal() { od -An -v -tx1 | tr -d ' \n'; }
 
-# as_check TEXT - print a word of Redis's protocol as the health checks of HAProxy have it
+# as_check TEXT - print a word in Redis's protocol, encoded as in HAProxy's health checks
 as_check() { printf '$%d\r\n%s' "${#1}" "$1" | hexadecimal; }
 
 # read_password NAME
@@ -27,7 +27,7 @@ read_password() {
 replace_everywhere() {
 	local file text
 	while IFS= read -r -d '' file; do
-		IFS= read -r -d '' text <"$file" || true # it ends with the file
+		IFS= read -r -d '' text <"$file" || true # read fails at the end of the file
 		printf %s "${text//"$1"/$2}" >"$file"
 	done < <(grep -rlZF -- "$1" ./*/)
 }

@@ -8,7 +8,7 @@ set -euo pipefail
 
 OLDEST=2.6
 
-# require_version VERSION TEXT - refuse an HAProxy that lacks directives of our configuration
+# require_version VERSION TEXT - refuse an HAProxy that is too old for our configuration
 require_version() {
 	[[ $1 =~ ([0-9]+)\.([0-9]+) ]] || return 0
 	((BASH_REMATCH[1] * 100 + BASH_REMATCH[2] < ${OLDEST%.*} * 100 + ${OLDEST#*.})) || return 0
@@ -19,7 +19,7 @@ check_installed() {
 	! have haproxy || require_version "$(haproxy -v)" "this machine has"
 }
 
-# Without package lists, apt knows no version. The check after the installation covers that.
+# Without package lists, apt reports no version. The check after the installation covers that.
 check_offered() {
 	local family
 	family=$(package_family)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Install the configuration of the proxy, and run its service. See ../common/role.sh for the options.
-# A configuration that HAProxy refuses is not installed; the running proxy keeps the old one.
+# A configuration that HAProxy rejects is not installed; the running proxy keeps the old one.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -24,8 +24,8 @@ check_config() {
 # host_of ADDRESS:PORT - print the address without the brackets of IPv6
 host_of() { tr -d '[]' <<<"${1%:*}"; }
 
-# check_ports - refuse a new port of another program, such as the application's own Redis. The proxy
-# would keep restarting, and take that port as soon as the program restarts.
+# check_ports - refuse a new port that another program uses, such as the application's own Redis.
+# The proxy would keep restarting, and take that port as soon as the program restarts.
 check_ports() {
 	local place option host
 	while read -r place option; do
@@ -39,7 +39,7 @@ check_ports() {
 	done < <(sed -n 's/^ *bind \([^ ]*:[0-9]*\( transparent\)\?\)$/\1/p' "$FILES/files$CONFIG")
 }
 
-# runs_its_file - whether the worker that serves has read the installed configuration
+# runs_its_file - whether the active worker has read the installed configuration
 runs_its_file() {
 	local place state
 	place=$(sed -n '/^frontend status/,$ s/^ *bind //p' "$ROOT$CONFIG")
@@ -47,8 +47,8 @@ runs_its_file() {
 	[[ $state == 'file current'* ]]
 }
 
-# keep_former - link the running file, so that it keeps its time and owner. If the worker runs an
-# older file, the link of an interrupted run is still the right one.
+# keep_former - hard-link the running file, so that it keeps its time and owner. If the worker runs
+# an older file, the link from an interrupted run is still the right one.
 keep_former() {
 	if [ -n "$CHECK" ] || [ ! -e "$ROOT$CONFIG" ] || ! runs_its_file; then return; fi
 	rm -f "$ROOT$FORMER"

@@ -63,7 +63,8 @@ unwritable_files() {
 	server_configs \( ! -user "$user" -o ! -perm -600 \)
 }
 
-# wrong_folders "PATH MODE"... - print the folders that are missing, or have another owner or mode
+# wrong_folders "PATH MODE"... - print the directories that are missing, or have the wrong owner or
+# mode
 wrong_folders() {
 	local folder path mode user=redis
 	for folder in "$@"; do

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Check the certificate of a node that something else renews, and print it without its key.
+# Check a node's certificate that another tool renews, and print it without its key.
 # usage: certificate.sh --address ADDRESS [--root FOLDER]
-#   --address ADDRESS  clients connect to this address, so the certificate needs it
+#   --address ADDRESS  clients connect to this address, so the certificate must include it
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -35,7 +35,7 @@ verify() {
 main() {
 	local file
 	parse "$@"
-	cd "$ROOT$FOLDER" 2>/dev/null || die "there is no folder $ROOT$FOLDER"
+	cd "$ROOT$FOLDER" 2>/dev/null || die "there is no directory $ROOT$FOLDER"
 	[ -n "$ROOT" ] || AS=(setpriv --reuid=redis --regid=redis --init-groups --)
 	for file in ca.crt node.pem; do
 		"${AS[@]}" test -r "$file" || die "Redis cannot read $PWD/$file"
@@ -43,7 +43,7 @@ main() {
 	verify sslserver
 	verify sslclient
 	[ "$(openssl x509 -in node.pem -noout -pubkey)" = "$(openssl pkey -in node.pem -pubout -passin pass: 2>/dev/null)" ] ||
-		die "$PWD/node.pem: it has no key, or that of another certificate"
+		die "$PWD/node.pem: its key is missing, or belongs to another certificate"
 	openssl x509 -in node.pem
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Print the number of keys in a snapshot of the data folder; print nothing if it cannot be read.
+# Print the number of keys in a snapshot in the data directory, or nothing if it cannot be read.
 # usage: count-keys.sh FILE [OPTION of place.sh]...
 set -euo pipefail
 

@@ -11,7 +11,7 @@ install_enterprise() {
 	add_sentinel_template
 }
 
-# server_package - print the installed package, or the best one of the repositories
+# server_package - print the installed package, or else the best one in the repositories
 server_package() {
 	local version
 	if dnf_knows valkey; then
@@ -32,7 +32,8 @@ server_package() {
 	fi
 }
 
-# Give Valkey the programs and units of Redis, so that all other files fit. Its own units stay disabled.
+# Give Valkey the program and unit names of Redis, so that all other files work unchanged. Its own
+# units stay disabled.
 name_valkey_redis() {
 	local name
 	if [ -e "$UNIT_FOLDER/redis.service" ]; then
@@ -60,8 +61,8 @@ add_sentinel_template() {
 	fi
 }
 
-# label_folders - with SELinux, give the folders of Redis the labels of Valkey's own, unless the policy
-# has the same for both. Without them, Valkey may not write its files.
+# label_folders - with SELinux, label Redis's directories like Valkey's own, unless the policy
+# already does. Without these labels, Valkey cannot write its files.
 label_folders() {
 	local parent folders=() result=ok
 	if ! have selinuxenabled || ! selinuxenabled || ! dnf_knows valkey; then return 0; fi
@@ -70,7 +71,7 @@ label_folders() {
 		[ "$(matchpathcon -n "$parent/redis")" != "$(matchpathcon -n "$parent/valkey")" ] || continue
 		due labels || return 0
 		have semanage || install_packages policycoreutils-python-utils
-		# A rule of the policy, because a plain label would not survive the next relabelling
+		# Add a policy rule, because a plain label would not survive the next relabelling
 		quietly semanage fcontext --add --equal "$parent/valkey" "$parent/redis"
 		result=changed
 	done

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Save the data of a stopped Redis that will become a replica and replace them. The date is added to their names.
+# Set aside the data of a stopped Redis before a full sync replaces them, by adding the date to
+# their names.
 # usage: keep-data.sh --name NAME... [--without-room fail] [OPTION of place.sh]...
-#   --name NAME  a file or a folder of this Redis in the data folder; others may belong to another instance
+#   --name NAME  an entry of this Redis in the data directory; others may belong to another instance
 # Prints where the data are, or why they are not saved.
 set -euo pipefail
 
@@ -26,7 +27,7 @@ parse() {
 # is_alias NAME - whether it links to another entry of the folder, as after a change of `appenddirname`
 is_alias() { [[ -L $1 && $(readlink "$1") != */* ]]; }
 
-# has_room KIB - whether the old data and a new copy of the same size fit on the disk
+# has_room KIB - whether the disk has room for the old data and a full sync of the same size
 has_room() { [ "$(df --output=avail -k . | tail -n 1)" -gt "$1" ]; }
 
 # unused_name FILE - print a name that does not exist yet

@@ -10,7 +10,8 @@ GUARD=redis-guard.service
 SCRIPTS=/usr/local/lib/redis-ha
 HEADER='^# (Managed by redis-ha|(Directives|Master) of the inventory:|.*`provision. keeps )'
 
-# remove PATH... - remove those that exist, and the folders of redis-ha and of drop-ins that are empty then
+# remove PATH... - remove the paths that exist, and any redis-ha or drop-in directory that is left
+# empty
 remove() {
 	local path
 	for path in "$@"; do
@@ -21,7 +22,7 @@ remove() {
 	done
 }
 
-# Units come before the scripts that they run: a server may restart at any time.
+# Remove the units before the scripts that they run: a server may restart at any time.
 remove_units() {
 	if [ -z "$CHECK" ] && [ -e "$ROOT$UNIT_FOLDER/$GUARD" ]; then systemd_disable "$GUARD"; fi
 	remove "$ROOT$UNIT_FOLDER"/{"$GUARD",*.service.d/{10-redis-ha,20-redis-ha-limits}.conf}
@@ -34,7 +35,7 @@ remove_files() {
 	remove "$ROOT"/var/lib/redis-ha/{guard,replication,due,inventory.json,identity,access.json,credentials}
 }
 
-# remove_headers - make ordinary files of the configuration that redis-ha has rendered
+# remove_headers - turn the configuration files that redis-ha rendered into ordinary ones
 remove_headers() {
 	local file
 	while read -r file; do

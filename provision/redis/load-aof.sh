@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Let a stopped Redis load append-only files from elsewhere at its next start.
+# Make a stopped Redis load append-only files from elsewhere at its next start.
 # usage: load-aof.sh --from NAME --manifest PATH --folder NAME --file NAME [OPTION of place.sh]...
-#   --from NAME  a folder in the data folder with the files; it becomes the append-only folder
-#   --manifest PATH  the lines that name these files
+#   --from NAME  the subdirectory of the data directory with the files; it becomes `appenddirname`
+#   --manifest PATH  the manifest that lists these files
 #   --folder NAME, --file NAME  the settings `appenddirname` and `appendfilename`
 set -euo pipefail
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Let a stopped Redis load a snapshot at its next start: it would ignore the snapshot if appendonly is on.
+# Make a stopped Redis load a snapshot at its next start. With appendonly on, it would otherwise
+# ignore the snapshot.
 # usage: load-snapshot.sh --snapshot NAME --folder NAME --file NAME [--dump NAME] [OPTION of place.sh]...
 #   --snapshot NAME  an RDB file in the data folder; it is not changed
 #   --folder NAME, --file NAME  the settings `appenddirname` and `appendfilename`

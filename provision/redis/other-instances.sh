@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Find what other Redis instances use of the data folder, and of our configuration. It changes nothing.
+# Find what other Redis instances use in the data directory, and whether they include our
+# configuration. Changes nothing.
 # usage: other-instances.sh --config FILE --units UNIT,... [OPTION of place.sh]...
-#   --config FILE, --units UNIT,...  those of our Redis
-# Prints lines of the form NAME, tab, INSTANCE. NAME is an entry of the data folder, `.` if the instance works
-# there with unknown names, or FILE if the instance includes it.
+#   --config FILE, --units UNIT,...  the configuration file and the units of our Redis
+# Prints lines of the form NAME, tab, INSTANCE. NAME is an entry in the data directory, `.` if the
+# instance uses that directory with unknown names, or FILE if the instance includes it.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -92,7 +93,7 @@ configured_instances() {
 
 running_instances() {
 	local process name units
-	# The inventory of an adopted Redis may name an alias
+	# The inventory of an adopted Redis may use an alias
 	units="${UNITS//,/|}|$(systemctl show --property=Id --value "${UNITS%%,*}")"
 	for process in "$PROC"/[0-9]*; do
 		read -r name 2>/dev/null <"$process/comm" || continue
@@ -102,7 +103,8 @@ running_instances() {
 	done
 }
 
-# running_instance PROCESS - a server overwrites its command line, so only its unit knows its arguments
+# running_instance PROCESS - a server overwrites its command line, so read its arguments from its
+# unit
 running_instance() {
 	local unit folder start='argv\[\]=[^ ]*(redis|valkey)-server ([^;]*) ;' arguments
 	unit=$(sed -n '$s|.*/||p' "$1/cgroup" 2>/dev/null) || return 0
@@ -112,7 +114,7 @@ running_instance() {
 		arguments=" ${BASH_REMATCH[2]}"
 		read_instance <<<"include${arguments// --/$'\n'}"
 		print_instance "$unit" "${folder:-$ROOT${SETTINGS[dir]}}"
-	# The link of a process in a container names a path of that container
+	# For a process in a container, the link points to a path inside that container
 	elif [ "$1/cwd" -ef "$ROOT$DATA" ]; then
 		print_usage "process ${1##*/}" "$ROOT$DATA" .
 	elif [ "$1/cwd" -ef "$folder" ]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Give a stopped Redis the data back that keep-data.sh has saved.
+# Restore the data of a stopped Redis that keep-data.sh has set aside.
 # usage: put-data-back.sh --folder NAME [--saved NAME]... [OPTION of place.sh]...
 #   --folder NAME  the setting `appenddirname`
 #   --saved NAME   a file or a folder in the data folder, with `.replaced-DATE` in its name
@@ -29,7 +29,7 @@ main() {
 	cd "$ROOT$DATA"
 	for saved in "${SAVED[@]}"; do
 		name=${saved%.replaced-*}
-		[ "$name" != "$saved" ] && [ -e "$saved" ] || die "$ROOT$DATA/$saved are no saved data"
+		[ "$name" != "$saved" ] && [ -e "$saved" ] || die "no saved data at $ROOT$DATA/$saved"
 		# keep-data.sh leaves the failed data if the disk has no room
 		rm -rf "$name"
 		writing "$ROOT$DATA/$name" mv -T "$saved" "$name"

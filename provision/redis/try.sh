@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Test configuration files: start a server with each file, isolated from the cluster.
+# Test configuration files: start a server with each file, isolated from the set.
 # usage: try.sh [--redis FILE] [--sentinel FILE]... [OPTION of place.sh]...
 #   --redis FILE, --sentinel FILE  a configuration file of Redis, or of a Sentinel
 # The server runs as Redis's user in an empty folder, without a port, and is killed afterwards. Redis is started as
@@ -20,7 +20,7 @@ READY='[Rr]eady to accept connections|Sentinel ID is'
 SUMMARY="Critical error while loading ACLs|Failed to configure TLS|Can't load module from|Failed listening on port"
 # The command that switches to Redis's user. It must not fork, as runuser does: the server would survive the kill.
 AS=()
-# Address and port without a server
+# An address and port on which no server listens
 NO_MASTER=(127.0.0.1 1)
 FOLDER=
 SOCKET=
@@ -78,7 +78,7 @@ started() {
 	grep -Eq "$READY" "$FOLDER.log"
 }
 
-# reason - print the refused line with its error, or else the last line of the log that names a cause
+# reason - print the rejected line with its error, or else the last log line that gives a cause
 reason() {
 	local error
 	error=$(grep -A 1 '^>>> ' "$FOLDER.log" | tail -n 2 | sed 's/^>>> //' | paste -sd ' ' -)
@@ -86,7 +86,7 @@ reason() {
 }
 
 end() {
-	# The server may have ended
+	# The server may have exited
 	[ -z "$PID" ] || kill -KILL "$PID" 2>/dev/null || true
 	[ -z "$PID" ] || wait "$PID" 2>/dev/null || true
 	PID=

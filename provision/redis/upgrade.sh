@@ -49,7 +49,7 @@ apply() {
 	for process in "${PROCESSES[@]}"; do refresh "$process"; done
 }
 
-# Keep the package's new configuration file for comparison; the present one stays in use.
+# Keep the package's new configuration file for comparison; the current one stays in use.
 vendor() {
 	local result=ok process file new
 	for process in "${PROCESSES[@]}"; do

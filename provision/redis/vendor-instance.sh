@@ -62,7 +62,7 @@ stop() {
 	local folder pid
 	folder=$(folder)
 	if pid=$(cat "$folder/pid" 2>/dev/null); then
-		# The server may have ended
+		# The server may have exited
 		kill "$pid" 2>/dev/null || true
 		within 5 ended "$pid" || kill -KILL "$pid" 2>/dev/null || true
 	fi

@@ -10,8 +10,8 @@ set -euo pipefail
 ACCOUNT=site
 # The web server's group, which can read the public folders
 READER=www-data
-# PHP runs as the site's account. It owns the folders that TYPO3 writes to, but not the code. In the folder
-# of the settings it can create files, and cannot replace those of root.
+# PHP runs as the site's account. It owns the directories that TYPO3 writes to, but not the code. In
+# the settings directory it can create files, but cannot replace root's.
 FOLDERS=(
 	"/etc/redis-ha/typo3 755 root root"
 	"/var/lib/redis-ha/site 755 root root"

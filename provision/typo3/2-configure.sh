@@ -5,7 +5,7 @@
 #   composer.json, repositories only if the packages have changed
 #   config.yaml                 the site configuration, for a site that has none
 #   password, accounts.json     the administrator's password, and the passwords of all accounts
-# For a project of one's own it has other files: see project.sh.
+# For a user's own project it has different files: see project.sh.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -90,7 +90,8 @@ packages() {
 	quietly rm -rf "$ROOT$SITE/var/cache" "$ROOT$SITE/vendor"
 	composer install --no-dev --optimize-autoloader
 	quietly rm -rf "$ROOT$SITE/var/cache"
-	# The web server has to read public files. Some packages have too strict or too open modes
+	# The web server has to read public files, and some packages have modes that are too strict or too
+	# open
 	quietly chmod -R u+rwX,go=rX "$ROOT$SITE/vendor"
 	remove_first_page
 	report packages changed
@@ -117,7 +118,7 @@ composer() {
 	die "composer $1 failed"
 }
 
-# change_owner ACCOUNT - of Composer's files, and of the folders that it writes to
+# change_owner ACCOUNT - give it Composer's files, and the directories that Composer writes to
 change_owner() {
 	[ -z "$ROOT" ] || return 0
 	quietly chown "$1" "$SITE" "$SITE/public"
@@ -147,7 +148,7 @@ rights() {
 	report rights changed
 }
 
-# repositories - replace the folders of packages by those of the payload
+# repositories - replace the package directories with the ones in the payload
 repositories() {
 	[ -d "$PAYLOAD/repositories" ] || return 0
 	quietly rm -rf "$ROOT$DATA/repositories"

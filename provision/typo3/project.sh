@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Set up the copy of a TYPO3 project. To be sourced by 2-configure.sh. The folder of --payload has:
-#   project/source, code, database  digests of what the inventory names, of the code and of the data
-#   project/files                   exists if files of editors were copied
+#   project/source, code, database  digests of the inventory's sources, of the code and of the data
+#   project/files                   exists if the editors' files were copied
 #   after-import, after-import.sql  the script for the imported data, if there is one
 # The code (project/code) and the dump (project/dump.gz) are in $DATA already.
 
@@ -44,7 +44,8 @@ project_step() {
 	report "$1" changed
 }
 
-# install_code - replace the code. Settings of this environment, logs and files of editors stay.
+# install_code - replace the code, but keep this environment's settings, the logs and the editors'
+# files
 install_code() {
 	[ -d "$UPLOADED/code" ] || die "the code is missing; \`typo3.sync\` copies it again"
 	quietly rm -f "$DATA/digest" "$DATA/code"
@@ -62,7 +63,7 @@ install_code() {
 # merge FROM TO - copy a folder into another one, whose folders keep their owners and modes
 merge() { tar -C "$1" -c . | tar -C "$2" -x --no-overwrite-dir; }
 
-# private_code - let only the site read its code: it may have passwords of other systems
+# private_code - let only the site read its code, which may contain passwords for other systems
 private_code() {
 	quietly chown -R "root:$ACCOUNT" "$SITE/config/system"
 	quietly find "$SITE" -mindepth 1 -maxdepth 1 ! -name public ! -name vendor ! -name var -exec chgrp -R "$ACCOUNT" {} + \
@@ -144,7 +145,7 @@ after_import() {
 finish_project() {
 	local version
 	read -r version <"$PAYLOAD/version"
-	# In TYPO3 12 this command belongs to the extension manager, which a project may lack
+	# In TYPO3 12 this command belongs to the extension manager, which a project may not have
 	if [ "$version" != 12.4 ] || [ -d "$SITE/vendor/typo3/cms-extensionmanager" ]; then
 		quietly console extension:setup
 	fi

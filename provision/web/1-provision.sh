@@ -35,7 +35,7 @@ programs() {
 	[ -z "$ROOT" ] || return 0
 	newest=$(newest_php)
 	if [ -z "$newest" ]; then
-		[ -n "$CHECK" ] || die "the package php-fpm has installed no php-fpm program"
+		[ -n "$CHECK" ] || die "the package php-fpm did not install a php-fpm program"
 		report programs due
 		return
 	fi

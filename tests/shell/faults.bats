@@ -107,14 +107,14 @@ drops() {
 	stub nft 'exit 1'
 	network cut --others 10.0.0.12
 	[ "$status" -eq 2 ]
-	[ "$output" = 'network.sh: nft refuses the table' ]
+	[ "$output" = 'network.sh: nft rejects the table' ]
 }
 
 @test "network.sh refuses wrong arguments before any change" {
 	network cut
 	[ "$output" = 'network.sh: --others is needed' ]
 	network cut --others 10.0.0.12 --direction up
-	[ "$output" = 'network.sh: --direction is in, out or both' ]
+	[ "$output" = 'network.sh: --direction must be in, out or both' ]
 	network cut --all yes
 	[ "$output" = 'network.sh: unknown option: --all' ]
 	network
@@ -169,7 +169,7 @@ is_stopped() { [ "$(state "$1")" = T ]; }
 	stub systemctl 'cat "'"$BATS_TEST_TMPDIR"'/$4"'
 	run bash "$faults/signal.sh" KILL redis.service sentinel.service
 	[ "$status" -eq 2 ]
-	[ "$output" = 'signal.sh: sentinel.service does not run' ]
+	[ "$output" = 'signal.sh: sentinel.service is not running' ]
 	[ -n "$(state "${started[0]}")" ]
 	run bash "$faults/signal.sh" KILL
 	[ "$output" = 'signal.sh: usage: signal.sh KILL|STOP UNIT...' ]
@@ -264,7 +264,7 @@ disk_actions() {
 		[ "$output" = ':: disk ok' ]
 	done
 	disk mount
-	[ "$output" = 'disk.sh: Redis does not run' ]
+	[ "$output" = 'disk.sh: Redis is not running' ]
 }
 
 @test "a Redis older than 7 is an error" {

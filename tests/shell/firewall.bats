@@ -73,7 +73,7 @@ install_rules() {
 @test "rules cannot be confirmed after their trial" {
 	firewall keep --connection two
 	[ "$status" -eq 2 ]
-	[ "$output" = 'firewall.sh: no rules are on trial: the previous ones are back' ]
+	[ "$output" = 'firewall.sh: no rules are on trial: the previous ones were restored' ]
 	firewall try --connection one
 	rm "$timer"
 	firewall keep --connection two
@@ -104,7 +104,7 @@ install_rules() {
 	echo wrong >"$files/firewall.nft"
 	firewall try --connection one
 	[ "$status" -eq 2 ]
-	[[ $output == *'nft refuses the rules' ]]
+	[[ $output == *'nft rejects the rules' ]]
 	[ "$(cat "$loaded")" = first ]
 	[ ! -e "$timer" ]
 }
@@ -167,7 +167,7 @@ use_firewalld() {
 	echo wrong >"$files/firewall.xml"
 	firewall try --connection one
 	[ "$status" -eq 2 ]
-	[[ $output == *'firewalld refuses the rules' ]]
+	[[ $output == *'firewalld rejects the rules' ]]
 	[ ! -e "$policy" ]
 }
 

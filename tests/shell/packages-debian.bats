@@ -187,7 +187,7 @@ setup() {
 	packages
 	run newer_packages redis-server
 	[ "$status" -eq 2 ]
-	[[ $output == *'would remove others, '*'upgrade the whole system of each node'* ]]
+	[[ $output == *'would remove others, '*'upgrade its whole system'* ]]
 	[ "${#lines[@]}" -eq 1 ]
 }
 

@@ -104,7 +104,7 @@ setup() {
 	packages
 	PACKAGE_FOLDER=$payload
 	PATH=$limited run install_packages redis
-	[[ $output == *'is no repository; createrepo_c makes it one' ]]
+	[[ $output == *'is not a repository; run createrepo_c on it' ]]
 	mkdir "$payload/repodata"
 	PATH=$limited run install_packages redis
 	grep -q "^dnf --repofrompath=redis-ha,file://.*/a%20payload --repo=redis-ha .* install redis$" "$calls"
