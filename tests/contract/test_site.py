@@ -58,7 +58,7 @@ def test_up_starts_the_other_services_and_explains_the_missing_site(
     assert result.status == 0, result.err
     assert result.out.startswith("siteless is up (local)\n")
     assert re.search(
-        r"^There is no site: .*; `\./inv provision\.\w+` tries again$", result.out, re.MULTILINE
+        r"^There is no site: .*; retry with `\./inv provision\.\w+`$", result.out, re.MULTILINE
     )
     assert "no site" not in result.err
     assert "the site:" not in result.out

@@ -172,7 +172,7 @@ def test_firewall_that_locks_this_machine_out_ends_by_itself(
     start_s = now_s()
     with monkeypatch.context() as patch:
         patch.setattr(firewall, "render", without_ssh)
-        patch.setattr(firewall, "BACK_S", 10)
+        patch.setattr(firewall, "ROLLBACK_S", 10)
         with pytest.raises(RedisHaError, match="redis1: the new firewall locked this machine out"):
             change(protected)
     time_limit(now_s() - start_s, LONGEST_S)

@@ -267,7 +267,7 @@ def test_a_new_master_name_leaves_other_sets_alone(nodes: Nodes) -> None:
 def test_fewer_databases_with_another_port_are_refused_without_a_stop(nodes: Nodes) -> None:
     before, old = nodes.servers(), nodes.topology
     result = nodes.up(old.with_tables(replace(old.redis, databases=1, port=6380)))
-    assert (result.status, "also gets another port" in result.error) == (REFUSED, True)
+    assert (result.status, "gets another port" in result.error) == (REFUSED, True)
     assert nodes.servers() == before
 
 

@@ -62,7 +62,7 @@ def test_upgrade_under_load_and_the_way_back(
     old_backup = backup(nodes, tmp_path / "old")
 
     next_release(first, "sources")
-    assert "upgrade the whole system" in inv("upgrade").error
+    assert "upgrade its whole system" in inv("upgrade").error
 
     writes = under_load(running, lambda: upgrade_all(nodes), "major-upgrade", share=0.05)
     assert (writes.lost, writes.acknowledged > 0) == (0, True)

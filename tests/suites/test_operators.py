@@ -132,7 +132,7 @@ def test_address_behind_nat_stops_up_before_it_installs_anything(new_site):
         result = new_site.inventory(logins={3: own})("up")
     finally:
         new_site.addresses[3] = own
-    assert (result.status, "as behind NAT" in result.error, own in result.error) == (2, True, True)
+    assert (result.status, "behind NAT" in result.error, own in result.error) == (2, True, True)
     for number in (1, 2, 3):
         assert new_site.run(number, "test", "-e", "/etc/redis", check=False).returncode
 

@@ -46,7 +46,7 @@ def changed(environment: Environment) -> tuple[Environment, Writes]:
     store.trust(store.complete(with_tls.server_nodes))  # the clients have the CA before
 
     def change() -> None:
-        with pytest.raises(ConfirmationNeeded, match="can then connect only with TLS"):
+        with pytest.raises(ConfirmationNeeded, match="will only be able to connect with TLS"):
             apply.provision(with_tls, plan.available_roles(with_tls), print)
         provision(with_tls)
         kill_master(with_tls)

@@ -124,8 +124,8 @@ class Node:
 
 
 ANEW = (
-    f"only if another node is master and has your data, `sudo mv {FOLDER} /var/lib/redis-damaged` "
-    "on redis2"
+    "only if another node is master and has your data, "
+    f"run `sudo mv {FOLDER} /var/lib/redis-damaged` on redis2"
 )
 CHECK_RDB = f"`sudo redis-check-rdb {FOLDER}/*.base.rdb` on redis2 shows the damage"
 FIXES = {

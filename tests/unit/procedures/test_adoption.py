@@ -130,7 +130,7 @@ def test_leave_removes_the_history_and_names_what_stays_or_is_lost(empty):
     machine.files[f"{folder}/1/1.incr"] = b"a deleted customer"
     machine.files["/var/lib/redis/appendonlydir.replaced-1/1.aof"] = b"another one"
     lost_history, no_return = uninstall.irreversible(fake.environment)
-    assert ("history is deleted" in lost_history, "no set with TLS" in no_return) == (True, True)
+    assert ("history is deleted" in lost_history, "not support TLS" in no_return) == (True, True)
     uninstall.leave(fake.environment, fake.log, opens_ports=False, is_check=True)
     assert (f"redis2: removes {folder}" in fake.lines, fake.events) == (True, [])
     leave(fake)

@@ -48,7 +48,7 @@ def test_restart_without_a_package_is_pending():
 
 
 def test_local_nodes_cannot_be_upgraded(fake, tmp_path):
-    with pytest.raises(RedisHaError, match="without packages of their own; upgrade the redis-ser"):
+    with pytest.raises(RedisHaError, match="without packages of their own; upgrade redis-ser"):
         upgrade.require_packages(folders(tmp_path))
     upgrade.require_packages(fake.environment)
 

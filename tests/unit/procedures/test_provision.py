@@ -159,7 +159,7 @@ REFUSALS = {
         "would not find them",
     ),
     "a database with keys": (with_keys_in_a_removed_database, "removes databases with keys"),
-    "a user of the same name": (with_user_of_others, "has another user `app`"),
+    "a user of the same name": (with_user_of_others, "already has a user `app`"),
 }
 
 

@@ -93,7 +93,7 @@ def test_clients_without_tls_are_named_before_a_machine_stops(fake):
     fake.add_application("app", fake.environment.secrets["user_app"])
     swap(fake, "redis1")
     fake.change(Access(tls=True))
-    with pytest.raises(ConfirmationNeeded, match="can then connect only with TLS"):
+    with pytest.raises(ConfirmationNeeded, match="will only be able to connect with TLS"):
         up(fake)
     assert fake.events == []
 

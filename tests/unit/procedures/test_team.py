@@ -281,7 +281,7 @@ def test_copy_of_a_folder_needs_no_up_unless_a_machine_is_new(team, empty):
     state.forget(anna.topology.name, empty.provider)
     anna.provision()
     empty.machine("redis3").remove(identity.ON_NODE)
-    with pytest.raises(NotApplicable, match="up` comes first"):
+    with pytest.raises(NotApplicable, match="up` first: it checks"):
         anna.provision()
 
 

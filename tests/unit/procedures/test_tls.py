@@ -72,7 +72,7 @@ def test_no_change_while_a_server_does_not_answer(fake):
             fake.machine("redis1").stop("sentinel")
 
     fake.on_step = stop_sentinel
-    with pytest.raises(NotApplicable, match="redis1:26379 must answer before the change to TLS"):
+    with pytest.raises(NotApplicable, match="redis1:26379 must answer before TLS is turned on"):
         turn_on(fake)
     assert (kinds(fake), fake.environment.tls.phase) == ({False}, TlsPhase.PLAIN)
 
@@ -123,7 +123,7 @@ def test_renewal_replaces_every_certificate(with_tls):
 
 def test_renewal_stops_at_a_sentinel_that_does_not_return(with_tls):
     with_tls.machine("redis1").files["/etc/redis/sentinel.conf"] += b"sentinel sentinel-pass no\n"
-    with pytest.raises(RedisHaError, match="Sentinel of redis1 does not reach the others"):
+    with pytest.raises(RedisHaError, match="Sentinel on redis1 cannot reach the others"):
         renew(with_tls)
     assert nodes_with(with_tls, "stop sentinel") == ["redis1"]
 

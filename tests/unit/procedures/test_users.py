@@ -82,14 +82,14 @@ def test_rights_that_were_changed_by_hand_are_restored(fake):
 
 def test_user_of_another_owner_is_not_replaced(one_password):
     one_password.redis("redis2").set_user("app", ["on", ">theirs", "+get"])
-    with pytest.raises(NotApplicable, match=r"^redis2 has another user `app`"):
+    with pytest.raises(NotApplicable, match=r"^redis2 already has a user `app`"):
         change(one_password, True)
     assert (one_password.events, one_password.environment.phase) == ([], Phase.ONE_PASSWORD)
 
 
 def test_acl_file_is_refused(one_password):
     one_password.machine("redis2").files["/etc/redis/redis.conf"] += b"aclfile users.acl\n"
-    with pytest.raises(NotApplicable, match=r"names the ACL file /var/lib/redis/users\.acl"):
+    with pytest.raises(NotApplicable, match=r"uses the ACL file /var/lib/redis/users\.acl"):
         change(one_password, True)
     assert one_password.events == []
 
