@@ -1,20 +1,20 @@
-"""The guard: the service that decides whether the Redis of its node may copy or take over.
+"""The guard: the service that decides whether its Redis may sync from a master or become one.
 
-docs/development/design.md explains the rules and the words: mark, term, tail, note, intact, backed,
+docs/development/design.md explains the rules and the terms: mark, term, tail, note, intact, backed,
 held.
 
-    loop                      look, decide, act
-    fence, probe, support     beside the loop: stop a master that is cut off
-    timing                    the times that follow from the settings
+    loop                      observe, decide, act
+    fence, probe, support     in parallel to the loop: stop a master that is cut off
+    timing                    timeouts derived from the settings
     survey, view              what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions
     server, election, handover, priority
                               what it does
-    reporter, memory, mark    what it knows about the data of its own server
+    reporter, memory, mark    what it tracks about its own server's data
     system, connection, stream, disk, storage, replaced, history, watchdog
                               the machine
 
-Nodes get a copy of this package and run it with their own Python. So it needs only the standard
+Nodes run a copy of this package with their own Python, so it may use only the standard
 library of Python 3.9, and its imports are relative.
 """

@@ -1,4 +1,4 @@
-"""Carry out the decisions of a guard."""
+"""Carry out the guard's decisions."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ from .system import System
 from .view import ServerView, View
 
 FULL_S = 1.0
-"""The time between two attempts to mark a full master. Redis logs a warning for each."""
+"""The interval between attempts to mark a master at `maxmemory`. Redis logs a warning for each."""
 HANDSHAKE_S = 1.0
-"""For how long a server is released, if its master answers at once."""
+"""How long a server is released for a handshake, before any allowance for latency."""
 HANDSHAKE_TRIPS = 5
-"""A handshake needs this many round trips."""
+"""The number of round trips in a replication handshake."""
 ATTACH_S = 0.2
-"""How long the first mark of a term waits for the replicas, if the master answers at once."""
+"""How long the first mark of a term waits for the replicas, before any allowance for latency."""
 IGNORED_S = 60
-"""After the Sentinels have ignored an announcement, the guard asks for failovers for this time."""
+"""How long the guard requests failovers instead, after the Sentinels ignored an announcement."""
 ASKED_S = 0.3
-"""In this time a Sentinel begins the failover that it was asked for."""
+"""Time for a Sentinel to start a requested failover."""
 
 
 class Actions:
-    """The steps that change a server or a Sentinel.
+    """Runs the steps that change a server or a Sentinel.
 
     Attributes:
         marked_s: the time of the last mark.
@@ -75,14 +75,16 @@ class Actions:
 
     @property
     def may_announce(self) -> bool:
+        """False for a while after the Sentinels have ignored an announcement."""
         return self._system.monotonic() >= self._ignored_until_s
 
     def run(self, action: Action, view: View, own: ServerView) -> None:
-        """Do what the guard has decided on this view."""
+        """Carry out an action that was decided on this view."""
         if step := self._steps.get(action.step):
             step(action, view, own)
 
     def _lead(self, action: Action, _: View, own: ServerView) -> None:
+        """Write the master's next mark if one is due, or if the data have changed."""
         now_s = self._system.monotonic()
         if action.mark is None or now_s < self._refused_until_s:
             return
@@ -91,23 +93,25 @@ class Actions:
             self._write_mark(action.mark, own)
 
     def _write_mark(self, mark: Mark, own: ServerView) -> None:
+        """Write a mark. If the master is full and still rejects it, try again later."""
         try:
             self._own.write_mark(mark)
         except Refused:
             if not self._own.is_full:
                 raise
-            self._refused_until_s = self._system.monotonic() + FULL_S  # it refuses clients too
+            self._refused_until_s = self._system.monotonic() + FULL_S  # clients cannot write either
         else:
             self.marked_s = self._system.monotonic()
             self._reporter.observe(own._replace(stored_mark=mark), self.marked_s)
 
     def _join(self, action: Action, _: View, own: ServerView) -> None:
+        """Save the data at risk and join the master, writing its first mark if it needs one."""
         self._system.history.interrupt()
         self._keep_data(action.risk, own)
         master = self._survey.connection(action.target)
         slowness_s = min(HANDSHAKE_TRIPS * self.round_trip_s, LONGEST_TIMEOUT_S)
         attach_s = ATTACH_S + slowness_s
-        if action.mark:  # WAIT ends when the replicas are linked, before they confirm any write
+        if action.mark:  # WAIT returns once the replicas are linked, before they confirm any write
             master.send(("WAIT", self._own.min_replicas, int(attach_s * 1000)), action.mark.command)
         try:
             if action.step is Step.JOIN:
@@ -117,15 +121,17 @@ class Actions:
                 self._finish_first_mark(action.target, action.mark, attach_s)
 
     def _shake_hands(self, master: str, own: ServerView, slowness_s: float) -> None:
+        """Connect the server to its master, retrying once if the guard is disconnected."""
         self._reporter.memory.join()
         try:
             self._try_handshake(master, own, slowness_s)
         except ConnectionError:
             # A hand-over closes the connection to wake this guard, and waits for this replica.
-            self._own.read()  # connects again
+            self._own.read()  # reconnects
             self._try_handshake(master, own, slowness_s)
 
     def _try_handshake(self, master: str, own: ServerView, slowness_s: float) -> None:
+        """Release the server for one handshake. After a timeout, allow more time for the next."""
         self._own.publish(own.details._replace(state="joining", tail=-1, is_exact=False))
         if self._own.join(master, own, self._handshake_s + slowness_s):
             self._handshake_s = HANDSHAKE_S
@@ -133,7 +139,11 @@ class Actions:
             self._handshake_s = min(2 * self._handshake_s, LONGEST_TIMEOUT_S)
 
     def _finish_first_mark(self, master: str, mark: Mark, attach_s: float) -> None:
-        """After any other refusal, the master has too few replicas and takes no writes either."""
+        """Read the reply to the first mark, and write it again if the master was out of memory.
+
+        Other errors are ignored: the master then has too few replicas, and accepts no writes
+        either.
+        """
         connection = self._survey.connection(master)
         replicas, reply = connection.receive(2, attach_s)
         has_replicas = isinstance(replicas, str) and int(replicas) >= self._own.min_replicas
@@ -141,6 +151,10 @@ class Actions:
             write_mark_when_full(connection, mark)
 
     def _keep_data(self, risk: Risk, own: ServerView) -> None:
+        """Save the server's files if a sync may replace data that the master does not have.
+
+        If saving fails and the files may contain confirmed writes, the error prevents the join.
+        """
         data = own.run_id, own.stored_mark, own.details.tail
         if risk is Risk.NOTHING or data == self._kept_data:  # a join may need several attempts
             return
@@ -150,7 +164,7 @@ class Actions:
         except OSError as error:
             if alarms:
                 raise
-            # Without an alarm, the copy is more important than the old files.
+            # No confirmed write is at risk, so the sync matters more than the old files.
             self._system.log(f"cannot save the current data before the sync: {error}")
             path = None
         self._kept_data = data
@@ -175,7 +189,10 @@ class Actions:
         self._name_master(action.target, view)
 
     def _end_failover(self, _: Action, view: View, own: ServerView) -> None:
-        """The leader stops at the announcement. So wake the other guards, whose servers join."""
+        """Announce the promoted server, and wake the other guards so that their servers join it.
+
+        The announcement ends the leader's failover, so Sentinel will not reconfigure the replicas.
+        """
         self._name_master(own.address, view)
         if self.may_announce:
             replicas = (server.address for server in view.servers if server.follows == view.named)
@@ -183,12 +200,13 @@ class Actions:
             exchange(dict.fromkeys(connections, (DROP_MASTER, *DROP_CLIENTS)))
 
     def _name_master(self, master: str, view: View) -> None:
+        """Announce a master to the Sentinels in a new epoch, and back off if they ignore it."""
         connections = {
             sentinel: self._survey.connection(sentinel.name) for sentinel in view.sentinels
         }
         announcer, epoch = Announcer(self._config, connections.values()), view.epoch + 1
-        # A leader that replaces this server ignores its address, and would take the new epoch for
-        # its own failover. The address of its promoted replica ends that failover first.
+        # A leader that is replacing this server ignores its address, and would use the new epoch
+        # for its own failover. So end that failover first, by announcing its promoted replica.
         leaders = [
             sentinel for sentinel in connections if sentinel.replaces == master != sentinel.master
         ]
@@ -199,6 +217,7 @@ class Actions:
             self._system.log("the Sentinels ignored the announcement")
 
     def _ask(self, action: Action, *_: object) -> None:
+        """Ask a Sentinel for a failover. Reset the server's downtime if that disqualifies it."""
         command = ("SENTINEL", "FAILOVER", self._config.master_name)
         (reply,) = self._survey.connection(action.target).pipeline(command)
         down_s = int(self._own.info.get("master_link_down_since_seconds", 0))
@@ -210,5 +229,6 @@ class Actions:
         self._own.step_down(own)
 
     def _wait(self, _: Action, __: View, own: ServerView) -> None:
+        """Disconnect any replicas of a waiting replica."""
         if own.replicas and not own.is_master:
-            self._own.connection.batch(DROP_REPLICAS)  # their guards see only a link that is up
+            self._own.connection.batch(DROP_REPLICAS)  # to their guards, the link looks healthy

@@ -1,4 +1,4 @@
-"""Compare the data of servers: which one has all confirmed writes, and which one takes over."""
+"""Compare the servers' data, to find which has all confirmed writes and which takes over."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .view import ServerView, View
 
 
 class Offsets(Enum):
-    """What the replication offsets say about a server and another one."""
+    """The result of comparing two servers by their replication offsets."""
 
     COVERS = auto()
     BEHIND = auto()
@@ -17,7 +17,7 @@ class Offsets(Enum):
 
 
 def covers(one: ServerView, other: ServerView) -> bool:
-    """Return whether a server has all writes of another one, or is of a later term."""
+    """Return True if `one` has all writes of `other`, or belongs to a later term."""
     if one.address == other.address or other.is_replica_of(one):
         return True
     if not (_has_stored_mark(one) and _has_stored_mark(other)):
@@ -34,29 +34,29 @@ def covers(one: ServerView, other: ServerView) -> bool:
 
 
 def _has_stored_mark(server: ServerView) -> bool:
-    """Return whether its data have their mark: no client has removed or replaced it."""
+    """Return True if the server's true mark is still in its data: no client has changed it."""
     return server.mark is not None and server.mark == server.stored_mark
 
 
 def by_offsets(one: ServerView, other: ServerView) -> Offsets:
-    """Compare a server with another one within a replication history."""
+    """Compare `one` with `other` by their offsets in a shared replication history."""
     offsets = dict(one.offsets)
     for history, offset in other.offsets:
         if history not in offsets:
             continue
         if offsets[history] < offset:
             return Offsets.BEHIND
-        # The other server may have taken more writes in a history of its own.
+        # The other server may have accepted more writes under a replication ID of its own.
         return Offsets.COVERS if offset >= other.offsets[0][1] else Offsets.UNKNOWN
     return Offsets.UNKNOWN
 
 
 def _covers_tail(one: ServerView, other: ServerView) -> bool:
-    """Compare the writes after the same mark. Offsets also count pings, and tails do not.
+    """Return True if `one` has at least the writes of `other` after their common mark.
 
-    A file that was rewritten since the mark may hide writes. The file that shows more wins, and
-    the rewritten one if they show the same, unless it is behind by its offsets. `risk_of_copy`
-    allows for a wrong result.
+    Offsets also count pings, while tails do not. A file that was rewritten since the mark may hide
+    writes, so the longer tail wins, and a tie goes to the rewritten file unless its offset is
+    behind. `risk_of_copy` allows for a wrong result.
     """
     offsets = by_offsets(one, other)
     own, theirs = one.details, other.details
@@ -66,7 +66,7 @@ def _covers_tail(one: ServerView, other: ServerView) -> bool:
         return own.tail >= theirs.tail
     if offsets is Offsets.BEHIND:
         return False
-    if theirs.tail < 0:  # if it has followed another master, only its file can tell
+    if theirs.tail < 0:  # if it followed another master, only its file shows what it has
         has_other_history = one.offsets and other.offsets
         return not other.has_replicated or (one.has_replicated and not has_other_history)
     # The other server may have a history of its own, but confirmed writes in it would have a mark.
@@ -77,15 +77,18 @@ def _covers_tail(one: ServerView, other: ServerView) -> bool:
 
 
 def enough(size: int, min_replicas: int) -> int:
-    """Return how many intact servers have every confirmed write between them.
+    """Return how many intact servers it takes to be sure that one has each confirmed write.
 
-    If fewer than half the servers confirm a write, there is no guarantee, and a majority counts.
+    If fewer than half the servers confirm a write, there is no guarantee, and a majority is used.
     """
     return min(size - min_replicas, size // 2 + 1) if min_replicas else size
 
 
 def is_backed(view: View, server: ServerView) -> bool:
-    """Return whether a server has every confirmed write that still exists."""
+    """Return True if the server has every confirmed write that still exists.
+
+    It must cover enough intact servers, or all servers. An operator's choice overrides both.
+    """
     if server.is_loading:
         return False
     if any(other.is_chosen for other in view.servers):
@@ -95,12 +98,12 @@ def is_backed(view: View, server: ServerView) -> bool:
         return True
     if sum(other.report is not None or other.has_replicated for other in covered) < view.size:
         return False
-    # If all data have vanished, the disks may only not be mounted.
+    # If all data have vanished, the disks may simply not be mounted.
     return not (view.is_durable and server.is_empty and any(other.lost_mark for other in covered))
 
 
 def is_proven(view: View, server: ServerView) -> bool:
-    """Return whether a server is backed by servers from which no power cut has taken writes."""
+    """Return True if the server is backed by servers that lost no writes in a power cut."""
     if server.is_chosen or (server.is_master and not server.is_complete):
         return False
     return _has_witnesses(view, server)
@@ -113,8 +116,8 @@ def _has_witnesses(view: View, server: ServerView) -> bool:
 def witnesses(view: View, server: ServerView) -> frozenset[str]:
     """Return the addresses of the complete servers that back a server.
 
-    A full copy replaces the data of a witness, often before the master can write its first mark.
-    So the master's guard goes on counting a witness that has become its replica.
+    A full sync replaces a witness's data, often before the master can write its first mark, so
+    the master's guard keeps counting a witness that has become its replica.
     """
     present = frozenset(other.address for other in view.servers if _is_witness(other, server))
     if server.address != view.address:
@@ -123,16 +126,16 @@ def witnesses(view: View, server: ServerView) -> frozenset[str]:
 
 
 def _is_witness(other: ServerView, server: ServerView) -> bool:
-    """Return whether a server shows for certain that another one has all that it has confirmed."""
+    """Return True if `other` proves that `server` has every write that `other` confirmed."""
     if not (other.is_intact and other.is_complete and covers(server, other)):
         return False
-    # A full copy has replaced what it had. It also leaves only one replication history.
+    # After a full sync, which leaves only one replication ID, a replica's own data are gone.
     is_copy = other.is_replica_of(server) and not other.offsets[1:]
     return not is_copy and not _may_hide_writes(server, other)
 
 
 def _may_hide_writes(one: ServerView, other: ServerView) -> bool:
-    """Return whether the other server may have writes that no mark, offset or file shows."""
+    """Return True if `other` may have writes that no mark, offset or file shows."""
     if one.mark is None or one.mark != other.mark or other.details.is_exact:
         return False
     histories, others = dict(one.offsets).keys(), dict(other.offsets).keys()
@@ -140,7 +143,7 @@ def _may_hide_writes(one: ServerView, other: ServerView) -> bool:
 
 
 def has_newer(view: View, server: ServerView) -> bool:
-    """Return whether another server has a newer mark, or has had one."""
+    """Return True if another server has a newer mark, or had one before it lost data."""
     mark = server.mark
     others = [other for other in view.servers if not other.is_replica_of(server)]
     return mark is not None and any(
@@ -149,7 +152,7 @@ def has_newer(view: View, server: ServerView) -> bool:
 
 
 def marks_of(servers: list[ServerView]) -> list[Mark]:
-    """Return the marks that servers have, or have lost."""
+    """Return the servers' current and lost marks."""
     return [mark for server in servers for mark in (server.mark, server.lost_mark) if mark]
 
 
@@ -157,7 +160,7 @@ def successor(view: View) -> ServerView | None:
     """Return the server that takes over if there is no master; None if the set has to wait."""
     backed = _backed(view)
     candidates = [server for server in backed if _may_take_over(view, server)]
-    # The replicas of a restarted master need a full copy, which takes long with many data.
+    # The replicas of a restarted master need a full sync, which is slow for a large data set.
     quick = [server for server in candidates if server.has_replicated or not server.is_large]
     if not view.expects_restart and any(is_proven(view, server) for server in quick):
         return _best(view, quick)
@@ -167,7 +170,7 @@ def successor(view: View) -> ServerView | None:
 
 
 def may_stand_in(view: View, server: ServerView) -> bool:
-    """Return whether a server may take over in place of a successor that does not act."""
+    """Return True if the server may take over in place of a successor that fails to act."""
     backed = _backed(view)
     if view.expects_restart or server not in backed or not _may_take_over(view, server):
         return False
@@ -175,7 +178,7 @@ def may_stand_in(view: View, server: ServerView) -> bool:
 
 
 def source(view: View) -> ServerView | None:
-    """Return the server that passes its data on, because only it has them and may not take over."""
+    """Return the server that must pass its data on because it may not take over, or None."""
     has_taker = any(
         _may_take_over(view, server) and not server.is_loading for server in view.servers
     )
@@ -183,15 +186,15 @@ def source(view: View) -> ServerView | None:
 
 
 def has_better_successor(view: View, master: ServerView) -> bool:
-    """Return whether a master should make way for a server with more data."""
+    """Return True if the master should make way for a server with more data."""
     best = successor(view) or source(view)
     return best is not None and _shows_more(view, best, master)
 
 
 def awaits_tail(view: View, server: ServerView) -> bool:
-    """Return whether a restarted server cannot be compared yet with one that has kept running.
+    """Return True if a restarted server must wait for the tail of one that kept running.
 
-    A power cut closes no link, and a replica's guard measures the tail only without a link.
+    A power cut closes no link, and a replica's guard measures the tail only once the link is down.
     """
     if server.has_replicated or server.details.tail < 0 or is_proven(view, server):
         return False
@@ -200,21 +203,23 @@ def awaits_tail(view: View, server: ServerView) -> bool:
 
 
 def _shows_more(view: View, other: ServerView, server: ServerView) -> bool:
-    """Return whether another server shows more data than one that is not proven."""
+    """Return True if `other` appears to have more data, and `server` is not proven."""
     if covers(server, other) or is_proven(view, server):
         return False
     return other.mark != server.mark or other.details.tail > 0
 
 
 def _backed(view: View) -> list[ServerView]:
+    """Return the backed servers that have a guard."""
     return [server for server in view.servers if server.report and is_backed(view, server)]
 
 
 def _may_take_over(view: View, server: ServerView) -> bool:
+    """Return True if the server is allowed to become master, regardless of its data."""
     if server.is_chosen:
         return True
-    # A server with a full disk answers guards, but the Sentinels get an error for their PING.
-    # One that has just started counts, because they may only not have tried it yet.
+    # A server with a full disk responds to guards, but replies to Sentinel's PING with an error.
+    # A server that has just started is exempt: the Sentinels may not have tried it yet.
     is_unreachable = server.has_replicated and view.failures(server.address) >= view.veto
     if server.address == view.named:
         return not (server.is_master and (is_unreachable or view.is_stranded(server)))
@@ -222,13 +227,14 @@ def _may_take_over(view: View, server: ServerView) -> bool:
 
 
 def _best(view: View, candidates: list[ServerView]) -> ServerView | None:
+    """Return the candidate with the best data. Among equals, the named master comes first."""
     named = view.named
 
     def rank(server: ServerView) -> tuple[object, ...]:
         covered = sum(covers(server, other) for other in view.servers if not other.is_loading)
-        # While a tail is not measured yet, neither of two servers covers the other.
+        # Until the tails are measured, neither of two servers covers the other.
         data = covered, _has_witnesses(view, server)
-        # An older version cannot load a full copy from a newer one.
+        # An older version cannot load a full sync from a newer one.
         age = [-number for number in server.version]
         return data, server.address == named, server.has_replicated, age, server.details.tail
 

@@ -1,4 +1,4 @@
-"""The configuration of a guard: files/guard/guard.conf.j2."""
+"""The guard's configuration, as rendered from files/guard/guard.conf.j2."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Login(NamedTuple):
-    """An empty user stands for `default`."""
+    """A user and password. An empty user means `default`."""
 
     user: str
     password: str
@@ -17,15 +17,15 @@ class Config(NamedTuple):
     """The settings of a guard.
 
     Args:
-        servers: the addresses of all servers, in the order in which they are preferred as master.
+        servers: the addresses of all servers, in order of preference as master.
         sentinels: each Sentinel as `ADDRESS:PORT`.
         replica_user: the `masteruser` of a released server.
-        ca: the file with the CAs; empty without TLS.
-        may_be_plain: servers may lack TLS, because it is being turned on or off.
-        state: the guard's folder.
+        ca: the CA certificate file; empty without TLS.
+        may_be_plain: some servers may not use TLS, because it is being turned on or off.
+        state: the guard's state directory.
         hands_over: `sentinel.handover`.
         history_hours: `backup.history_hours`.
-        path: the file with these settings.
+        path: the file that these settings were read from.
     """
 
     address: str
@@ -48,12 +48,12 @@ class Config(NamedTuple):
 
     @classmethod
     def read(cls, path: Path) -> Config:
-        """Read a file."""
+        """Read a configuration file."""
         return cls.parse(path.read_text(encoding="utf-8"))._replace(path=path)
 
     @classmethod
     def parse(cls, text: str) -> Config:
-        """Read a text with a name and a value in each line."""
+        """Parse a configuration with one name and value per line."""
         lines = (line.partition(" ") for line in text.split("\n"))
         values = {name: value for name, _, value in lines}
         return cls(

@@ -14,17 +14,17 @@ from .view import PEER
 
 TIMEOUT_S = 1.0
 LONGEST_TIMEOUT_S = 3.0
-"""Between two signs of life for the watchdog, a guard waits for four replies at most."""
+"""The cap on timeouts. A guard waits for up to four replies between two watchdog heartbeats."""
 
 
 class Connection:
-    """A connection that opens when it is needed, and again after an error.
+    """A connection that opens on demand, and reopens after an error.
 
-    Its methods raise `OSError` if the server does not answer.
+    Its methods raise `OSError` if the server does not respond.
 
     Attributes:
         name: its name in `CLIENT LIST`.
-        timeout_s: it grows after a timeout, and shrinks when replies are quick again.
+        timeout_s: the reply timeout. It grows after a timeout, and shrinks with quick replies.
     """
 
     def __init__(
@@ -43,33 +43,33 @@ class Connection:
         return not self.wait_closed(0) and self._stream is not None
 
     def open(self) -> None:
-        """Connect and log in, unless it is open."""
+        """Connect and log in, unless the connection is already open."""
         if not self.is_open:
             self._connect()
 
     def call(self, *command: object) -> Any:
-        """Return the reply to a command, or raise `Refused`."""
+        """Run a command and return its reply. Raise `Refused` for an error reply."""
         return checked(self.pipeline(command))[0]
 
     def pipeline(self, *commands: Command) -> list[Any]:
-        """Return the replies to commands. An error reply is returned as `Refused`."""
+        """Run commands and return their replies. Error replies are returned as `Refused`."""
         self.open()
         self.send(*commands)
         return self.receive(len(commands))
 
     def batch(self, *commands: Command) -> list[Any]:
-        """Run commands on the connection that is open; return their replies, or raise `Refused`.
+        """Run commands without reconnecting; return their replies, or raise `Refused`.
 
-        Redis runs the commands of one packet without others in between. `MULTI` would not do:
-        Redis 7.0 and 7.2 refuse every command in it while they are full.
+        Redis runs the commands of one packet without interleaving others. `MULTI` is not an option:
+        at `maxmemory`, Redis 7.0 and 7.2 reject every command in a transaction.
         """
         self.send(*commands)
         return checked(self.receive(len(commands)))
 
     def send(self, *commands: Command) -> None:
-        """Send commands in one packet, and only on the connection that is open.
+        """Send commands in one packet, without reconnecting.
 
-        Every promotion closes the connections of a server. So a decision from before it fails here.
+        Every promotion closes the server's connections, so a decision made before it fails here.
         """
         try:
             self._open_stream().send(commands)
@@ -78,7 +78,7 @@ class Connection:
             raise
 
     def receive(self, count: int, extra_s: float = 0) -> list[Any]:
-        """Return the next replies. `extra_s` is the time for which a command blocks."""
+        """Read `count` replies, allowing `extra_s` more for a blocking command."""
         start_s = self._system.monotonic()
         try:
             replies = self._open_stream().receive(count, self.timeout_s + extra_s)
@@ -93,7 +93,10 @@ class Connection:
         return self._open_stream().wait_readable(timeout_s)
 
     def wait_closed(self, timeout_s: float) -> bool:
-        """Wait; return early if the server closes the connection, as Sentinel makes it do."""
+        """Sleep until the timeout; return True early if the server closes the connection.
+
+        Sentinel closes a server's connections when it reconfigures it, which wakes the guard.
+        """
         if not self._stream:
             self._system.sleep(timeout_s)
             return False
@@ -103,7 +106,7 @@ class Connection:
         return True
 
     def close(self) -> None:
-        """Close it if it is open. Its name may not be true for the next server process."""
+        """Close the connection and reset its name, which may not suit the next Redis process."""
         if self._stream:
             self._stream.close()
         self._stream, self.name = None, PEER
@@ -117,6 +120,7 @@ class Connection:
         self.timeout_s = min(max(TIMEOUT_S, timeout_s), LONGEST_TIMEOUT_S)
 
     def _fail(self, error: OSError) -> None:
+        """Close the connection after an error, and double the timeout if it had expired."""
         self.close()
         if isinstance(error, socket.timeout):
             self._set_timeout(2 * self.timeout_s)
@@ -132,12 +136,15 @@ class Connection:
             checked(self._stream.receive(len(commands), self.timeout_s)[:1])
         except OSError as error:
             self._fail(error)
-            self._cas.reverse()  # while TLS is turned on or off, the next attempt is the other kind
+            self._cas.reverse()  # while TLS is being turned on or off, alternate between both
             raise
 
 
 def exchange(commands: Mapping[Connection, Sequence[Command]]) -> dict[Connection, list[Any]]:
-    """Send commands to all at the same time; return the replies of those that refuse none."""
+    """Send commands on several connections at once, and return the replies by connection.
+
+    Connections that fail or reply with an error are left out.
+    """
     for connection, its_commands in commands.items():
         with suppress(OSError):
             connection.send(*its_commands)
@@ -149,7 +156,7 @@ def exchange(commands: Mapping[Connection, Sequence[Command]]) -> dict[Connectio
 
 
 def checked(replies: list[Any]) -> list[Any]:
-    """Return replies, or raise the first error among them."""
+    """Return the replies, or raise the first error among them."""
     for reply in replies:
         if isinstance(reply, Refused):
             raise reply
@@ -157,5 +164,5 @@ def checked(replies: list[Any]) -> list[Any]:
 
 
 def pairs(reply: Sequence[str]) -> dict[str, str]:
-    """Return the names and values that alternate in a reply."""
+    """Convert a reply of alternating names and values to a dictionary."""
     return dict(zip(reply[::2], reply[1::2]))

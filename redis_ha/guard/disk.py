@@ -1,4 +1,4 @@
-"""The files of a guard, and what it reads in the files of Redis."""
+"""Read and write the guard's state files, and read Redis's append-only files."""
 
 from __future__ import annotations
 
@@ -11,65 +11,65 @@ from pathlib import Path
 
 from .mark import CODE, Mark
 
-# The names in the guard's folder
+# Entries in the guard's state directory
 NOTE = "note"
 CHOSEN = "chosen"
-"""It exists if an operator has selected the data of this node."""
+"""Exists if an operator has selected this node's data."""
 EXCLUDED = "never"
-"""It exists if an operator has set `replica-priority` to 0."""
+"""Exists if an operator has set `replica-priority` to 0."""
 MAINTENANCE = "maintenance"
-"""A folder with an empty file for each address in maintenance."""
+"""A directory with an empty file for each address in maintenance."""
 STAY = "stay"
-"""It has the `run_id` of a Redis that must not hand over."""
+"""Contains the `run_id` of a Redis that must not hand over."""
 REPLACED = "replaced"
-"""A folder with a record for each set of kept files."""
+"""A directory with an entry for each set of saved files."""
 ALARM = ".alarm"
-"""The suffix of a record in `REPLACED` until an operator acknowledges it."""
+"""The suffix of the file that flags an entry in `REPLACED` until an operator acknowledges it."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
-"""The settings that tell where the data are."""
+"""The settings that locate the data files."""
 NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
-"""Each server adds these lines to its file at other places."""
+"""Entries that are not writes. Each server inserts them at different positions in its file."""
 MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(
     re.escape(MARK_BEGIN) + rb"\$\d+\r\n" + re.escape(f"{CODE}\r\n".encode()) % rb"([\w.-]+)"
 )
 ENTRY = re.compile(r"""^file ("(?:[^"\\]|\\.)*"|[^\s"']\S*) seq (\d+) type ([bih])""", re.MULTILINE)
-"""A line of the manifest: a base file, a file with commands, or one that Redis will delete."""
+"""A manifest line: a base file, an incremental file, or a file that Redis will delete."""
 Settings = Mapping[str, str]
 
 
 class Disk:
-    """The guard's folder, and the data folder of its Redis."""
+    """Access to the guard's state directory and to Redis's data directory."""
 
     def __init__(self, state: Path) -> None:
         self._state = state
 
     def read(self, name: str) -> str | None:
-        """Return the text of a file in the guard's folder, None if it cannot be read."""
+        """Return the text of a state file, or None if it cannot be read."""
         return read(self._state / name)
 
     def write(self, name: str, text: str) -> None:
-        """Replace a file there."""
+        """Replace a state file atomically."""
         write(self._state / name, text)
 
     def remove(self, name: str) -> None:
-        """Remove a file there, if it exists."""
+        """Delete a state file if it exists."""
         (self._state / name).unlink(missing_ok=True)
 
     def names(self, folder: str) -> list[str]:
-        """Return the names in a folder there."""
+        """List a subdirectory of the state directory."""
         return [path.name for path in (self._state / folder).glob("*")]
 
     def age_s(self, name: str) -> float:
-        """Return the time since a file there was written."""
+        """Return the time since a state file was last written."""
         return time.time() - (self._state / name).stat().st_mtime
 
     def free_percent(self, settings: Settings) -> int:
-        """Return the share of the disk with the data that is free; -1 if it is unknown."""
+        """Return the free space on the data disk in percent, or -1 if it is unknown."""
         return free_percent(settings["dir"])
 
     def marks(self, settings: Settings) -> Iterator[tuple[Mark | None, int]]:
-        """Yield the marks in the append-only files, as `mark.tail_after` takes them."""
+        """Yield the marks in the append-only files, in the form that `mark.tail_after` expects."""
         return _marks([path for path, _, kind in manifest(settings) if kind == "i"])
 
 
@@ -82,7 +82,7 @@ def read(path: Path) -> str | None:
 
 
 def write(path: Path, text: str) -> None:
-    """Replace a file, so that a power cut leaves the old text or the new one."""
+    """Replace a file atomically, so that a power cut leaves either the old text or the new."""
     path.parent.mkdir(parents=True, exist_ok=True)
     new = path.with_name(f".{path.name}")
     with new.open("w", encoding="utf-8") as file:
@@ -93,12 +93,12 @@ def write(path: Path, text: str) -> None:
 
 
 def free_percent(folder: str) -> int:
-    """Return the share of a disk that Redis can still use, rounded down; -1 if it is unknown."""
+    """Return the percentage of a disk that Redis can still use, rounded down; -1 if unknown."""
     try:
         space = os.statvfs(folder)
     except OSError:
         return -1
-    size = space.f_blocks - space.f_bfree + space.f_bavail  # as `df`: without the reserve of root
+    size = space.f_blocks - space.f_bfree + space.f_bavail  # like `df`: without root's reserve
     return 100 * space.f_bavail // size if size else -1
 
 
@@ -110,19 +110,20 @@ def manifest(settings: Settings) -> list[tuple[Path, int, str]]:
 
 
 def parse_manifest(text: str) -> list[tuple[str, int, str]]:
-    """Return name, number and type of each file that Redis would load by a manifest."""
+    """Return the name, number and type of each file in a manifest that Redis would load."""
     entries = ENTRY.findall(text)
     return [(_unquoted(name), int(number), kind) for name, number, kind in entries if kind != "h"]
 
 
 def _unquoted(name: str) -> str:
-    """Redis quotes a name with spaces or other special bytes, and escapes these as C does."""
+    """Decode a file name from a manifest. Redis quotes special bytes with C-style escapes."""
     if not name.startswith('"'):
         return name
     return os.fsdecode(name[1:-1].encode().decode("unicode_escape").encode("latin-1"))
 
 
 def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
+    """Yield each mark with the bytes of writes after it, newest first; then None and the total."""
     size = 0
     for path in reversed(paths):
         if not (end := path.stat().st_size):
@@ -141,4 +142,5 @@ def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
 
 
 def _count_writes(data: mmap.mmap, begin: int, end: int) -> int:
+    """Return the number of bytes in a range that belong to writes."""
     return end - begin - sum(map(len, NO_WRITE.findall(data, begin, end)))

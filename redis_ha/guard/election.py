@@ -1,4 +1,4 @@
-"""The protocol of the Sentinels among each other: votes, and the announcement of a master."""
+"""The protocol that Sentinels speak to each other: votes, and announcements of a master."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from .heir import Declined
 from .stream import Command
 
 CANDIDATE = "guard-"
-"""The beginning of the ID for which the Sentinels vote, as in their event `+vote-for-leader`."""
+"""The prefix of a guard's candidate ID, as shown in Sentinel's `+vote-for-leader` event."""
 
 
 class Announcer:
-    """Tells Sentinels of a master in a hello message, as another Sentinel would.
+    """Announces a master to the Sentinels in a hello message, as another Sentinel would.
 
     Attributes:
-        senders: for each Sentinel, another one that it knows. It would list an unknown sender as
+        senders: for each Sentinel, a known peer to send as. It would register an unknown sender as
             a new Sentinel.
     """
 
@@ -30,7 +30,7 @@ class Announcer:
         }
 
     def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
-        """Return whether a Sentinel has this epoch afterwards, or a later one."""
+        """Announce a master; return True if any Sentinel then has this epoch or a later one."""
         read_back = ("SENTINEL", "MASTER", self._config.master_name)
         sentinels = [sentinel for sentinel in self.senders if only in (None, sentinel)]
         replies = exchange(
@@ -49,11 +49,11 @@ class Election:
     """An election in which this guard is the candidate. Each Sentinel has one vote in an epoch.
 
     Args:
-        needed: the number of votes.
+        needed: the number of votes required to win.
         epoch: the configuration epoch of the master.
 
     Raises:
-        Declined: too few Sentinels let it ask for a vote.
+        Declined: too few Sentinels accept vote requests from the guard.
     """
 
     def __init__(
@@ -61,7 +61,7 @@ class Election:
     ) -> None:
         self._config, self._needed, self._id = config, needed, f"{CANDIDATE}{run_id}"
         self._announcer = Announcer(config, sentinels)
-        # The reply to a request for epoch 0 has the epoch of the last vote, and changes nothing.
+        # A request for epoch 0 changes nothing, but returns the epoch of the last vote.
         replies = exchange(dict.fromkeys(self._announcer.senders, (self._request(0),)))
         if len(replies) < needed:
             raise Declined("too few Sentinels have found a peer and allow IS-MASTER-DOWN-BY-ADDR")
@@ -69,10 +69,10 @@ class Election:
         self.epoch = 1 + max(epoch, *(int(vote[2]) for (vote,) in replies.values()))
 
     def win(self) -> None:
-        """Ask for the votes. A Sentinel that has voted starts no failover for a while.
+        """Request the votes. A Sentinel that has voted starts no failover for a while.
 
         Raises:
-            Declined: too few have voted for this guard.
+            Declined: too few Sentinels voted for this guard.
         """
         replies = exchange(dict.fromkeys(self._voters, (self._request(self.epoch),)))
         votes = sum(vote[1:] == [self._id, str(self.epoch)] for (vote,) in replies.values())
@@ -82,14 +82,15 @@ class Election:
             )
 
     def announce(self, master: str) -> None:
-        """Tell the Sentinels the new master.
+        """Announce the new master to the Sentinels.
 
         Raises:
-            Declined: all of them ignore it.
+            Declined: all of them ignored it.
         """
         if not self._announcer.announce(master, self.epoch):
             raise Declined("the Sentinels ignored the announcement")
 
     def _request(self, epoch: int) -> Command:
+        """Return the command that requests a vote in an epoch."""
         config = self._config
         return "SENTINEL", "IS-MASTER-DOWN-BY-ADDR", config.address, config.port, epoch, self._id

@@ -1,8 +1,8 @@
-"""Stop a master that is cut off, before its successor takes writes.
+"""Stop a master that is cut off, before its successor accepts writes.
 
-Redis sees only that its replicas are late, which they also are when they are busy. The Sentinels
-tell the two cases apart. The fence has its own thread and connections, because the guard's loop
-waits for seconds when the other nodes are silent.
+Redis sees only that its replicas are late, which also happens when they are busy. The fence asks
+the Sentinels to tell the two cases apart. It has its own thread and connections, because the
+guard's loop blocks for seconds when other nodes do not respond.
 """
 
 from __future__ import annotations
@@ -24,22 +24,22 @@ from .timing import MARGIN_S, SHORTEST_DOWN_AFTER_S, silent_s
 from .view import replicas_in
 
 TICK_S, QUICK_TICK_S, REPLICA_TICK_S = 0.15, 0.05, 0.5
-"""The interval of the fence on a master, when it may soon have to act, and on any other server."""
+"""The fence's interval on a master, on a master that it may soon stop, and on a replica."""
 HURRY_S = 0.6
-"""This long before it would act, the fence tries a new connection to silent peers at each tick."""
+"""This long before a deadline, the fence starts to reconnect to silent peers on every tick."""
 STALL_S = 0.25
 """A tick that is this late means that the guard has stalled."""
 FAILOVER_S = 3
-"""A failover may be under way for this long after the master has lost its support."""
+"""How long a failover may be in progress after the master has lost the Sentinels' support."""
 URGENT_S = 0.25
-"""During that time a replica is late after this, plus two round trips."""
+"""During a possible failover, a replica is late after this time plus two round trips."""
 HANG_S = 3600
-"""The fence waits for a master that hangs, so that the stop is among its first commands."""
+"""How long to wait for a hung master, so that the stop is among the first commands it runs."""
 LOOK = (("INFO", "replication"), ("CONFIG", "GET", "min-replicas-to-write"))
 
 
 class Look(NamedTuple):
-    """The last look at the master on the connection that is open.
+    """The latest reading of the master on the current connection.
 
     Args:
         known_s: the master had read all acknowledgements that arrived before this time.
@@ -62,10 +62,10 @@ class Position(NamedTuple):
 
 
 class Fence:
-    """Drops the late replicas of a master that the Sentinels do not support.
+    """Disconnects the late replicas of a master that has lost the Sentinels' support.
 
-    Redis then refuses writes at once. This changes no setting, so a guard that dies leaves nothing
-    to revert.
+    With too few replicas, Redis rejects writes at once. No setting changes, so a guard that dies
+    leaves nothing to revert.
     """
 
     def __init__(self, config: Config, system: System) -> None:
@@ -99,7 +99,7 @@ class Fence:
                 self._drop_late_replicas()
             except ConnectionRefusedError:
                 self._look, self._links = None, {}
-            except OSError:  # the guard's loop reports a server that does not answer
+            except OSError:  # the guard's loop reports an unresponsive server
                 self._look = None
             if self._redis.wait_closed(self._time_to_tick()):
                 self._look = None
@@ -107,7 +107,7 @@ class Fence:
     # The master
 
     def _request(self, *commands: Command) -> list[Any]:
-        """Return the replies of the master, and keep ticking while it is busy."""
+        """Send commands to the master and return its replies. Keep ticking while it is busy."""
         self._redis.open()
         self._redis.send(*commands)
         sent_s = self._system.monotonic()
@@ -116,6 +116,7 @@ class Fence:
         return checked(self._redis.receive(len(commands)))
 
     def _read_server(self) -> None:
+        """Read the server's replication state, and update the links to its replicas."""
         asked_s = self._system.monotonic()
         text, setting = self._request(*LOOK)
         info, now_s, min_replicas = parse_info(text), self._system.monotonic(), int(setting[1])
@@ -135,16 +136,19 @@ class Fence:
             self._tick_s = now_s + REPLICA_TICK_S
 
     def _stop(self, replies_due: int) -> None:
-        """Drop all replicas, without waiting for the reply to an earlier request."""
+        """Stop writes by disconnecting all replicas, without waiting for pending replies."""
         self._redis.send(DROP_REPLICAS)
         self._links = {}
         checked(self._redis.receive(replies_due + 1, HANG_S))
         self._system.log("stopped accepting writes: this master is cut off", "stops")
-        if replies_due:  # that request has lost its replies
+        if replies_due:  # the pending request's replies were consumed above, so abort it
             self._redis.close()
 
     def _drop_late_replicas(self) -> None:
-        """Drop them even if enough others remain: those may leave for a successor."""
+        """Disconnect the late replicas even though enough others remain.
+
+        The others may leave for a successor, and the late ones must not keep this master writable.
+        """
         if not self._late & self._links.keys():
             return
         (clients,) = self._request(("CLIENT", "LIST", "TYPE", "replica"))
@@ -163,10 +167,10 @@ class Fence:
         return max(0, self._tick_s - self._system.monotonic())
 
     def _tick(self, replies_due: int = 0, waited_s: float = 0) -> None:
-        """Stop the master if too few replicas are left, or else ask the peers again.
+        """Stop the master if too few replicas are left; otherwise poll the peers again.
 
         Args:
-            replies_due, waited_s: the request that the master has not answered yet.
+            replies_due, waited_s: the size and age of a request that the master has yet to answer.
         """
         now_s = self._system.monotonic()
         self._stalls = [stall for stall in self._stalls if stall.end_s + support.GRACE_S > now_s]
@@ -197,7 +201,10 @@ class Fence:
 
     @property
     def _down_after_s(self) -> float:
-        """The smallest D. They differ while the setting changes, and during a planned restart."""
+        """The smallest `down-after-milliseconds` of the guard and the Sentinels, in seconds.
+
+        The values differ while the setting changes, and during a planned restart.
+        """
         own_s = self._config.down_after_ms / 1000
         return min([own_s, *(opinion.down_after_s for opinion in self._opinions)])
 
@@ -206,11 +213,12 @@ class Fence:
         return self._down_after_s >= SHORTEST_DOWN_AFTER_S
 
     def _patience(self, waited_s: float) -> Patience:
+        """Return the current time limits, allowing for how slowly the master responds."""
         lead_s = max(waited_s, self._look.duration_s) if self._look and self._is_tolerant else 0
         return Patience(silent_s(self._down_after_s), lead_s, self._stalls)
 
     def _drop_times(self, patience: Patience, now_s: float) -> tuple[dict[str, float], bool]:
-        """Return when each replica is to be dropped, and whether a failover may be under way."""
+        """Return when to drop each replica, and whether a failover may be in progress."""
         support_s = support.supported_until(self._opinions, len(self._sentinels), patience)
         if support_s > now_s or (self._urgent_until_s > now_s and self._is_down(patience, now_s)):
             self._urgent_until_s = now_s + FAILOVER_S
@@ -226,6 +234,7 @@ class Fence:
         return {address: max(support_s, one) for address, one in late_s.items()}, is_urgent
 
     def _leaves_too_few(self, late: set[str]) -> bool:
+        """Return True if dropping these replicas would leave too few to accept writes."""
         needed = self._look.min_replicas if self._look else 0
         return bool(late) and len(self._links) - len(late) < needed
 
@@ -233,24 +242,24 @@ class Fence:
         return [one for one in self._opinions if now_s - one.asked_s < patience.silent_s]
 
     def _is_overdue(self, patience: Patience, now_s: float) -> bool:
-        """Return whether a quorum has waited for the master longer than in a short disturbance."""
+        """Return True if a quorum has waited for the master beyond a short disturbance."""
         waits_s = (one.asked_s - one.reached_s for one in self._recent_opinions(patience, now_s))
         count = sum(wait_s > patience.silent_s - MARGIN_S for wait_s in waits_s)
         return self._is_tolerant and count >= support.quorum(self._opinions)
 
     def _is_down(self, patience: Patience, now_s: float) -> bool:
-        """Return whether a quorum says that the master is down."""
+        """Return True if a quorum has recently reported the master as down."""
         recent = self._recent_opinions(patience, now_s)
         return sum(one.is_down for one in recent) >= support.quorum(self._opinions)
 
     def _has_quorum(self, patience: Patience, now_s: float) -> bool:
-        """Return whether a quorum of running Sentinels may be replacing the master."""
+        """Return True if a quorum of running Sentinels may be replacing the master."""
         running = (probe.answer for probe in self._sentinels if not probe.is_refused)
         doubts = sum(not one or support.reaches_until(one, patience) <= now_s for one in running)
         return self._is_tolerant and doubts >= support.quorum(self._opinions)
 
     def _late_s(self, address: str, patience: Patience, now_s: float, *, is_urgent: bool) -> float:
-        """Return when a replica becomes late. It has to receive data, and to answer the guard."""
+        """Return when a replica becomes late. It must both receive data and answer the guard."""
         link, limit_s = self._links[address], patience.silent_s
         heard_s = link.alive_s + now_s - (self._look.known_s if self._look else -math.inf)
         if probe := self._servers.get(address):
@@ -262,20 +271,22 @@ class Fence:
     # The peers
 
     def _position(self, address: str) -> Position:
-        """Return what a replica has reported since its link came up."""
+        """Return a replica's latest position; an empty one if it predates the current link."""
         probe, link = self._servers.get(address), self._links.get(address)
         is_current = probe and link and probe.asked_s >= link.since_s
         return (probe.answer if probe and is_current else None) or Position()
 
     def _received(self, address: str, look: Look) -> int | None:
+        """Return the offset that a replica reports for this master's data, or None if unusable."""
         position = self._position(address)
         return position.offset if position.history == look.history and self._is_tolerant else None
 
     def _ask_sentinel(self, connection: Connection, before: Opinion | None) -> Opinion:
+        """Ask a Sentinel for its opinion of this master."""
         asked_s = self._system.monotonic()
         master = pairs(connection.call("SENTINEL", "MASTER", self._config.master_name))
         is_own = address_of(master["ip"]) == self._config.address
-        # If the reply was delayed, this is too early by that delay. The previous value still holds.
+        # A delayed reply makes this estimate too early, so keep the previous one if it is later.
         reached_s = asked_s - int(master["last-ping-sent"]) / 1000
         return Opinion(
             asked_s=asked_s,
@@ -288,13 +299,15 @@ class Fence:
 
 
 def _due(times_s: dict[str, float], now_s: float) -> set[str]:
+    """Return the addresses whose deadline has passed."""
     return {address for address, time_s in times_s.items() if time_s <= now_s}
 
 
 def _ask_replica(connection: Connection, _: Position | None) -> Position:
+    """Ask a replica for its role and replication offset."""
     try:
         info = parse_info(connection.call("INFO", "replication"))
-    except Refused:  # an error is a reply too
+    except Refused:  # even an error shows that the replica is reachable
         return Position()
     offset = int(info["master_repl_offset"])
     return Position(info["role"] == "master", info["master_replid"], offset)

@@ -22,23 +22,23 @@ from .system import System
 from .view import ELECTED, View
 
 STAY_S = 600
-"""The file `STAY` counts for this time, because the command that wrote it may have been killed."""
+"""The `STAY` file expires after this time, in case the command that wrote it was killed."""
 ANSWER_S = 0.4
-"""How long a survey waits at least. A decision may be twice as old at the promotion."""
+"""The minimum timeout of a survey. At the promotion, a decision may be twice the timeout old."""
 CATCH_UP_S = 0.5
-"""How long it waits until a replica has all writes."""
+"""How long to wait for a replica to receive all writes."""
 FIRST_REPLICAS_S = 0.4
-"""How long the announcement waits until the new master has the replicas for a write."""
+"""How long the announcement waits for the new master to get enough replicas to accept writes."""
 PAUSE_MS = 1000
-"""Redis ends the pause of writes by itself if the hand-over stops."""
+"""The timeout of the write pause, so that Redis resumes by itself if the hand-over dies."""
 JOIN_S = 3.0
-"""How long a stop waits until the former replicas have joined the new master."""
+"""How long a planned hand-over waits for the former replicas to join the new master."""
 UNPAUSE = ("CLIENT", "UNPAUSE")
-"""The next master gets it too. By its count, `monitor` tells a planned change from a failover."""
+"""Also sent to the next master: `monitor` counts it to tell a planned change from a failover."""
 
 
 class HandoverResult(NamedTuple):
-    """The new master, the time of day at which writes were paused, and for how long."""
+    """The new master, the wall-clock time at which writes were paused, and the pause's length."""
 
     master: str
     at_s: float
@@ -46,9 +46,9 @@ class HandoverResult(NamedTuple):
 
 
 class Handover:
-    """Passes the role of this node's master on.
+    """Hands the master role from this node's server to a replica.
 
-    Its methods raise `Declined` or `OSError` if they do not.
+    Its methods raise `Declined` or `OSError` if the hand-over does not complete.
     """
 
     def __init__(self, config: Config, system: System, own: OwnServer, survey: Survey) -> None:
@@ -58,7 +58,7 @@ class Handover:
         self._answer_s = max(ANSWER_S, config.down_after_ms / 4000)
 
     def after_crash(self, first_s: float, last_s: float) -> str:
-        """Replace a server that was master between these times; return the new one."""
+        """Replace a crashed master, which served from `first_s` to `last_s`; return the new one."""
         self._check_permission()
         history = self._own.info["master_replid"]
 
@@ -73,17 +73,17 @@ class Handover:
         return master
 
     def before_stop(self, wanted: str) -> HandoverResult:
-        """Replace a master that runs. It loses no acknowledged write."""
+        """Replace a running master without losing any acknowledged write."""
         own, system = self._own, self._system
         if not self._config.hands_over:
             raise Declined("the guard's configuration does not enable `sentinel.handover`")
         if not (server := own.read()).is_master:
             raise Declined("the server is not a master")
         self._check_permission()
-        with suppress(NotYet):  # later surveys do not wait for those that hang in this one
+        with suppress(NotYet):  # find hung peers now, so that later surveys do not wait for them
             heir.before_stop(self._look(TIMEOUT_S), server, wanted)
         with ExitStack() as pause:
-            with system.lock():  # its guard may act again, and join, when there is a new master
+            with system.lock():  # keeps the guard's loop from acting until there is a new master
                 at_s, start_s = system.time(), system.monotonic()
                 pause.enter_context(self._paused())
                 master, election = self._replace(wanted)
@@ -95,6 +95,7 @@ class Handover:
         return result
 
     def _check_permission(self) -> None:
+        """Raise `Declined` if a command has recently turned the hand-over off for this process."""
         disk = self._system.disk
         if (disk.read(STAY) or "").strip() == self._own.info["run_id"] and disk.age_s(
             STAY
@@ -102,6 +103,7 @@ class Handover:
             raise Declined("a redis-ha command has turned the hand-over off")
 
     def _look(self, extra_s: float = 0) -> View:
+        """Survey the other servers and the Sentinels, and remember the view and its time."""
         self._viewed_s = self._system.monotonic()
         self._survey.begin()
         servers, sentinels = self._survey.collect(self._answer_s + extra_s)
@@ -116,6 +118,7 @@ class Handover:
 
     @contextmanager
     def _paused(self) -> Iterator[None]:
+        """Pause the master's writes for the duration of the block."""
         self._own.connection.call("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
         try:
             yield
@@ -124,10 +127,10 @@ class Handover:
                 self._own.connection.call(*UNPAUSE)
 
     def _replace(self, wanted: str) -> tuple[str, Election]:
-        """Step down when a replica has all writes, and promote that replica.
+        """Step down once a replica has all writes, and promote that replica.
 
-        The pause may have ended by then, so the final offset decides. If the hand-over stops after
-        that, the Sentinels still name this server, and its guard resumes.
+        The pause may have expired by then, so the offset is checked again after stepping down. If
+        the hand-over stops there, the Sentinels still name this server, and its guard resumes it.
         """
         own = self._own
         self._soon(lambda: heir.before_stop(self._look(), own.read(), wanted), CATCH_UP_S)
@@ -139,17 +142,21 @@ class Handover:
         return master, election
 
     def _promote(self, master: str, election: Election) -> None:
+        """Win the election, then promote the replica."""
         self._check_age()
         election.win()
         self._make_master(master)
 
     def _make_master(self, master: str) -> None:
         self._check_age()
-        name = ("CLIENT", "SETNAME", ELECTED)  # by this name the guards know that they may join it
+        name = ("CLIENT", "SETNAME", ELECTED)  # signals to the other guards that they may join it
         self._survey.connection(master).batch(name, PROMOTE, *DROP_CLIENTS)
 
     def _announce(self, master: str, election: Election) -> None:
-        """Clients get `NOREPLICAS` from a master without replicas, so these join it first."""
+        """Let the replicas join the new master, then announce it to the Sentinels.
+
+        In the opposite order, clients would get `NOREPLICAS`.
+        """
         connection = self._survey.connection(master)
         try:
             self._wake_guards(master)
@@ -160,6 +167,7 @@ class Handover:
             connection.close()
 
     def _wake_guards(self, master: str) -> None:
+        """Wake the other guards by closing their connections, so that their servers join now."""
         others = [server.address for server in self._view.servers if server.address != master]
         connections = [self._survey.connection(address) for address in others]
         if len(others) < self._own.min_replicas:  # the old master is needed as a replica
@@ -167,22 +175,27 @@ class Handover:
         exchange(dict.fromkeys(connections, DROP_CLIENTS))
 
     def _takes_writes(self, master: Connection) -> str:
+        """Raise `NotYet` unless the new master has enough replicas to accept writes."""
         (info,) = master.batch(("INFO", "replication"))
         if int(parse_info(info).get("min_slaves_good_slaves", 0)) < self._own.min_replicas:
             raise NotYet("the replicas have not joined")
         return ""
 
     def _release_clients(self) -> None:
-        """Close their connections before the pause ends: they would get `READONLY`."""
+        """Disconnect the old master's clients before the pause ends, or they would get READONLY."""
         with suppress(OSError):
             self._own.connection.pipeline(*DROP_CLIENTS)
 
     def _check_age(self) -> None:
+        """Raise `Declined` if the last survey is too old to act on."""
         if self._system.monotonic() - self._viewed_s > 2 * self._answer_s:
             raise Declined("the hand-over took too long")
 
     def _joined(self, master: str, replicas: int) -> str:
-        """The old master may be the only replica so far. Its stop would stop the writes again."""
+        """Raise `NotYet` until enough of the other replicas have joined the new master.
+
+        The old master may be its only replica so far, and stopping it would block writes again.
+        """
         others = sum(
             server.is_linked and server.follows == master for server in self._look().servers
         )
@@ -191,7 +204,7 @@ class Handover:
         return master
 
     def _soon(self, attempt: Callable[[], str], timeout_s: float) -> str:
-        """Repeat an attempt while its obstacle may end."""
+        """Repeat an attempt until it no longer raises `NotYet`, or the timeout expires."""
         deadline_s = self._system.monotonic() + timeout_s
         while self._system.monotonic() < deadline_s:
             with suppress(NotYet):

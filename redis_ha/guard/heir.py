@@ -1,4 +1,4 @@
-"""Whether a master's guard may hand the role over, and to which replica: pure functions."""
+"""Pure functions that decide whether a master may hand over, and to which replica."""
 
 from __future__ import annotations
 
@@ -6,19 +6,19 @@ from . import compare
 from .view import ServerView, View
 
 YOUNG_S = 3.0
-"""A master that crashes so soon is left to Sentinel: the cause may hit the next master too."""
+"""A master that crashes this soon is left to Sentinel: the cause may hit the next one too."""
 
 
 class Declined(Exception):
-    """The guard leaves the change of master to Sentinel. The text is the reason."""
+    """The guard leaves the change of master to Sentinel. The message is the reason."""
 
 
 class NotYet(Declined):
-    """The reason may end within milliseconds."""
+    """The hand-over is not possible yet, but may be within milliseconds."""
 
 
 def after_crash(view: View, history: str, master_s: float) -> str:
-    """Return the replica that replaces a master whose process has ended.
+    """Return the replica that replaces a master whose process has exited.
 
     Args:
         view: its `waited_s` is the time since the master's last reply.
@@ -44,7 +44,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
 
 
 def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
-    """Return a replica that has all writes of a master that runs: `wanted`, or the preferred one.
+    """Return a replica with all writes of a running master: `wanted` if given, or the best one.
 
     Raises:
         Declined: a condition is not met.
@@ -60,11 +60,12 @@ def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
 
 
 def votes_needed(view: View) -> int:
-    """Return the number of votes that a Sentinel would need."""
+    """Return the number of votes that a Sentinel would need to become leader."""
     return max(view.majority, *(sentinel.quorum for sentinel in view.sentinels))
 
 
 def _check_sentinels(view: View) -> None:
+    """Raise `Declined` unless enough Sentinels respond, agree on this master, and are idle."""
     if not view.has_majority or len(view.sentinels) < max(2, votes_needed(view)):
         raise Declined("too few Sentinels are reachable")
     if any(
@@ -79,7 +80,7 @@ def _check_sentinels(view: View) -> None:
 
 
 def _replicas(view: View, history: str) -> list[ServerView]:
-    """Return those that have followed this master without a restart, and would join another one."""
+    """Return the intact, guarded replicas that have followed this master without a restart."""
     others = [server for server in view.servers if server.address != view.address]
     if any(server.is_master for server in others):
         raise Declined("another server is already a master")
@@ -94,7 +95,7 @@ def _replicas(view: View, history: str) -> list[ServerView]:
 
 
 def _complete(view: View, replicas: list[ServerView], offset: int) -> str:
-    """Return the first one that may become master and has all data up to an offset."""
+    """Return the address of the best eligible, reachable replica that has reached `offset`."""
     eligible = [server for server in replicas if server.is_eligible]
     if not eligible:
         raise Declined("no replica is eligible to become master")
@@ -104,7 +105,7 @@ def _complete(view: View, replicas: list[ServerView], offset: int) -> str:
     complete = [server for server in reachable if _offset(server) >= offset]
     if not complete:
         raise NotYet("no eligible replica has all writes")
-    # An older version cannot load a full copy from a newer one.
+    # An older version cannot load a full sync from a newer one.
     return min(complete, key=lambda heir: (heir.version, view.failures(heir.address))).address
 
 

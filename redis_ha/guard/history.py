@@ -1,10 +1,10 @@
-"""The history of a node: second names for the append-only files that a rewrite deletes.
+"""A node's history: hard links to the append-only files that a rewrite would delete.
 
-A chain is a folder. `N.incr` has the commands that follow those of the number before it, and
-`N.base` has the data before them. A full copy begins a new chain.
+A chain is a directory. `N.incr` contains the commands that follow file N - 1, and `N.base` the data
+before those commands. A full sync starts a new chain.
 
-An unfinished undo holds chains in a folder of its own. The guard continues them, with or without
-a history.
+An unfinished undo keeps chains in a directory of its own. The guard extends them even if the
+history is turned off.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from . import disk
 from .view import ServerView, is_rewriting
 
 FOLDER = "redis-ha-history"
-"""Its name in the data folder."""
+"""The history's subdirectory in the data directory."""
 FREE_PERCENT = 10
-"""A disk with less free space keeps no history."""
+"""Below this much free space, old history files are deleted."""
 UNDO_FOLDER = "redis-ha-undo"
-"""The folder of an undo in the data folder."""
+"""An undo's subdirectory in the data directory."""
 HELD_FREE_PERCENT = 5
-"""A disk with less free space releases it."""
+"""Below this much free space, the files of an undo are deleted."""
 
 
 class History:
-    """Keeps the files of a server for some hours; with 0 it keeps none."""
+    """Keeps a server's append-only files for a number of hours; 0 turns the history off."""
 
     def __init__(self, hours: int) -> None:
         self._kept_s = hours * 3600
@@ -38,11 +38,11 @@ class History:
         self._held: list[Path] = []
 
     def interrupt(self) -> None:
-        """Note that the next files may be those of a full copy."""
+        """Record that the next files may come from a full sync, and so may need a new chain."""
         self._may_have_copied = True
 
     def follow(self, server: ServerView, info: dict[str, str], settings: disk.Settings) -> None:
-        """Give new files their second name."""
+        """Link new append-only files into the history, and into the chains of an undo."""
         source = server.run_id, info.get("master_replid")
         appends = info["aof_enabled"] == "1"
         is_steady = appends and (server.is_master or server.is_linked) and not server.is_loading
@@ -53,10 +53,11 @@ class History:
             self._continue_held(settings)
         if appends and self._kept_s:
             self._link(settings)
-        if is_steady and not is_rewriting(info):  # a copy ends with a rewrite
+        if is_steady and not is_rewriting(info):  # a full sync ends with a rewrite
             self._may_have_copied = False
 
     def _link(self, settings: disk.Settings) -> None:
+        """Link the current files into the latest chain, or into a new one after a gap."""
         files = _loaded_files(settings)
         folder = Path(settings["dir"], FOLDER)
         last = max(folder.glob("*/*.incr"), default=None)
@@ -69,7 +70,11 @@ class History:
         link(files, last.parent)
 
     def _continue_held(self, settings: disk.Settings) -> None:
-        """Stop extending a chain that the last tick skipped: a full sync may have left a gap."""
+        """Extend the chains of an undo.
+
+        A chain that the last tick skipped is extended only if its last file is still in use,
+        because a full sync may have left a gap.
+        """
         followed, self._held = self._held, []
         for chain in Path(settings["dir"], UNDO_FOLDER).glob("[0-9]*"):
             files, last = _loaded_files(settings), max(chain.glob("*.incr"), default=None)
@@ -80,21 +85,22 @@ class History:
                 link(files, chain)
 
     def _continues(self, last: Path, files: dict[str, Path]) -> bool:
+        """Return True if the current files continue a chain's last file without a gap."""
         if last.name in files:
             return last.samefile(files[last.name])
         return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
 
     def holds_undo_files(self, settings: disk.Settings) -> bool:
-        """Return whether the folder of an undo exists."""
+        """Return True if the node has the directory of an unfinished undo."""
         return Path(settings["dir"], UNDO_FOLDER).exists()
 
     def prune(self, settings: disk.Settings) -> bool:
-        """Remove old files; say whether the disk was too full for those of an undo."""
+        """Delete old files; return True if a full disk also forced out the files of an undo."""
         self._remove_oldest(settings)
         return _release_held(settings)
 
     def _remove_oldest(self, settings: disk.Settings) -> None:
-        """Remove the oldest base with its commands, if they are too old or take too much space."""
+        """Delete the oldest base file and its commands, if they are too old or too large."""
         folder = Path(settings["dir"], FOLDER)
         if not folder.exists():
             return
@@ -115,14 +121,14 @@ class History:
 
 
 def link(files: dict[str, Path], chain: Path) -> None:
-    """Give files their names in a chain, unless they have them."""
+    """Hard-link files into a chain, skipping those that are already there."""
     for name, file in files.items():
         with suppress(FileExistsError):
             os.link(file, chain / name)
 
 
 def _release_held(settings: disk.Settings) -> bool:
-    """Remove the folder of an undo from a nearly full disk, if that makes room."""
+    """Delete an undo's files from a nearly full disk if that frees space; return True if so."""
     folder = Path(settings["dir"], UNDO_FOLDER)
     if not (folder.exists() and 0 <= disk.free_percent(str(folder)) < HELD_FREE_PERCENT):
         return False
@@ -144,7 +150,10 @@ def _loaded_files(settings: disk.Settings) -> dict[str, Path]:
 
 
 def _has_room(folder: Path, old: list[Path], present: list[Path]) -> bool:
-    """Return whether the free space exceeds the old files plus twice the current ones."""
+    """Return True if the disk has enough free space to keep the old files.
+
+    That takes `FREE_PERCENT`, and more than the old files plus twice the current ones.
+    """
     space = os.statvfs(folder)
     needed = sum(file.stat().st_size for file in (*old, *present, *present))
     is_free = disk.free_percent(str(folder)) >= FREE_PERCENT

@@ -1,4 +1,4 @@
-"""The loop of a guard: look, decide, act."""
+"""The guard's main loop: observe, decide, act."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ from .view import HELLO_S, PASSING, ServerView, View
 TICK_S = 0.1
 """The interval at which the guard reads its server and writes marks."""
 IDLE_S = 0.25
-"""The same for a replica with a link, and for a master without writes."""
+"""The longer interval for a linked replica, and for an idle master."""
 SLOW_S = 1.0
-"""The interval between notes, and between surveys once a state is old."""
+"""The interval for housekeeping, and for surveys once a state is old."""
 LASTING_S = 60
 """Poll less often once a state is this old."""
 CALM_S = 3
-"""The time between two questions to Sentinels that agree on the master."""
+"""The polling interval while the Sentinels agree on the master."""
 STALE_S = 1.0
-"""A guard that needed this long for a decision checks it again before it acts."""
+"""A decision that took this long is checked again before the guard acts on it."""
 WITNESS_S = STALE_S + LONGEST_TIMEOUT_S
-"""A witness counts in the next survey for this time. No machine loses power and boots so fast."""
+"""How long a witness still counts after a survey. No machine can lose power and boot that fast."""
 UNREACHED_S = 1.0
-"""After it has named a new master, a Sentinel needs less than this to reach all servers again."""
+"""After naming a new master, a Sentinel reconnects to all servers within this time."""
 QUICK_S, ANSWER_S = 0.03, 0.4
-"""How long a survey waits before a decision to join, and before any other step."""
+"""How long a survey waits for replies before a join, and before any other step."""
 STATES = {
     Step.LEAD: "master",
     Step.FOLLOW: "replica",
@@ -73,19 +73,19 @@ class Guard:
         self.action = Action(Step.WAIT, target="the guard is starting")
         self._error = ""
         self._server: ServerView | None = None
-        """The own server at the last look; None after its process has ended."""
+        """The guard's server at the last tick; None after its process has exited."""
         self._is_agreed = False
         self._has_stray_clients = False
-        """Clients may take the server for the master, although it is a replica."""
+        """Clients may mistake the server for the master, although it is a replica."""
         self._opinions: set[tuple[str, int, bool, bool]] = set()
         self._witnesses: frozenset[str] = frozenset()
         self._unreached_s: dict[str, float] = {}
-        # The times of the last look, survey and note, and of the last changes that it has seen
+        # When the guard last read, surveyed, polled and saved, and when it last saw each change
         self._looked_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
         self._new_role_s = self._new_links_s = self._new_opinion_s = self._due_s = 0.0
 
     def tick(self) -> None:
-        """Look, decide and act once; log an error if it is new."""
+        """Observe, decide and act once. Log an error only if it differs from the previous one."""
         try:
             with self._system.lock() if self._config.hands_over else nullcontext():
                 self._tick()
@@ -99,14 +99,17 @@ class Guard:
             self._error = str(error)
 
     def pause(self) -> None:
-        """Wait for the next tick. It comes at once if the server closes the connection."""
+        """Wait for the next tick, or until the server closes the connection."""
         step, now_s = self.action.step, self._system.monotonic()
         is_idle = step is Step.LEAD and now_s - self._actions.marked_s > SLOW_S
         is_calm = not self._error and (is_idle or step is Step.FOLLOW)
         self._own.connection.wait_closed(IDLE_S if is_calm else TICK_S)
 
     def end(self) -> None:
-        """Release a server that is part of the set: then it fails over as with Sentinel alone."""
+        """Release the server on shutdown if it is a working master or a linked replica.
+
+        Sentinel can then fail over without the guard.
+        """
         with suppress(OSError):
             server = self._own.read()
             if server.is_linked or (server.is_master and self.action.step is Step.LEAD):
@@ -114,6 +117,7 @@ class Guard:
                 self._system.log("shutting down; released the server to Sentinel")
 
     def _after_crash(self, server: ServerView) -> None:
+        """Try a hand-over if the master has exited, and record what the process left on disk."""
         self._server = None
         is_recent = self._system.monotonic() - self._looked_s < STALE_S
         if self._config.hands_over and server.is_master and self.action.step is Step.LEAD:
@@ -141,6 +145,7 @@ class Guard:
             self._actions.run(action, view, own)
 
     def _observe(self, server: ServerView) -> None:
+        """Record the server's state, and restart the timers if its role or links have changed."""
         now_s, last = self._system.monotonic(), self._server
         if last is None or not server.has_role_of(last) or server.is_loading != last.is_loading:
             self._new_role_s = self._new_links_s = now_s
@@ -154,10 +159,14 @@ class Guard:
         self._reporter.observe(server, now_s)
 
     def _links(self, server: ServerView) -> tuple[bool, bool]:
+        """Return whether the server is linked to a master, and whether it has its replicas."""
         return server.is_linked, server.replicas >= max(1, self._own.min_replicas)
 
     def _housekeeping(self, server: ServerView) -> None:
-        """Save the note and prune old files. A full disk must not stop the guard."""
+        """Update the history, prune old files and save the note.
+
+        Errors are ignored, because a full disk must not stop the guard.
+        """
         system = self._system
         with suppress(OSError):
             system.history.follow(server, self._own.info, self._own.settings)
@@ -174,6 +183,7 @@ class Guard:
             self._reporter.save()
 
     def _with_report(self, server: ServerView) -> ServerView:
+        """Publish the guard's report, and return the server with that report attached."""
         report = self._reporter.report(server, STATES.get(self.action.step, "waiting"))._replace(
             is_eligible=self._config.is_eligible and self._priority.is_eligible,
             maintenance=self._priority.maintenance,
@@ -182,7 +192,10 @@ class Guard:
         return server._replace(report=report)
 
     def _decide(self, own: ServerView) -> tuple[View, Action]:
-        """Ask the others only if the own server alone does not tell that all is well."""
+        """Return the view and the next action.
+
+        The other nodes are surveyed only when a survey is due, which keeps a healthy set quiet.
+        """
         now_s = self._system.monotonic()
         view = self._survey.empty_view(self._own.min_replicas)._replace(
             servers=(own,),
@@ -204,6 +217,7 @@ class Guard:
         return view, self.action if is_same_wait else action
 
     def _survey_interval_s(self, action: Action, view: View, own: ServerView) -> float:
+        """Return the time between surveys, given the state of the guard's own server."""
         if action.step is Step.FOLLOW:
             return self._replica_interval_s(view, own)
         if action.step is Step.LEAD and self._is_agreed:
@@ -212,7 +226,10 @@ class Guard:
         return SLOW_S if is_lasting or own.is_loading else 0
 
     def _replica_interval_s(self, view: View, own: ServerView) -> float:
-        """Return a replica's survey interval. An early survey finds the servers that hang."""
+        """Return the time between surveys for a linked replica: infinite while all is well.
+
+        Surveys start at the first sign of trouble, so that hung servers are found early.
+        """
         if own.silence_s > max(HELLO_S, view.down_after_s) or self._has_stray_clients:
             return 0
         sentinels = self._survey.last_sentinels()
@@ -225,14 +242,17 @@ class Guard:
         )
 
     def _ask_sentinels(self, view: View, own: ServerView) -> None:
-        """Poll only the Sentinels, which puts no load on a healthy master."""
+        """Poll only the Sentinels when due, which puts no load on a healthy master."""
         interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
         if self._looked_s - self._asked_s >= interval_s:
             self._asked_s = self._looked_s
             self._survey.ask_sentinels()
 
     def _decide_by_survey(self, view: View, own: ServerView) -> tuple[View, Action]:
-        """Wait for more answers in three stages, until there is something to do."""
+        """Survey the set and decide, waiting for late replies in up to three stages.
+
+        A join needs only the quick stage. The last stage runs only if the decision is to wait.
+        """
         self._survey.begin()
         view, action = self._collect(view, own, QUICK_S)
         if not (action.step is Step.JOIN and view.has_majority):
@@ -247,6 +267,7 @@ class Guard:
         return view, action
 
     def _collect(self, view: View, own: ServerView, timeout_s: float) -> tuple[View, Action]:
+        """Add the replies that arrive within the timeout to the view, and decide again."""
         servers, sentinels = self._survey.collect(timeout_s)
         now_s, order = self._system.monotonic(), self._config.servers.index
         opinions = {sentinel.opinion for sentinel in sentinels}
@@ -262,7 +283,7 @@ class Guard:
         return view, rules.decide(view)
 
     def _find_unreached(self, view: View, now_s: float) -> frozenset[str]:
-        """Return the servers that have answered the guard, but not a quorum, for a while."""
+        """Return the servers that the guard has reached, but a quorum has not for a while."""
         if view.has_majority:
             self._unreached_s = {
                 address: self._unreached_s.get(address, now_s)
@@ -273,16 +294,18 @@ class Guard:
         return frozenset(address for address, age_s in ages_s.items() if age_s >= UNREACHED_S)
 
     def _log(self, action: Action) -> None:
+        """Log the action if its step or target has changed."""
         if (action.step, action.target) != (self.action.step, self.action.target):
             separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
             message = separator.join(filter(None, (action.step.value, action.target)))
             self._system.log(message, EVENTS.get(action.step, ""))
 
     def _close_stray_clients(self, view: View, own: ServerView) -> None:
-        """Some clients look for the master only when their connection closes.
+        """Disconnect clients that may mistake this replica for the master.
 
-        A server that has started or stepped down may have such clients. They would come back as
-        long as a Sentinel names it.
+        A server may have such clients after it starts or steps down, and some look up the master
+        only when their connection closes. Wait until no Sentinel names the server, or they would
+        come back.
         """
         is_named = any(sentinel.master == own.address for sentinel in view.sentinels)
         if own.is_master or not own.follows:
@@ -292,7 +315,10 @@ class Guard:
             self._has_stray_clients = False
 
     def _is_still_right(self, action: Action, view: View, own: ServerView, start_s: float) -> bool:
-        """Return whether a decision still holds. After a slow one, check the roles again."""
+        """Return True if it is still safe to act on a decision.
+
+        A slow decision counts only if the roles are unchanged, and a very slow one is discarded.
+        """
         age_s = self._system.monotonic() - start_s
         if age_s < STALE_S:
             return True

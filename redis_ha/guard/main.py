@@ -1,4 +1,4 @@
-"""The two commands of the program `redis-guard`."""
+"""The two commands of `redis-guard`: run the guard, and hand over."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from .system import System
 
 
 def main(path: str) -> None:
-    """Run a guard until SIGTERM, or until its supervisor has ended."""
+    """Run a guard until it gets SIGTERM or SIGINT, or its supervisor exits."""
     config, parent = Config.read(Path(path)), os.getppid()
     system = System(config, watchdog.start())
     signals: list[int] = []
@@ -31,7 +31,7 @@ def main(path: str) -> None:
 
 
 def run(config: Config, system: System, must_end: Callable[[], bool]) -> None:
-    """Run the loop of a guard, and with the hand-over its fence."""
+    """Run the guard's loop, and also the fence if the hand-over is enabled."""
     guard = Guard(config, system)
     fence = system.start_thread(Fence(config, system).run) if config.hands_over else None
     while not must_end():
@@ -43,13 +43,13 @@ def run(config: Config, system: System, must_end: Callable[[], bool]) -> None:
 
 
 def hand_over(path: str, wanted: str = "") -> None:
-    """Let a master that runs pass its role on; print the result as JSON. It is `ExecStop` too."""
+    """Hand a running master's role over, and print the result as JSON. Also used as `ExecStop`."""
     config = Config.read(Path(path))
     sys.stdout.write(f"{json.dumps(try_handover(config, System(config), wanted))}\n")
 
 
 def try_handover(config: Config, system: System, wanted: str = "") -> dict[str, object]:
-    """Return the result of a planned hand-over, or why the guard has declined it."""
+    """Attempt a planned hand-over; return its result, or why the guard declined it."""
     handover = Handover(config, system, OwnServer(config, system), Survey(config, system))
     try:
         return handover.before_stop(wanted)._asdict()

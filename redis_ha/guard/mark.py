@@ -1,7 +1,7 @@
-"""The mark: a value inside the data that tells their age.
+"""The mark: a value stored with the data that shows how recent they are.
 
-It is the result of a function in a library of Redis. So replicas, append-only files and snapshots
-have it, and commands for keys do not see it.
+It is the return value of a function in a Redis library. Replicas, append-only files and snapshots
+therefore contain it, while commands that work on keys never see it.
 """
 
 from __future__ import annotations
@@ -19,22 +19,22 @@ CODE = (
     "flags={'no-writes', 'allow-stale'}, callback=function() return '%s' end}"
 )
 Position = tuple[int, int, int]
-"""A place in the history of a set: the term and the time of a mark, and the tail after it."""
+"""A point in a set's sequence of writes: the term and time of a mark, and the tail after it."""
 NOWHERE: Position = (0, 0, 0)
 
 
 class Mark(NamedTuple):
-    """A mark. Its text has the fields in this order, and is stored: keep both.
+    """A mark. Its text is stored with the data, so the fields and their order must not change.
 
     Args:
-        set_id: is chosen with the first mark. Marks of different sets do not compare.
+        set_id: chosen with the set's first mark. Marks of different sets are not comparable.
         epoch: the configuration epoch in which the Sentinels named the master.
-        term: counts the masters, also those that resumed after a restart.
+        term: rises with each new master, including one that resumes after a restart.
         time_ms: the master's clock; it always rises within a term.
-        master_id: the beginning of the master's `run_id`.
+        master_id: the first characters of the master's `run_id`.
         parent_term, parent_ms, parent_tail: the position at which this term began.
-        is_proven: 1 if the term began with all confirmed writes for certain.
-        parent_master_id: the master of the mark at which this term began.
+        is_proven: 1 if the term is certain to have begun with all confirmed writes.
+        parent_master_id: the master that wrote the mark at which this term began.
         unproven_term, unproven_ms, unproven_tail: see `unproven`.
     """
 
@@ -55,7 +55,7 @@ class Mark(NamedTuple):
     @staticmethod
     @lru_cache(maxsize=64)
     def parse(text: str | None) -> Mark | None:
-        """Return the mark of a text, None if it is none."""
+        """Parse a mark; return None if the text is not one."""
         words = (text or "").strip().split(".")
         try:
             values: list[Any] = [
@@ -71,40 +71,40 @@ class Mark(NamedTuple):
 
     @property
     def order(self) -> tuple[int, int, int]:
-        """Return the key by which marks of one set compare."""
+        """The sort key for marks of the same set."""
         return self.epoch, self.term, self.time_ms
 
     @property
     def is_first(self) -> bool:
-        """Whether it begins a term. Each replica that joins may write that mark, also late."""
+        """True if it begins a term. Any joining replica's guard may write that mark, even late."""
         return self.time_ms == self.parent_ms + 1
 
     @property
     def start(self) -> Position:
-        """Return the position at which its term began."""
+        """The position at which its term began."""
         return self.parent_term, self.parent_ms, self.parent_tail
 
     @property
     def unproven(self) -> Position:
-        """Return the position after which an absent server may have confirmed writes.
+        """The position after which an absent server may have confirmed writes.
 
         That is the start of the first unproven term since all replicas were linked, or `NOWHERE`.
         """
         return self.unproven_term, self.unproven_ms, self.unproven_tail
 
     def with_unproven(self, position: Position) -> Mark:
-        """Return it with another value of `unproven`."""
+        """Return a copy with a different `unproven` position."""
         term, time_ms, tail = position
         return self._replace(unproven_term=term, unproven_ms=time_ms, unproven_tail=tail)
 
     @property
     def command(self) -> tuple[str, ...]:
-        """Return the command that writes it."""
+        """The command that writes this mark."""
         return "FUNCTION", "LOAD", "REPLACE", CODE % str(self)
 
 
 def reaches(mark: Mark | None, other: Mark) -> bool:
-    """Return whether a mark is of the same set as another one, and not older."""
+    """Return True if `mark` belongs to the same set as `other`, and is at least as recent."""
     return mark is not None and mark.set_id == other.set_id and mark.order >= other.order
 
 
@@ -112,9 +112,9 @@ class Tail(NamedTuple):
     """The writes after a mark in an append-only file.
 
     Args:
-        size: their bytes, -1 if unknown.
-        is_exact: a rewrite has moved none of them to the base file.
-        mark: the mark that they follow, if the file has it.
+        size: their size in bytes, -1 if unknown.
+        is_exact: no rewrite has moved any of them to the base file.
+        mark: the mark that they follow, if it is in the file.
     """
 
     size: int = -1
@@ -123,13 +123,14 @@ class Tail(NamedTuple):
 
 
 def tail_after(wanted: Mark | None, marks: Iterable[tuple[Mark | None, int]]) -> Tail:
-    """Return the tail of a mark; for None, that of the last mark in the file.
+    """Return the tail after `wanted`, or after the last mark in the file if `wanted` is None.
 
-    A first mark may arrive after later marks of its term. Then the last of these counts.
+    A first mark may arrive after later marks of its term. The tail then starts at the last of
+    those.
 
     Args:
-        marks: those in the file with the bytes of writes after each, the last one first. The
-            beginning of the file follows as None.
+        marks: the file's marks, newest first, each with the bytes of writes after it. A final
+            None stands for the start of the file.
     """
     marks = iter(marks)
     found, size = next(pair for pair in marks if pair[0] is None or wanted in (None, pair[0]))

@@ -1,4 +1,4 @@
-"""The `replica-priority` of a guard's server, which others may set too."""
+"""Manage the server's `replica-priority`, which operators and commands may also set."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ UNKNOWN = -1
 
 
 class Priority:
-    """Sets the priority when the guard's decision changes: a switchover sets it in between.
+    """Sets the priority only when the decision changes, so as not to undo a switchover's value.
 
     Attributes:
         maintenance: as in `Report`.
@@ -30,11 +30,11 @@ class Priority:
 
     @property
     def is_eligible(self) -> bool:
-        """Whether no operator keeps the server from becoming master."""
+        """True unless an operator has excluded the server, or put it into maintenance."""
         return not (self._is_excluded or self._is_in_maintenance)
 
     def observe(self, server: ServerView) -> None:
-        """Notice maintenance, and a change by hand."""
+        """Read the maintenance state, and detect a priority that the guard did not set."""
         entries = sorted(filter(ENTRY.fullmatch, self._disk.names(MAINTENANCE)))
         self.maintenance = "+".join(entries)
         self._is_in_maintenance = ALL in entries or server.address in entries
@@ -48,7 +48,7 @@ class Priority:
             self._decided = UNKNOWN  # so that `set` writes 0 again
 
     def _set_excluded(self, *, is_excluded: bool) -> None:
-        """Remember on the disk that an operator has set the priority to 0, or has ended that."""
+        """Record on disk whether an operator has set the priority to 0."""
         if is_excluded == self._is_excluded:
             return
         self._is_excluded = is_excluded
@@ -59,7 +59,10 @@ class Priority:
                 self._disk.remove(EXCLUDED)
 
     def set(self, priority: int) -> None:
-        """Set it if the decision is new. Without a reply, its value is unknown."""
+        """Set the priority if the decision has changed.
+
+        If Redis does not reply, the value counts as unknown, and is set again on the next tick.
+        """
         if priority != self._decided:
             run_id, self._run_id = self._run_id, ""
             self._own.connection.batch(("CONFIG", "SET", "replica-priority", priority))

@@ -1,7 +1,7 @@
-"""The fence's questions to the Sentinels and the replicas.
+"""Non-blocking queries from the fence to the Sentinels and the replicas.
 
-After an outage, an open connection can wait for TCP's next retransmission for as long as the outage
-has lasted. A probe therefore also tries new connections, and takes whichever reply comes first.
+After an outage, an open connection may wait for TCP's next retransmission for as long as the outage
+lasted. A probe therefore also tries new connections, and uses whichever reply comes first.
 """
 
 from __future__ import annotations
@@ -15,27 +15,27 @@ from .connection import LONGEST_TIMEOUT_S, Connection
 from .system import System
 
 RETRY_S = 1.0
-"""The time after which a probe that is not in a hurry repeats an unanswered question."""
+"""How long a probe waits before it repeats an unanswered query, unless it is in a hurry."""
 Answer = TypeVar("Answer")
 
 
 class Attempt(NamedTuple):
-    """A connection, and the thread that asks its latest question."""
+    """A connection, and the thread that runs its latest query."""
 
     connection: Connection
     thread: Thread
 
 
 class Probe(Generic[Answer]):
-    """Asks one peer, without ever blocking the caller.
+    """Queries one peer without ever blocking the caller.
 
     Args:
         connect: returns a new connection to the peer.
-        ask: asks the question, and returns the new answer. It gets the previous one.
+        ask: runs the query. It receives the previous answer, and returns the new one.
 
     Attributes:
-        answer: the answer to the most recent question that has got one.
-        asked_s: when that question was sent.
+        answer: the answer to the most recent query that succeeded.
+        asked_s: when that query was sent.
         round_trip_s: how long its reply took.
         is_refused: nothing listens on the peer's port.
     """
@@ -53,7 +53,7 @@ class Probe(Generic[Answer]):
         self._started_s = 0.0
 
     def poll(self, *, is_hurried: bool) -> None:
-        """Start a question, unless an earlier one can be given more time."""
+        """Start a query, unless the previous one is pending and can be given more time."""
         now_s = self._system.monotonic()
         pending = [attempt for attempt in self._attempts if attempt.thread.is_alive()]
         is_waiting = pending and pending[-1] is self._attempts[-1]
@@ -67,6 +67,7 @@ class Probe(Generic[Answer]):
         self._attempts, self._started_s = [*pending, Attempt(connection, thread)], now_s
 
     def _run(self, connection: Connection) -> None:
+        """Run one query, and store its answer unless a later query has already returned."""
         try:
             connection.open()
             connection.timeout_s, asked_s = LONGEST_TIMEOUT_S, self._system.monotonic()

@@ -1,4 +1,4 @@
-"""The data that copies have replaced: a guard keeps their files under another name."""
+"""Save the data files that a full sync is about to replace, and prune them later."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ KEPT_COUNT, KEPT_S = 3, 7 * 24 * 3600
 
 
 class Replaced:
-    """The kept files of a node. Each set of them has a record with its path."""
+    """The saved files of a node. Each data set has a state file that contains its path."""
 
     def __init__(self, state: Path) -> None:
         self._folder = state / REPLACED
 
     def counts(self) -> tuple[int, int]:
-        """Return the number of data sets, and of those with an alarm."""
+        """Return the number of saved data sets, and how many of them have an alarm."""
         records = self._records()
         return len(records), sum(map(_has_alarm, records))
 
     def keep(self, settings: Settings, *, alarms: bool) -> Path | None:
-        """Give the files of Redis a second name; return it, None if there are no files."""
+        """Hard-link Redis's data files to a new path and return it; None if there are no files."""
         is_append_only = settings["appendonly"] == "yes"
         source = Path(
             settings["dir"], settings["appenddirname" if is_append_only else "dbfilename"]
@@ -44,7 +44,10 @@ class Replaced:
         return target
 
     def prune(self) -> Iterator[Path]:
-        """Remove data without an alarm that are too old, too many or too large; yield them."""
+        """Delete saved data beyond the limits on age, count and size; yield each deleted path.
+
+        Data with an alarm are never deleted.
+        """
         size = 0
         records = [record for record in self._records() if not _has_alarm(record)]
         for number, record in enumerate(records):
@@ -60,7 +63,7 @@ class Replaced:
             record.unlink()
 
     def _records(self) -> list[Path]:
-        """Return them, the newest first."""
+        """Return the state files of the saved data sets, newest first."""
         records = (path for path in self._folder.glob("[!.]*") if path.suffix != ALARM)
         return sorted(records, reverse=True)
 

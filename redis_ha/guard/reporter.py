@@ -1,4 +1,4 @@
-"""What only a server's own guard knows: its note, its files, and an operator's choice."""
+"""Build the guard's report from local state: its note, the data files, an operator's choice."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ UNKNOWN = Tail()
 
 
 class AppendOnlyFile:
-    """The tail in the append-only file of the guard's server. It is measured only after a change.
+    """Measures the tail in the server's append-only file, and caches it until the file changes.
 
     Attributes:
-        tail: the last result for the present process and mark.
+        tail: the last result for the current process and mark.
     """
 
     def __init__(self, own: OwnServer, system: System) -> None:
@@ -33,17 +33,17 @@ class AppendOnlyFile:
 
     @property
     def is_behind(self) -> bool:
-        """Whether it may still have the data from before a full copy."""
+        """True if the file may still contain the data from before a full sync."""
         return self._own.is_rewriting or self._own.info["aof_enabled"] == "0"
 
     def follow(self, server: ServerView, mark: Mark | None) -> None:
-        """Forget a result that is about other data."""
+        """Discard the cached tail if the process or mark has changed, or the server is linked."""
         data = server.run_id, mark
         if server.is_linked or data != self._data:
             self.tail, self._data, self._size = UNKNOWN, data, None
 
     def measure(self, server: ServerView, mark: Mark | None) -> Tail:
-        """Return the tail of a server that takes no writes."""
+        """Return the tail of a server that is not receiving writes."""
         info, is_rewriting = self._own.info, self._own.is_rewriting
         if int(info.get("aof_buffer_length", 0)):
             return UNKNOWN
@@ -54,19 +54,20 @@ class AppendOnlyFile:
             if tail.is_exact or not self.tail.is_exact or position != self._position:
                 self.tail = tail
             self._size, self._position = size, position
-        # The file that follows a full copy is not in the manifest before its rewrite has ended.
+        # After a full sync, the new file is not in the manifest until the rewrite has finished.
         return UNKNOWN if is_rewriting and not self.tail.is_exact else self.tail
 
     def _read_for(self, server: ServerView, mark: Mark | None) -> Tail:
+        """Return the tail after `mark`, or after a newer mark that only the file still has."""
         if not (server.has_replicated and self.is_behind):
-            # Its data are those of the file, which still has a mark that a client has removed.
+            # The file matches the data in memory, and still has any mark that a client removed.
             last = self.read(None)
             if last.mark and not reaches(mark, last.mark):
                 return last
         return self.read(mark) if mark else UNKNOWN
 
     def read(self, mark: Mark | None) -> Tail:
-        """Return the tail of a mark; for None, that of the last mark in the file."""
+        """Return the tail after `mark`, or after the last mark in the file if `mark` is None."""
         if self._own.settings["appendonly"] != "yes":
             return UNKNOWN
         try:
@@ -76,7 +77,7 @@ class AppendOnlyFile:
 
 
 class Reporter:
-    """Keeps the guard's folder up to date, and makes the report for other guards."""
+    """Keeps the guard's state files up to date, and builds its report for the other guards."""
 
     def __init__(self, own: OwnServer, system: System) -> None:
         self._own, self._system, self._disk = own, system, system.disk
@@ -87,24 +88,24 @@ class Reporter:
         self._holds_undo_files = False
         self._storage = StorageReport()
         self._writer: Thread | None = None
-        """Only one writes the note at a time, so an older note never replaces a newer one."""
+        """The one thread that writes the note, so an older note never replaces a newer one."""
         self._final_tail = UNKNOWN
-        """What the file had when the last process that took part in the set ended."""
+        """The file's tail when the last Redis process that was part of the set exited."""
 
     def observe(self, server: ServerView, now_s: float) -> None:
-        """Follow the marks of the server."""
+        """Track the server's marks, unless it is still loading."""
         if not server.is_loading:
             self.memory.observe(server, now_s, is_rewriting=self._file.is_behind)
-            if self.memory.latest:  # this process takes part now
+            if self.memory.latest:  # this process is now part of the set
                 self._final_tail = UNKNOWN
 
     def observe_end(self) -> None:
-        """Remember what a process that has just ended leaves in its file."""
+        """Record the tail that a Redis process left in its file when it exited."""
         if self.memory.latest and self._final_tail == UNKNOWN and not self._file.is_behind:
             self._final_tail = self._file.read(None)
 
     def save(self) -> None:
-        """Measure the disk, count the replaced data, and begin to write the note if it is new."""
+        """Check the disk, count the saved data sets, and start writing the note if it is new."""
         self._free = self._disk.free_percent(self._own.settings)
         self._storage = self._system.storage.check(self._own.info, self._own.settings)
         self._kept_copies, self._alarms = self._system.replaced.counts()
@@ -114,13 +115,17 @@ class Reporter:
             self._writer = self._system.start_thread(partial(self._write_note, note))
 
     def _write_note(self, note: Mark | None) -> None:
-        """A sync can take seconds, and the loop must not wait. A later `save` repeats a failure."""
+        """Write the note to disk. If that fails, the next `save` tries again.
+
+        This runs in a thread, because flushing to disk can take seconds and must not block the
+        loop.
+        """
         with suppress(OSError):
             self._disk.write(disk.NOTE, f"{note}\n")
             self._saved_note = note
 
     def report(self, server: ServerView, state: str) -> Report:
-        """Return the report. While writes arrive, it stays the same."""
+        """Build the report. It omits the tail while writes arrive, so that it stays constant."""
         takes_writes = server.is_master and server.replicas >= self._own.min_replicas
         is_changing = server.is_linked or server.is_loading or takes_writes
         last_mark = self.memory.last_mark(server)
@@ -149,7 +154,7 @@ class Reporter:
 
     @property
     def _is_complete(self) -> bool:
-        """It has got a mark since its start, or has loaded all that the last process wrote."""
+        """True if Redis has received a mark since it started, or loaded all that it last wrote."""
         has_loaded_all = self._final_tail.is_exact and self._file.tail == self._final_tail
         return self.memory.latest is not None or has_loaded_all
 
@@ -159,7 +164,10 @@ class Reporter:
         return 0 if is_changing else int(self._own.info[CHANGES])
 
     def _is_chosen(self, run_id: str, *, has_joined: bool) -> bool:
-        """An operator's choice holds for one Redis process, until it is master or replica."""
+        """Return True if an operator has selected this server's data; delete an expired choice.
+
+        A choice applies to one Redis process, until that is a working master or a linked replica.
+        """
         text = self._disk.read(disk.CHOSEN)
         if text is None:
             return False

@@ -1,4 +1,4 @@
-"""What a server may lose if it copies a master."""
+"""Assess what a server may lose by syncing from a master."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .view import ServerView, View
 
 
 class Risk(Enum):
-    """The worst that a copy of the master may replace."""
+    """The most valuable writes that a sync from the master may destroy."""
 
     NOTHING = auto()
     UNCONFIRMED = auto()  # the guard keeps the files
@@ -19,7 +19,7 @@ class Risk(Enum):
 
 
 def risk_of_copy(view: View, master: ServerView, server: ServerView) -> Risk:
-    """Return the worst that a server can lose if it copies the master."""
+    """Return the worst loss that the server risks by syncing from the master."""
     if server.is_empty or by_offsets(master, server) is Offsets.COVERS:
         return Risk.NOTHING
     if master.mark is None:
@@ -34,9 +34,9 @@ def risk_of_copy(view: View, master: ServerView, server: ServerView) -> Risk:
 
 
 def _risk_in_term(view: View, server: ServerView, term: Mark) -> Risk:
-    """Compare a server with the position at which the master's term began."""
+    """Return the risk by comparing the server with the start of the master's term."""
     own = server.mark
-    # If the term is proven, it began with all confirmed writes. So other writes are not confirmed.
+    # A proven term began with all confirmed writes, so any extra writes are unconfirmed.
     is_certain = term.is_proven or not view.has_guarantee
     extra_writes = Risk.UNCONFIRMED if is_certain else Risk.CONFIRMED
     if own is None:  # in the first term, these are data from before the first mark
@@ -50,30 +50,34 @@ def _risk_in_term(view: View, server: ServerView, term: Mark) -> Risk:
 
 
 def _is_parent_mark(own: Mark, term: Mark) -> bool:
+    """Return True if the term began at this mark."""
     return (own.term, own.time_ms) == (term.parent_term, term.parent_ms)
 
 
 def _is_outside_the_proof(own: Mark, server: ServerView, term: Mark) -> bool:
-    """A proof covers only the term before it. An earlier term may have begun without one."""
+    """Return True if the server has writes from after the start of an earlier, unproven term.
+
+    A proof covers only the term directly before it, so such writes may have been confirmed.
+    """
     is_of_parent = (own.term, own.master_id) == (term.parent_term, term.parent_master_id)
     position = own.term, own.time_ms, server.details.tail
     return not is_of_parent and NOWHERE < term.unproven < position
 
 
 def _is_ahead(own: Mark, server: ServerView, term: Mark) -> bool:
-    """Return whether the server has writes from after the start of the term, or of a rival."""
-    # A power cut may take all marks of a term. Then the next master uses its number again.
+    """Return True if the server has writes past the start of the term, or from a rival master."""
+    # A power cut may erase all marks of a term. The next master then reuses its number.
     is_rival = own.term == term.parent_term and own.master_id != term.parent_master_id
     return is_rival or (own.term, own.time_ms, server.details.tail) > term.start
 
 
 def _is_probably_ahead(view: View, own: Mark, server: ServerView, term: Mark) -> bool:
-    """Return whether a rewrite of the server's file is likely to hide such writes."""
+    """Return True if a rewrite of the server's file probably hides writes past the term's start."""
     file = server.details
     if file.is_exact:
         return False
     if not _is_parent_mark(own, term):  # a first mark that came late may have replaced a later one
         return own.is_first and own.term == term.parent_term and own.time_ms < term.parent_ms
-    if file.tail < 0:  # the rewrite still runs, and the file shows nothing
+    if file.tail < 0:  # the rewrite is still running, and the file shows nothing
         return server.has_replicated and view.is_durable
     return file.tail < term.parent_tail

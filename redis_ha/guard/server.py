@@ -1,4 +1,4 @@
-"""The Redis of a guard's own node: read it, hold it, release it, change its role, mark its data."""
+"""Control the guard's own Redis: read it, hold or release it, change its role, write marks."""
 
 from __future__ import annotations
 
@@ -28,21 +28,21 @@ SETTINGS = (
 )
 POLL_S = 0.005
 ENDS_WITHIN = 20
-"""The attempts to connect after which a process that has ended must refuse connections."""
+"""The number of connection attempts within which an exited process must refuse one."""
 PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_MASTER = ("CLIENT", "KILL", "TYPE", "master")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
-"""Clients then look for the master again, and the server's guard wakes up."""
+"""Makes clients look up the master again, and wakes the server's guard."""
 LOGIN = ("NULL", "auth", "hello")
-"""The last command of a connection that has not sent its name yet."""
+"""The `cmd` values of a connection that is still logging in, and has not set its name."""
 
 
 class OwnServer:
-    """Commands for the guard's own Redis. All raise `OSError` if it does not answer or refuses.
+    """The guard's own Redis. Methods raise `OSError` if it does not respond, or returns an error.
 
     Attributes:
-        is_full: it was full at the last attempt to write a mark.
+        is_full: it was at `maxmemory` on the last attempt to write a mark.
     """
 
     def __init__(self, config: Config, system: System) -> None:
@@ -54,7 +54,7 @@ class OwnServer:
         self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
 
     def read(self) -> ServerView:
-        """Read its state and settings."""
+        """Read the server's state and settings, and send the watchdog a heartbeat."""
         self._system.beat()
         commands = (INFO, ("CONFIG", "GET", *SETTINGS), mark.READ)
         info, settings, reply = self.connection.pipeline(*commands)
@@ -65,7 +65,7 @@ class OwnServer:
         return server
 
     def has_ended(self) -> bool:
-        """Return whether its process has ended."""
+        """Return True if the Redis process has exited, which shows as a refused connection."""
         for _ in range(ENDS_WITHIN):
             try:
                 self.read()
@@ -73,28 +73,28 @@ class OwnServer:
                 return True
             except (Refused, socket.timeout):
                 break
-            except OSError:  # a process closes its sockets one after the other
+            except OSError:  # an exiting process closes its sockets one by one
                 self.connection.wait_closed(POLL_S)
             else:
                 break
         return False
 
     def publish(self, report: Report) -> None:
-        """Tell the other guards a report, if it is new."""
+        """Publish a report as the connection's name, if it has changed."""
         if (name := str(report)) != self.connection.name:
             self.connection.batch(("CLIENT", "SETNAME", name))
             self.connection.name = name
 
     def hold(self) -> None:
-        """Let its logins to a master fail. A link that is up continues."""
+        """Block new replication links by making the login to a master fail. A live link stays."""
         user, password = self.settings["masteruser"], self.settings["masterauth"]
         if user.partition(":")[0] != BLOCKED_USER:
             self.connection.call("CONFIG", "SET", "masteruser", f"{BLOCKED_USER}:{user}")
-        if not password:  # without one it would not log in at all
+        if not password:  # without a password, Redis would skip the login
             self.connection.call("CONFIG", "SET", "masterauth", BLOCKED_USER)
 
     def release(self) -> None:
-        """Let it log in to a master."""
+        """Restore the server's login to its master, so that it can replicate."""
         self.connection.batch(self._release_command())
 
     def _release_command(self) -> Command:
@@ -103,14 +103,15 @@ class OwnServer:
         return "CONFIG", "SET", "masteruser", user, *password
 
     def join(self, address: str, compared: ServerView, timeout_s: float) -> bool:
-        """Release it for one handshake with a master, unless it has changed since the comparison.
+        """Release the server for one handshake with a master; return False if that times out.
 
-        Returns false if the handshake has not ended in time.
+        Do nothing if its role or offsets have changed since `compared`: the comparison no longer
+        holds.
         """
         server = self.read()
         if not server.has_role_of(compared) or server.offsets != compared.offsets:
             return True
-        # Only a change of master makes it connect at once. It keeps its replication history.
+        # Redis connects at once only if its master changes. It keeps its replication history.
         follow = ("REPLICAOF", address, self._config.port)
         self.connection.batch(DEMOTE, self._release_command(), follow)
         is_in_time = self._wait_for_handshake(address, timeout_s)
@@ -119,6 +120,7 @@ class OwnServer:
         return is_in_time
 
     def _wait_for_handshake(self, address: str, timeout_s: float) -> bool:
+        """Wait until the handshake succeeds or the server is reconfigured; False on a timeout."""
         deadline_s = self._system.monotonic() + timeout_s
         while self._system.monotonic() < deadline_s:
             if self.connection.wait_closed(POLL_S):
@@ -129,14 +131,17 @@ class OwnServer:
         return False
 
     def step_down(self, compared: ServerView) -> None:
-        """Make it a replica without a master, unless it has got more replicas meanwhile."""
+        """Make the server a replica without a master, and disconnect its clients and replicas.
+
+        Do nothing if it has changed its role or gained replicas since `compared`.
+        """
         server = self.read()
         if server.has_role_of(compared) and server.replicas <= compared.replicas:
             never = ("CONFIG", "SET", "replica-priority", 0)
             self.connection.batch(DEMOTE, never, DROP_REPLICAS, *DROP_CLIENTS)
 
     def drop_applications(self) -> None:
-        """Close the connections of applications. A command of redis-ha may be at work here."""
+        """Disconnect applications, but not Sentinels, replication, guards or redis-ha commands."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
         entries = map(client_fields, clients.splitlines())
         if kills := [
@@ -145,7 +150,7 @@ class OwnServer:
             self.connection.batch(*kills)
 
     def forget_downtime(self) -> None:
-        """Reset the time without a master: Sentinel does not promote a replica with a long one."""
+        """Reset the link's downtime: Sentinel will not promote a long-disconnected replica."""
         self.connection.batch(PROMOTE, DEMOTE)
 
     @property
@@ -154,9 +159,10 @@ class OwnServer:
 
     @property
     def has_changed(self) -> bool:
-        """Whether data have changed since the last mark, or a replica has copied them.
+        """True if the data or the number of replicas have changed since the last mark.
 
-        A copy has the mark in its base file, which hides later writes. A snapshot resets the count.
+        A newly synced replica has the mark in its base file, which hides later writes, so it needs
+        a new one. A change count of 0 is ignored, because a snapshot resets the count.
         """
         has_writes = self.info[CHANGES] not in ("0", self._changes_at_mark)
         return has_writes or self._replicas != self._replicas_at_mark
@@ -166,7 +172,7 @@ class OwnServer:
         return is_rewriting(self.info)
 
     def write_mark(self, new: mark.Mark) -> None:
-        """Write a mark."""
+        """Write a mark, lifting `maxmemory` for it if necessary."""
         read_changes = ("INFO", "persistence")
         self.connection.send(new.command, read_changes)
         reply, info = self.connection.receive(2)
@@ -184,6 +190,7 @@ def client_fields(line: str) -> dict[str, str]:
 
 
 def _is_application(client: dict[str, str]) -> bool:
+    """Return True if an entry of `CLIENT LIST` belongs to an application."""
     is_own = client["name"] == "redis-ha" or client["name"].startswith((NAME, "sentinel-"))
     is_replication = "M" in client["flags"] or "S" in client["flags"]
     is_logging_in = client["age"] == "0" and client.get("cmd") in LOGIN
@@ -191,15 +198,16 @@ def _is_application(client: dict[str, str]) -> bool:
 
 
 def is_out_of_memory(reply: object) -> bool:
-    """Return whether a server has refused a command because it is full."""
+    """Return True if a reply is the error of a server at `maxmemory`."""
     return isinstance(reply, Refused) and str(reply).startswith("OOM")
 
 
 def write_mark_when_full(master: Connection, new: mark.Mark) -> None:
-    """Lift `maxmemory` for one command. A full master still confirms deletions, which need a mark.
+    """Write a mark to a full master by lifting `maxmemory` for one command.
 
-    Redis runs a packet in one go, unless `CLIENT PAUSE` holds one of its writes. So the packet
-    begins with a write. If the connection closes during a pause, nothing has changed yet.
+    A full master still confirms deletions, and those need a mark. Redis runs a packet in one go
+    unless `CLIENT PAUSE` blocks one of its writes, so the packet begins with a write: if the
+    connection closes during a pause, the limit has not been changed yet.
     """
     get_limit = ("CONFIG", "GET", "maxmemory")
     set_limit = ("CONFIG", "SET", "maxmemory")

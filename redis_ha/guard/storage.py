@@ -37,7 +37,7 @@ class StorageReport(NamedTuple):
 
 
 def is_appending(info: Info) -> bool:
-    """Return True if INFO has the size that the append-only files should have."""
+    """Return True if INFO reports the size that the append-only files should have."""
     return "aof_current_size" in info and not int(info["loading"])
 
 
@@ -95,6 +95,7 @@ class Storage:
         return report
 
     def _damage(self, info: Info, settings: disk.Settings) -> str:
+        """Return the kind of damage to the append-only files; empty if none is found."""
         if not is_appending(info) or int(info["aof_rewrite_in_progress"]):
             return ""
         if not settings["dir"]:  # Redis's reply once its working directory has been deleted
@@ -112,7 +113,10 @@ class Storage:
         return damage or self._find_holes(sizes)
 
     def _measure_trimmed(self, info: Info, size: int) -> int:
-        """Attribute a shortfall to Redis only at the first check, before it has joined the set."""
+        """Return the number of bytes that Redis trimmed from a torn file when it started.
+
+        A shortfall is attributed to Redis only at the first check, before it has joined the set.
+        """
         if int(info["aof_rewrites"]) and info["aof_last_bgrewrite_status"] == "ok":
             return 0
         if self._trimmed is not None:
@@ -121,7 +125,10 @@ class Storage:
         return 0 if has_joined else max(0, int(info["aof_current_size"]) - size)
 
     def _find_holes(self, sizes: Mapping[Path, int]) -> str:
-        """Find a truncated file that has regained its size: Redis continues at its old offset."""
+        """Return `SHORT` if a file was truncated and has since regained its size.
+
+        Redis keeps writing at its old offset, which leaves a hole of zeros.
+        """
         ends = {}
         for path, size in sizes.items():
             if not size:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     import ssl
 
 CONNECT_S = 1.0
-"""The kernel accepts a connection for a slow server too, so this limit does not grow."""
+"""The connect timeout. It never grows: the kernel accepts connections even for a slow server."""
 Command = Sequence[object]
 
 
@@ -25,8 +25,8 @@ class Stream:
     """An open connection. Its methods raise `OSError` if it fails.
 
     Args:
-        ca: the file with the CAs; empty without TLS.
-        timeout_s: the limit for the handshake of TLS.
+        ca: the CA certificate file; empty without TLS.
+        timeout_s: the timeout of the TLS handshake.
     """
 
     def __init__(self, place: tuple[str, int], ca: str, timeout_s: float) -> None:
@@ -41,21 +41,21 @@ class Stream:
         self._socket.sendall(b"".join(map(_encode, commands)))
 
     def receive(self, count: int, timeout_s: float) -> list[Any]:
-        """Return the next replies. An error reply is returned as `Refused`."""
+        """Read `count` replies. Error replies are returned as `Refused`."""
         self._socket.settimeout(timeout_s)
         return [_read(self._file) for _ in range(count)]
 
     def wait_readable(self, timeout_s: float) -> bool:
-        """Wait until a reply arrives, or the server closes it."""
+        """Wait for a reply or for the server to close the connection; False on a timeout."""
         readable, _, _ = select.select([self._socket], [], [], timeout_s)
         return bool(readable)
 
     def wait_closed(self, timeout_s: float) -> bool:
-        """Wait until the server closes it. No reply may be due."""
+        """Wait for the server to close the connection. Call it only when no reply is pending."""
         return self.wait_readable(timeout_s)
 
     def close(self) -> None:
-        """Close it."""
+        """Close the connection."""
         self._file.close()
         self._socket.close()
 
@@ -67,10 +67,10 @@ def _encrypt(plain: socket.socket, ca: str) -> socket.socket:
 
 @lru_cache(maxsize=1)
 def _context(trusted: str) -> ssl.SSLContext:
-    import ssl  # needs 5 MB
+    import ssl  # imported late, because it takes 5 MB of memory
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False  # like the servers among each other
+    context.check_hostname = False  # Redis servers do not check each other's names either
     context.load_verify_locations(cadata=trusted)
     return context
 

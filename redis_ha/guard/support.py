@@ -1,6 +1,6 @@
-"""Pure functions of the fence: how long the Sentinels support a master, and when a replica is late.
+"""The fence's pure functions: how long Sentinels support a master, and when a replica is late.
 
-Each returns a deadline on the guard's clock, so the fence knows ahead of time when it has to act.
+The results are times on the guard's clock, so the fence can schedule its next step in advance.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 GRACE_S = 0.45
-"""After a stall of the guard, its peers get this long to answer again."""
+"""After the guard itself has stalled, its peers get this long to respond again."""
 
 
 class Opinion(NamedTuple):
@@ -42,8 +42,8 @@ class Patience(NamedTuple):
     """How long the fence waits for its peers.
 
     Args:
-        silent_s: a peer is silent this long after the last question that it has answered.
-        lead_s: how long the master currently takes to run a command of the fence.
+        silent_s: a peer counts as silent this long after the last query that it answered.
+        lead_s: how long the master currently takes to run the fence's commands.
         stalls: the guard's recent stalls.
     """
 
@@ -52,13 +52,16 @@ class Patience(NamedTuple):
     stalls: Sequence[Stall] = ()
 
     def grace_until(self, heard_s: float) -> float:
-        """Return the end of a peer's grace. One that was overdue before a stall gets none."""
+        """Return the end of a peer's grace period after a stall of the guard.
+
+        A peer that was already overdue before the stall gets none.
+        """
         stalls = (stall for stall in self.stalls if stall.start_s - heard_s < self.silent_s / 2)
         return max((stall.end_s + GRACE_S for stall in stalls), default=-math.inf)
 
 
 def names_until(opinion: Opinion, patience: Patience) -> float:
-    """Return until when a Sentinel counts as naming the master."""
+    """Return the time until which a Sentinel counts as naming the master."""
     if not opinion.names_it:
         return -math.inf
     return max(opinion.asked_s + patience.silent_s, patience.grace_until(opinion.asked_s))
@@ -67,8 +70,8 @@ def names_until(opinion: Opinion, patience: Patience) -> float:
 def reaches_until(opinion: Opinion, patience: Patience) -> float:
     """Return the earliest time at which a Sentinel could consider the master down.
 
-    A busy master is slow to run the command that stops it. So the deadline moves forward for a
-    Sentinel that no longer answers the guard either.
+    A busy master is slow to run the command that stops it, so the deadline is earlier for a
+    Sentinel that has also stopped responding to the guard.
     """
     if opinion.is_down or not opinion.names_it:
         return -math.inf
@@ -78,7 +81,7 @@ def reaches_until(opinion: Opinion, patience: Patience) -> float:
 
 
 def supported_until(opinions: Sequence[Opinion], sentinel_count: int, patience: Patience) -> float:
-    """Return until when a majority names the master, and no quorum can agree to replace it."""
+    """Return the time until which a majority names the master, and no quorum can replace it."""
     naming = [names_until(opinion, patience) for opinion in opinions]
     reaching = [reaches_until(opinion, patience) for opinion in opinions]
     return min(
@@ -118,10 +121,11 @@ class Link(NamedTuple):
 def follow_link(
     before: Link | None, entry: Mapping[str, str], received: int | None, sent: int, now_s: float
 ) -> Link:
-    """Return a link after another look at the master's INFO.
+    """Return a link's state, updated from the replica's entry in the master's INFO.
 
     A replica acknowledges only once a second, and on an idle set that may change neither `offset`
-    nor `lag`. In between, the link works if the replica has all data, or is receiving more.
+    nor `lag`. In between, the link counts as alive if the replica has all data, or is receiving
+    more.
     """
     acked, lag = int(entry["offset"]), int(entry["lag"])
     if before is None:

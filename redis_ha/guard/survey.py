@@ -1,4 +1,4 @@
-"""Ask the other servers and the Sentinels at the same time. One that hangs delays no other."""
+"""Query the other servers and the Sentinels in parallel, so that a hung one delays no other."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from .view import ELECTED, NAME, Sentinel, ServerView, View
 INFO = ("INFO", "server", "memory", "persistence", "replication", "keyspace")
 REPORTS = re.compile(rf" name=({NAME}:\S+)")
 REPORTING = re.compile(rf"^id=(\d+) .* name=(?:{NAME}:|{ELECTED} )", re.MULTILINE)
-"""The IDs of the connections whose names a survey reads."""
+"""Matches the IDs of the connections whose names a survey reads."""
 PING_MS = 1000
-"""Sentinel pings each server at least once in this time."""
+"""The longest interval at which Sentinel pings a server."""
 
 
 def parse_info(text: str) -> dict[str, str]:
@@ -34,10 +34,10 @@ def parse_info(text: str) -> dict[str, str]:
 def parse_server(
     address: str, info: dict[str, str], reply: object, clients: str = ""
 ) -> ServerView:
-    """Return a server by its INFO, its reply to `mark.READ`, and its list of clients.
+    """Build a server's view from its INFO, its reply to `mark.READ`, and its client list.
 
     Raises:
-        OSError: it does not tell whether it has a mark, as while a script runs.
+        OSError: the mark could not be read, for example while a script is running.
     """
     if isinstance(reply, OSError) and not re.match("LOADING|ERR Function not found", str(reply)):
         raise reply
@@ -52,7 +52,7 @@ def parse_server(
 
 
 def address_of(host: str) -> str:
-    """Return the address of a host: adopted servers may announce names."""
+    """Resolve a host name if possible. Adopted servers may announce names instead of addresses."""
     if host and not _is_address(host):
         with suppress(OSError):
             return socket.gethostbyname(host)
@@ -69,7 +69,7 @@ def _is_address(host: str) -> bool:
 
 
 class Peer:
-    """A server or Sentinel, which a thread asks."""
+    """A server or Sentinel that is queried in a background thread."""
 
     def __init__(self, system: System, connection: Connection, read: Callable[[], Any]) -> None:
         self.connection, self._system, self._read = connection, system, read
@@ -78,14 +78,20 @@ class Peer:
         self._thread: Thread | None = None
 
     def ask(self) -> None:
-        """Begin a new question, unless the last one is open: its answer would be too old."""
+        """Start a new query, unless the previous one is still pending.
+
+        The previous answer is discarded in either case, because it would be too old to act on.
+        """
         self._answers = []
         self._is_behind = bool(self._thread and self._thread.is_alive())
         if not self._is_behind:
             self._thread = self._system.start_thread(partial(self._run, self._answers))
 
     def answers(self, deadline_s: float) -> list[Any]:
-        """Return its answer, or none. One that did not answer the last time gets no time."""
+        """Wait until the deadline for the answer; return it in a list, which may be empty.
+
+        There is no wait for a peer whose previous query timed out or is still pending.
+        """
         if self._thread and not (self._is_silent or self._is_behind):
             self._thread.join(max(0, deadline_s - self._system.monotonic()))
         return self.arrived
@@ -103,7 +109,7 @@ class Peer:
 
 
 class Survey:
-    """The other servers and all Sentinels."""
+    """Queries the other servers and all Sentinels."""
 
     def __init__(self, config: Config, system: System) -> None:
         self._config, self._system = config, system
@@ -126,7 +132,7 @@ class Survey:
         return Peer(self._system, connection, partial(read, name))
 
     def empty_view(self, min_replicas: int) -> View:
-        """Return a view with the settings, and without any answer."""
+        """Return a view that has the settings, but no servers or Sentinels yet."""
         config = self._config
         return View(
             servers=(),
@@ -141,21 +147,21 @@ class Survey:
         )
 
     def begin(self) -> None:
-        """Ask all."""
+        """Start a query to every server and Sentinel."""
         for peer in self._peers.values():
             peer.ask()
 
     def ask_sentinels(self) -> None:
-        """Ask only these, and do not wait."""
+        """Start a query to the Sentinels only, without waiting for their answers."""
         for peer in self._sentinels.values():
             peer.ask()
 
     def last_sentinels(self) -> list[Sentinel]:
-        """Return the answers of the Sentinels to the last question that have arrived."""
+        """Return the Sentinels that have answered the latest query so far."""
         return [answer for peer in self._sentinels.values() for answer in peer.arrived]
 
     def collect(self, timeout_s: float) -> tuple[list[ServerView], list[Sentinel]]:
-        """Return the answers that arrive within a time."""
+        """Return the servers and Sentinels that answer within the timeout."""
         deadline_s = self._system.monotonic() + timeout_s
         return (
             [answer for peer in self._servers.values() for answer in peer.answers(deadline_s)],
@@ -163,13 +169,14 @@ class Survey:
         )
 
     def connection(self, name: str) -> Connection:
-        """Return the connection of a server or Sentinel that has answered."""
+        """Return the connection to a server or Sentinel that has already answered."""
         return self._peers[name].connection
 
     def read_server(self, address: str) -> ServerView:
-        """Ask one server. Listing thousands of clients is slow, so list only its guard if possible.
+        """Read a server's state and its guard's report.
 
-        A promotion closes all connections, so the list is complete again after each one.
+        Listing thousands of clients is slow, so list only the guard's connection once its ID is
+        known. A promotion closes all connections, so the full list is read again after each one.
         """
         connection, ids = self.connection(address), self._client_ids.pop(address, None)
         selection = ("ID", *ids) if ids and connection.is_open else ("TYPE", "normal")
@@ -177,11 +184,12 @@ class Survey:
         checked([info, names])
         if REPORTS.search(names):
             self._client_ids[address] = REPORTING.findall(names)
-        elif selection[0] == "ID":  # its guard has a new connection, or has ended
+        elif selection[0] == "ID":  # its guard has reconnected or exited
             return self.read_server(address)
         return parse_server(address, parse_info(info), reply, names)
 
     def _read_sentinel(self, name: str) -> Sentinel:
+        """Read a Sentinel's view of the master and the replicas."""
         questions = ("MASTER", "GET-MASTER-ADDR-BY-NAME", "REPLICAS")
         commands = [("SENTINEL", question, self._config.master_name) for question in questions]
         fields, (named, _), replicas = checked(self.connection(name).pipeline(*commands))
@@ -214,13 +222,16 @@ class Survey:
         )
 
     def _has_answered(self, server: Mapping[str, str]) -> bool:
-        """Return whether a server answers a Sentinel. One in TILT does not update its flags."""
+        """Return True if a server responds to a Sentinel's pings.
+
+        This uses the ping times, because a Sentinel in TILT does not update its flags.
+        """
         has_replied = int(server["last-ok-ping-reply"]) < PING_MS + self._config.down_after_ms
         is_overdue = int(server["last-ping-sent"]) > PING_MS / 2  # or the reply was an error
         return bool(server["runid"]) and has_replied and not is_overdue
 
 
 def place_of(name: str) -> tuple[str, int]:
-    """Return both parts of `ADDRESS:PORT`."""
+    """Split `ADDRESS:PORT` into address and port."""
     host, _, port = name.rpartition(":")
     return host, int(port)

@@ -1,6 +1,7 @@
-"""All that a guard uses of its machine: clock, network, threads, lock, log and disk.
+"""The guard's interface to its machine: clock, network, threads, lock, log and disk.
 
-The other modules get it as a parameter. So the simulation and the fake set run the real guard.
+The other modules receive it as a parameter, so the simulation and the fake set can run the real
+guard.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ class System:
     """The real machine.
 
     Args:
-        beat: tells the watchdog that the guard works.
+        beat: sends the watchdog a heartbeat.
     """
 
     monotonic = staticmethod(time.monotonic)
@@ -40,31 +41,31 @@ class System:
         self._lock_path = config.path
 
     def start_thread(self, work: Callable[[], None]) -> threading.Thread:
-        """Return a thread that runs a function."""
+        """Run a function in a new daemon thread, and return the thread."""
         thread = threading.Thread(target=work, daemon=True)
         thread.start()
         return thread
 
     def random_id(self) -> str:
-        """Return a text that no other call returns."""
+        """Return a unique random ID."""
         return os.urandom(8).hex()
 
     @contextmanager
     def lock(self) -> Iterator[None]:
-        """Let one process of a node act: the guard would resume a master that is being handed over.
+        """Take the node's lock, so that the guard cannot resume a master during a hand-over.
 
-        The lock is that of the configuration file, which other accounts cannot open.
+        The lock is on the configuration file, which other accounts cannot open.
         """
         with ExitStack() as stack:
-            with suppress(FileNotFoundError):  # without it, no other process starts
+            with suppress(FileNotFoundError):  # without the file, no other process can start
                 fcntl.flock(stack.enter_context(self._lock_path.open()), fcntl.LOCK_EX)
             yield
 
     def log(self, message: str, event: str = "") -> None:
-        """Write a line in the format of Redis, so that logs can be merged by time.
+        """Write a line in Redis's log format, so that logs can be merged by time.
 
         Args:
-            event: its name for `events`. These names are released: `events --json` prints them.
+            event: the line's name in `events`. Never change one: `events --json` prints them.
         """
         seconds, milliseconds = divmod(int(time.time() * 1000), 1000)
         stamp = time.strftime(f"%d %b %Y %H:%M:%S.{milliseconds:03}", time.localtime(seconds))

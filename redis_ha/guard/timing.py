@@ -1,6 +1,6 @@
-"""The times that follow from `down-after-milliseconds` (D) and `min-replicas-max-lag`.
+"""Timeouts derived from `down-after-milliseconds` (D) and `min-replicas-max-lag`.
 
-The fence, the proxy, predictions, `doctor` and the verdict of drills all take them from here.
+They are shared by the fence, the proxy, predictions, `doctor` and the verdict of drills.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ from typing import NamedTuple
 SHORTEST_DOWN_AFTER_S = 2
 """A shorter D makes the fence no faster, because replicas acknowledge only once a second."""
 SHORTEST_SILENCE_S = 1.6
-"""How long the fence waits with such a D."""
+"""How long the fence waits if D is shorter than that."""
 MARGIN_S = 0.5
 """A short disturbance ends this long before D, and the fence acts at most this long after D."""
 LAG_ROUNDING_S = 2
-"""Redis stops a master this much later than `min-replicas-max-lag`: it checks the lag once a
-second, in whole seconds."""
+"""Redis rejects writes up to this much later than `min-replicas-max-lag`, because it checks the lag
+once a second, in whole seconds."""
 ACK_S = 1
-"""The interval at which a replica acknowledges."""
+"""The interval between a replica's acknowledgements."""
 FENCED_LAG_S, LONGEST_LAG_S = 5, 3600
-"""The range of the default of `min-replicas-max-lag` on a set with a fence."""
+"""The bounds for the default `min-replicas-max-lag` of a set with a fence."""
 SHORTEST_PROXY_PATIENCE_S = 1.0
 TURNS_PER_CHECK = 3
 """A health check of the proxy waits for the command that is running. It then needs one turn of
@@ -36,43 +36,46 @@ def silent_s(down_after_s: float) -> float:
 
 
 def fenced_lag_s(down_after_s: float) -> int:
-    """Return the default lag on a set with a fence. A short stall of replicas stays below it."""
+    """Return the default lag limit of a set with a fence, which tolerates a short replica stall."""
     return min(max(FENCED_LAG_S, math.ceil(down_after_s - MARGIN_S + ACK_S)), LONGEST_LAG_S)
 
 
 class Timing(NamedTuple):
-    """The times of a set, in seconds."""
+    """The timeouts of a set, in seconds."""
 
     down_after_s: float
     max_lag_s: int
 
     @property
     def is_tolerant(self) -> bool:
-        """Whether D is long enough for the fence to ride out short disturbances."""
+        """True if D is long enough for the fence to ride out short disturbances."""
         return self.down_after_s >= SHORTEST_DOWN_AFTER_S
 
     @property
     def short_stall_s(self) -> float:
-        """The longest stall, pause or command that clients do not notice as an error."""
+        """The longest stall, pause or command that causes no client errors."""
         return min(self.down_after_s - MARGIN_S, self.max_lag_s - ACK_S) if self.is_tolerant else 0
 
     @property
     def short_outage_s(self) -> float:
-        """The same for the network. TCP's backoff can double the time that a replica is silent."""
+        """The longest network outage that causes no client errors.
+
+        TCP's backoff can keep a replica silent for twice as long as the outage.
+        """
         return min(self.short_stall_s, self.max_lag_s / 2)
 
     @property
     def proxy_silence_s(self) -> float:
-        """How long the proxy relies on a silent Sentinel, or a master that a quorum sees down."""
+        """How long the proxy trusts a silent Sentinel, or a master that a quorum considers down."""
         return max(SHORTEST_PROXY_PATIENCE_S, self.down_after_s)
 
     @property
     def proxy_patience_s(self) -> float:
-        """How long the proxy keeps a silent master that no quorum sees down."""
+        """How long the proxy keeps a silent master that no quorum considers down."""
         return max(self.proxy_silence_s, TURNS_PER_CHECK * self.short_stall_s)
 
     def stop_s(self, *, is_fenced: bool) -> float:
-        """Return the time within which a master that is cut off stops accepting writes."""
+        """Return how long a master that is cut off may go on accepting writes."""
         by_redis_s = self.max_lag_s + LAG_ROUNDING_S
         by_fence_s = max(self.down_after_s, SHORTEST_DOWN_AFTER_S) + MARGIN_S
         return min(by_redis_s, by_fence_s) if is_fenced else by_redis_s

@@ -1,4 +1,4 @@
-"""What a guard sees: servers, the reports of their guards, and Sentinels."""
+"""A guard's view of the set: the servers, their guards' reports, and the Sentinels."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from typing import Any, NamedTuple
 from .mark import Mark, reaches
 
 BLOCKED_USER = "held"
-"""As `masteruser`, this unknown user keeps a server from copying. `held:USER` has the real one."""
+"""A nonexistent user. As `masteruser` it blocks replication; `held:USER` keeps the real user."""
 NO_MASTER = ("127.0.0.1", "0")
-"""The master with which a server starts. No program can listen on this port."""
+"""The placeholder master that every server starts with. Nothing can listen on port 0."""
 NAME = "redis-ha-guard"
-"""The beginning of the names of a guard's connections."""
+"""The prefix of the names of a guard's connections."""
 PEER = f"{NAME}-peer"
 ELECTED = f"{NAME}-elected"
-"""The name of the connection on which a hand-over has promoted a server, until it is announced."""
+"""The name of the connection that promoted a server in a hand-over, until the announcement."""
 PASSING = "passing"
 """The state of a guard whose server is master only to pass its data on."""
 CHANGES = "rdb_changes_since_last_save"
 LOADING = -1
 LARGE_BYTES = 32 << 20
-"""From this size, a full copy to all replicas takes longer than a failover."""
+"""Above this size, a full sync to all replicas takes longer than a failover."""
 HELLO_S = 2
-"""A master sends the hello message of each Sentinel to its replicas once in this time."""
+"""The interval of each Sentinel's hello message, which the master forwards to its replicas."""
 ALL = "all"
-"""In place of an address: all servers are in maintenance."""
+"""Used in place of an address when all servers are in maintenance."""
 
 
 def released_user(masteruser: str, default: str = "") -> str:
-    """Return the user with which a server logs in to its master when it is not held."""
+    """Return the user that a server logs in to its master with when it is not held."""
     return default if masteruser == BLOCKED_USER else masteruser.removeprefix(f"{BLOCKED_USER}:")
 
 
@@ -59,29 +59,29 @@ REPORT_WORDS: dict[str, Callable[[str], Any]] = {
     "dump_mib": int,
     "trimmed": int,
 }
-"""The word and the parser for each field of `Report`. Guards of all releases read these words."""
+"""The key and parser of each field of `Report`. Guards of all releases read these keys."""
 REQUIRED_WORDS = 11
-"""The oldest guards send only this many."""
+"""The number of fields that the oldest guards send."""
 
 
 class Report(NamedTuple):
-    """What a guard tells the others, by the name of its connection.
+    """The status that a guard publishes to the others, as the name of its connection.
 
     Args:
-        state: what it does.
-        lost_mark: its note, if its server has lost data since.
-        last_mark: the mark of its data, if a client or a late first mark has replaced it.
-        tail: the bytes of writes after the mark, -1 while the server takes writes.
-        is_exact: the append-only file has the mark. Otherwise there may be more than `tail`.
+        state: what the guard is doing.
+        lost_mark: the guard's note, if the server has lost data since it was taken.
+        last_mark: the true mark of the data, if a client or a late first mark has replaced it.
+        tail: the bytes of writes after the mark, -1 if unknown, as while writes arrive.
+        is_exact: the mark is in the append-only file. Otherwise `tail` is only a lower bound.
         is_eligible: the server may become master.
         is_chosen: an operator has selected its data.
         kept_copies: the number of replaced data sets on the node.
-        alarms: how many of them may have confirmed writes, and are not acknowledged.
+        alarms: how many of them may contain confirmed writes, and await `heal --acknowledge`.
         changes: `CHANGES` when the tail was measured, or `LOADING`.
-        min_tail: the last `tail` after this mark. It remains true as a lower limit.
-        free: the free space of the disk with the data in whole percent, -1 if unknown.
+        min_tail: the last `tail` measured after this mark, which remains a valid lower bound.
+        free: the free space on the data disk in whole percent, -1 if unknown.
         maintenance: the addresses of the servers in maintenance, or `ALL`, separated by `+`.
-        is_complete: no power cut can have taken its writes. Older guards do not tell: None.
+        is_complete: no write can have been lost in a power cut. None from older guards.
         holds_undo_files: the node keeps append-only files for an unfinished undo.
         damage: why a restart could not load all data from the append-only files; empty if it could.
         rewrites: `aof_rewrites` when the damage was found. A later rewrite outdates that finding.
@@ -116,7 +116,10 @@ class Report(NamedTuple):
         return set(self.maintenance.split("+"))
 
     def at(self, changes: int) -> Report | None:
-        """Return what is still valid. A report from before the data were loaded is not."""
+        """Return the part of the report that is still valid at this value of `CHANGES`.
+
+        Any change invalidates the tail. A report made while the server was loading is discarded.
+        """
         if changes == self.changes:
             return self
         return None if self.changes == LOADING else self._replace(tail=-1, is_exact=False)
@@ -124,7 +127,7 @@ class Report(NamedTuple):
     @staticmethod
     @lru_cache(maxsize=64)
     def parse(name: str) -> Report | None:
-        """Return the report in the name of a connection, None for other names."""
+        """Parse the name of a connection; return None if it is not a report."""
         if not name.startswith(f"{NAME}:"):
             return None
         try:
@@ -146,20 +149,20 @@ NO_REPORT = Report(is_eligible=False)
 
 
 class ServerView(NamedTuple):
-    """A Redis that answers.
+    """The state of a Redis server that responded.
 
     Args:
-        run_id: the beginning of its `run_id`.
-        stored_mark: the mark in its data. `mark` corrects it by the report.
+        run_id: the first characters of its `run_id`.
+        stored_mark: the mark in its data. `mark` also takes the report into account.
         follows: the address of its master; empty if it has none.
         is_linked: its link to that master is up.
-        is_copying: it receives a full copy.
+        is_copying: it is receiving a full sync.
         replicas: the number of its replicas that are online.
-        syncing: the addresses of those that wait for a full copy, or receive it.
-        attached: the addresses of both kinds. One that loads its copy is online already.
-            A host name stays unresolved, so that no tick of a healthy master waits for DNS.
-        offsets: how far it has each replication history, the present one first.
-        has_replicated: it has had a master or a replica since its start.
+        syncing: the addresses of the replicas that are awaiting or receiving a full sync.
+        attached: the addresses of all its replicas. One that is loading a sync counts as online.
+            Host names stay unresolved, so that a healthy master's guard never waits for DNS.
+        offsets: its replication IDs, each with its offset, the current one first.
+        has_replicated: it has had a master or a replica since it started.
         report: None if it has no guard.
         version: the major and the minor version.
         silence_s: the time since its master last sent anything on the link.
@@ -190,7 +193,7 @@ class ServerView(NamedTuple):
     def of(
         cls, address: str, info: Mapping[str, Any], mark: str | None, names: Iterable[str] = ()
     ) -> ServerView:
-        """Return a server by its replies to INFO and `mark.READ`, and the names of its clients."""
+        """Build a view from the replies to INFO and `mark.READ`, and the clients' names."""
         replicas = replicas_in(info)
         offsets = (
             (str(info["master_replid"]), int(info["master_repl_offset"])),
@@ -222,18 +225,18 @@ class ServerView(NamedTuple):
 
     @property
     def details(self) -> Report:
-        """Return its report, or one that shows nothing."""
+        """The guard's report, or an empty one if there is no guard."""
         return self.report or NO_REPORT
 
     @property
     def mark(self) -> Mark | None:
-        """Return the age of its data."""
+        """The true mark of the data: the stored one, unless the guard reports a later one."""
         last = self.details.last_mark
         return last if last and not reaches(self.stored_mark, last) else self.stored_mark
 
     @property
     def lost_mark(self) -> Mark | None:
-        """Return the mark that it had before, if it has lost data."""
+        """The mark that the server should have, if it has lost data."""
         return self.details.lost_mark
 
     @property
@@ -250,7 +253,7 @@ class ServerView(NamedTuple):
 
     @property
     def is_complete(self) -> bool:
-        """Whether no power cut can have taken writes that it has confirmed."""
+        """True if none of the writes that it confirmed can have been lost in a power cut."""
         if self.details.is_complete is not None:
             return self.details.is_complete
         has_resumed = self.is_master and not self.offsets[1:]
@@ -258,27 +261,31 @@ class ServerView(NamedTuple):
 
     @property
     def is_intact(self) -> bool:
-        """Whether it still has all writes that it has confirmed, but for a power cut."""
+        """True if it still has all writes that it confirmed, except any lost in a power cut."""
         if self.is_loading or self.lost_mark:
             return False
         return self.has_replicated or (self.report is not None and self.mark is not None)
 
     @property
     def hears_master(self) -> bool:
+        """True if its link is up and has carried data recently."""
         return self.is_linked and self.silence_s < 2 * HELLO_S
 
     def is_replica_of(self, master: ServerView) -> bool:
-        """Return whether it has a link to this master. A dead link outlasts a power cut."""
+        """Return True if it is linked to this master, and shares its replication history.
+
+        The link status alone is not enough: a link still looks up after the master loses power.
+        """
         has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
         return self.is_linked and self.follows == master.address and has_history
 
     def has_role_of(self, earlier: ServerView) -> bool:
-        """Return whether it is the same process as at an earlier look, with the same role."""
+        """Return True if it is the same process as in an earlier view, with the same role."""
         return (self.run_id, self.is_master) == (earlier.run_id, earlier.is_master)
 
 
 def is_rewriting(info: Mapping[str, str]) -> bool:
-    """Return whether INFO shows a rewrite of the append-only file that runs or is due."""
+    """Return True if a rewrite of the append-only file is running or scheduled."""
     return "1" in (info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"])
 
 
@@ -289,28 +296,28 @@ def replicas_in(info: Mapping[str, Any]) -> list[Mapping[str, str]]:
 
 
 def _fields(entry: str | Mapping[str, str]) -> Mapping[str, str]:
-    """Return the fields of a replica in INFO; some clients have parsed them already."""
+    """Return the fields of a replica's line in INFO, which some clients have already parsed."""
     if isinstance(entry, str):
         return dict(field.split("=", 1) for field in entry.split(","))
     return entry
 
 
 class Sentinel(NamedTuple):
-    """A Sentinel that answers.
+    """The state of a Sentinel that responded.
 
     Args:
         name: its address and port.
         master: the address of the master that it names.
         epoch: the configuration epoch of that master.
         is_down: it considers that master down.
-        down_s: for how long it has done so.
+        down_s: how long it has considered that master down.
         replaces: the old master, while it runs a failover.
-        is_candidate: it still waits for the votes for that failover. A loser waits for 10 s.
-        expects_restart: it waits longer than the inventory says, as the master restarts in place.
-        preferred: the addresses of the replicas of which it has read the priority 1.
-        unreachable: the addresses of the servers that do not answer it.
+        is_candidate: it is still waiting for votes for that failover. A loser waits for 10 s.
+        expects_restart: its `down-after-milliseconds` is raised for a restart of the master.
+        preferred: the addresses of the replicas that it has seen with priority 1.
+        unreachable: the addresses of the servers that it cannot reach.
         promoted: the address of the replica that it has selected as leader.
-        replaced_down_s: for how long it has considered the master down that it replaces.
+        replaced_down_s: how long it has considered the old master down.
     """
 
     name: str
@@ -334,18 +341,18 @@ class Sentinel(NamedTuple):
 
     @property
     def is_leader(self) -> bool:
-        """Whether it runs a failover, and has won its election."""
+        """True if it is running a failover, and has won the election."""
         return bool(self.replaces) and not self.is_candidate
 
     @property
     def is_promoting(self) -> bool:
-        """Whether it is a leader that has not promoted a replica yet."""
+        """True if it is a leader that has not yet promoted a replica."""
         return self.is_leader and self.replaces == self.master
 
     def considers_down(self, address: str, duration_s: float) -> bool:
-        """Return whether it has considered a master down for some time.
+        """Return True if it has considered this master down for `duration_s`.
 
-        A leader names the promoted replica, but watches the old master until its failover ends.
+        A leader names the promoted replica, but monitors the old master until its failover ends.
         """
         if address == self.master:
             return self.is_down and self.down_s >= duration_s
@@ -353,31 +360,32 @@ class Sentinel(NamedTuple):
 
     @property
     def opinion(self) -> tuple[str, int, bool, bool]:
-        """Return what changes when it names a master, or takes a step as leader.
+        """A value that changes whenever it names a new master or makes progress as leader.
 
-        A leader ends one failover and begins the next one with the same master and epoch.
+        Master and epoch are not enough: a leader may end one failover and start the next without
+        changing either.
         """
         return self.master, self.epoch, self.is_leader, self.is_promoting
 
 
 class View(NamedTuple):
-    """All that a decision depends on.
+    """Everything that a decision depends on.
 
     Args:
-        servers: those that answer, in the order in which the inventory prefers them as master.
+        servers: the servers that responded, in the inventory's order of preference.
         size: the number of servers in the set.
         min_replicas: `min-replicas-to-write`.
-        sentinels: those that answer.
+        sentinels: the Sentinels that responded.
         sentinel_count: the number of Sentinels in the set.
-        address: that of the guard's own server.
-        waited_s: the time since that server was loaded, or its role or its links changed.
+        address: the address of the guard's own server.
+        waited_s: the time since that server finished loading, or its role or links changed.
         is_durable: the servers have an append-only file.
         steady_s: the time since the guard saw a Sentinel name a master, or take a step as leader.
         may_announce: false if the Sentinels have ignored an announcement of this guard.
         last_witnesses: the witnesses of the guard's own server in its last survey.
-        overdue_s: for how long the successor has been free to take over.
+        overdue_s: how long the successor has been free to take over.
         hands_over: `sentinel.handover`.
-        unreached: the servers that have answered the guard, but not the Sentinels, for a while.
+        unreached: the servers that the guard has reached, but a quorum has not for a while.
     """
 
     servers: tuple[ServerView, ...]
@@ -398,7 +406,7 @@ class View(NamedTuple):
     unreached: frozenset[str] = frozenset()
 
     def server(self, address: str) -> ServerView | None:
-        """Return a server if it answers."""
+        """Return the server at an address, or None if it did not respond."""
         for server in self.servers:
             if server.address == address:
                 return server
@@ -410,7 +418,7 @@ class View(NamedTuple):
 
     @property
     def named(self) -> str:
-        """Return the master of most Sentinels with the newest epoch; empty if none answers."""
+        """The master that most Sentinels of the newest epoch name; empty if none responded."""
         epoch = self.epoch
         newest = [sentinel for sentinel in self.sentinels if sentinel.epoch == epoch]
         idle = [sentinel for sentinel in newest if not sentinel.replaces]
@@ -423,15 +431,15 @@ class View(NamedTuple):
 
     @property
     def has_majority(self) -> bool:
-        """Whether most Sentinels answer."""
+        """True if a majority of the Sentinels responded."""
         return len(self.sentinels) >= self.majority
 
     @property
     def veto(self) -> int:
-        """Return how many Sentinels that do not reach a server keep it from becoming master.
+        """The number of Sentinels that block a promotion if they cannot reach the server.
 
-        A quorum would replace it again. But after `failover-timeout` without a master, such a
-        master is better than none.
+        This is normally the quorum, which would replace the server again. After `failover-timeout`
+        without a master it is the majority, because such a master is better than none.
         """
         own = self.server(self.address)
         waited_s = self.waited_s if own and not (own.is_linked or own.replicas) else 0
@@ -441,13 +449,14 @@ class View(NamedTuple):
         return min([self.majority, *quorums])
 
     def failures(self, address: str) -> int:
-        """Return how many Sentinels say that they do not reach a server."""
+        """Return the number of Sentinels that report a server as unreachable."""
         return sum(address in sentinel.unreachable for sentinel in self.sentinels)
 
     def is_stranded(self, master: ServerView) -> bool:
-        """Return whether a master cannot get its replicas, because too few nodes reach it.
+        """Return True if too few nodes can reach a master for it to get its replicas.
 
-        The Sentinel of a node shows that, unless the node's guard or replica hears the master.
+        A node counts as cut off if its Sentinel cannot reach the master, unless it is this guard's
+        node or its replica still hears from the master.
         """
         cut = {
             sentinel.host for sentinel in self.sentinels if master.address in sentinel.unreachable
@@ -460,10 +469,10 @@ class View(NamedTuple):
 
     @property
     def has_guarantee(self) -> bool:
-        """Whether a write needs so many replicas that only one master can confirm it."""
+        """True if a write needs so many replicas that only one master at a time can confirm it."""
         return self.min_replicas >= max(1, self.size // 2)
 
     @property
     def expects_restart(self) -> bool:
-        """Whether the master restarts in place."""
+        """True if the master is being restarted in place."""
         return any(sentinel.expects_restart for sentinel in self.sentinels)

@@ -1,4 +1,4 @@
-"""End a guard that hangs, so that its supervisor starts a new one."""
+"""Kill a hung guard, so that its supervisor starts a new one."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from contextlib import suppress
 from functools import partial
 
 START_S = 300
-"""The time until the first beat; the same as `WatchdogSec` in the unit."""
+"""The time allowed until the first heartbeat; the same as `WatchdogSec` in the unit."""
 HANG_S = 15
-"""The time from one beat until the next."""
+"""The time allowed between heartbeats."""
 BEAT_S = 2
 
 
 def start() -> Callable[[], None]:
-    """Return the function that the guard calls while it works."""
+    """Start the watchdog; return the heartbeat function, which the guard must call regularly."""
     address = os.environ.get("NOTIFY_SOCKET") if "WATCHDOG_USEC" in os.environ else None
     send = partial(_notify_systemd, address) if address else _for_child()
-    # systemd counts from the start of Python, which can be slow. So the first beat sets the limit.
+    # systemd's timer includes Python's slow start, so the first heartbeat shortens the limit.
     message = f"WATCHDOG_USEC={HANG_S * 1_000_000}\nWATCHDOG=1".encode()
     last_s = float("-inf")
 
@@ -43,7 +43,10 @@ def _notify_systemd(address: str, data: bytes) -> None:
 
 
 def _for_child() -> Callable[[bytes], object]:
-    """Without systemd, a child process watches. It ends with the guard."""
+    """Fork a watchdog process, and return the function that sends it a heartbeat.
+
+    This stands in for systemd's watchdog where there is none. The child exits with the guard.
+    """
     guard = os.getpid()
     reading, writing = os.pipe()
     if os.fork():
