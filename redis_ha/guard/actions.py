@@ -109,31 +109,31 @@ class Actions:
         self._system.history.interrupt()
         self._keep_data(action.risk, own)
         master = self._survey.connection(action.target)
-        slowness_s = min(HANDSHAKE_TRIPS * self.round_trip_s, LONGEST_TIMEOUT_S)
-        attach_s = ATTACH_S + slowness_s
+        latency_s = min(HANDSHAKE_TRIPS * self.round_trip_s, LONGEST_TIMEOUT_S)
+        attach_s = ATTACH_S + latency_s
         if action.mark:  # WAIT returns once the replicas are linked, before they confirm any write
             master.send(("WAIT", self._own.min_replicas, int(attach_s * 1000)), action.mark.command)
         try:
             if action.step is Step.JOIN:
-                self._shake_hands(action.target, own, slowness_s)
+                self._connect_to_master(action.target, own, latency_s)
         finally:
             if action.mark:
                 self._finish_first_mark(action.target, action.mark, attach_s)
 
-    def _shake_hands(self, master: str, own: ServerView, slowness_s: float) -> None:
+    def _connect_to_master(self, master: str, own: ServerView, latency_s: float) -> None:
         """Connect the server to its master, retrying once if the guard is disconnected."""
         self._reporter.memory.join()
         try:
-            self._try_handshake(master, own, slowness_s)
+            self._try_handshake(master, own, latency_s)
         except ConnectionError:
             # A hand-over closes the connection to wake this guard, and waits for this replica.
             self._own.read()  # reconnects
-            self._try_handshake(master, own, slowness_s)
+            self._try_handshake(master, own, latency_s)
 
-    def _try_handshake(self, master: str, own: ServerView, slowness_s: float) -> None:
+    def _try_handshake(self, master: str, own: ServerView, latency_s: float) -> None:
         """Release the server for one handshake. After a timeout, allow more time for the next."""
         self._own.publish(own.details._replace(state="joining", tail=-1, is_exact=False))
-        if self._own.join(master, own, self._handshake_s + slowness_s):
+        if self._own.join(master, own, self._handshake_s + latency_s):
             self._handshake_s = HANDSHAKE_S
         else:
             self._handshake_s = min(2 * self._handshake_s, LONGEST_TIMEOUT_S)
@@ -183,23 +183,23 @@ class Actions:
         self._announce(action, view, own)
 
     def _announce(self, _: Action, view: View, own: ServerView) -> None:
-        self._name_master(own.address, view)
+        self._announce_master(own.address, view)
 
     def _correct(self, action: Action, view: View, _: ServerView) -> None:
-        self._name_master(action.target, view)
+        self._announce_master(action.target, view)
 
     def _end_failover(self, _: Action, view: View, own: ServerView) -> None:
         """Announce the promoted server, and wake the other guards so that their servers join it.
 
         The announcement ends the leader's failover, so Sentinel will not reconfigure the replicas.
         """
-        self._name_master(own.address, view)
+        self._announce_master(own.address, view)
         if self.may_announce:
             replicas = (server.address for server in view.servers if server.follows == view.named)
             connections = map(self._survey.connection, replicas)
             exchange(dict.fromkeys(connections, (DROP_MASTER, *DROP_CLIENTS)))
 
-    def _name_master(self, master: str, view: View) -> None:
+    def _announce_master(self, master: str, view: View) -> None:
         """Announce a master to the Sentinels in a new epoch, and back off if they ignore it."""
         connections = {
             sentinel: self._survey.connection(sentinel.name) for sentinel in view.sentinels

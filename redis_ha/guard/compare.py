@@ -179,10 +179,10 @@ def may_stand_in(view: View, server: ServerView) -> bool:
 
 def source(view: View) -> ServerView | None:
     """Return the server that must pass its data on because it may not take over, or None."""
-    has_taker = any(
+    has_candidate = any(
         _may_take_over(view, server) and not server.is_loading for server in view.servers
     )
-    return _best(view, _backed(view)) if has_taker and not successor(view) else None
+    return _best(view, _backed(view)) if has_candidate and not successor(view) else None
 
 
 def has_better_successor(view: View, master: ServerView) -> bool:

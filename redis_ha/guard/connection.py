@@ -28,11 +28,11 @@ class Connection:
     """
 
     def __init__(
-        self, config: Config, system: System, place: tuple[str, int], login: Login
+        self, config: Config, system: System, endpoint: tuple[str, int], login: Login
     ) -> None:
         self.name, self.timeout_s = PEER, TIMEOUT_S
-        self._system, self._place, self._login = system, place, login
-        self._is_redis = place[1] == config.port
+        self._system, self._endpoint, self._login = system, endpoint, login
+        self._is_redis = endpoint[1] == config.port
         self._cas = [config.ca]
         if config.ca and config.may_be_plain:
             self._cas.append("")
@@ -131,7 +131,7 @@ class Connection:
         if self._is_redis:  # `maxmemory-clients` must not close it
             commands.append(("CLIENT", "NO-EVICT", "on"))
         try:
-            self._stream = self._system.connect(self._place, self._cas[0], self.timeout_s)
+            self._stream = self._system.connect(self._endpoint, self._cas[0], self.timeout_s)
             self._stream.send(commands)
             checked(self._stream.receive(len(commands), self.timeout_s)[:1])
         except OSError as error:

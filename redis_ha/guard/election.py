@@ -41,8 +41,8 @@ class Announcer:
     def _hello(self, sentinel: Connection, master: str, epoch: int) -> Command:
         sender = self.senders[sentinel]
         origin = sender["ip"], sender["port"], sender["runid"], epoch
-        news = self._config.master_name, master, self._config.port, epoch
-        return "PUBLISH", "__sentinel__:hello", ",".join(map(str, (*origin, *news)))
+        announcement = self._config.master_name, master, self._config.port, epoch
+        return "PUBLISH", "__sentinel__:hello", ",".join(map(str, (*origin, *announcement)))
 
 
 class Election:

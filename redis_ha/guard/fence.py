@@ -18,7 +18,7 @@ from .probe import Probe
 from .server import DROP_REPLICAS, client_fields
 from .stream import Command, Refused
 from .support import Link, Opinion, Patience, Stall
-from .survey import address_of, parse_info, place_of
+from .survey import address_of, parse_info, parse_endpoint
 from .system import System
 from .timing import MARGIN_S, SHORTEST_DOWN_AFTER_S, silent_s
 from .view import replicas_in
@@ -35,10 +35,10 @@ URGENT_S = 0.25
 """During a possible failover, a replica is late after this time plus two round trips."""
 HANG_S = 3600
 """How long to wait for a hung master, so that the stop is among the first commands it runs."""
-LOOK = (("INFO", "replication"), ("CONFIG", "GET", "min-replicas-to-write"))
+READ_STATE = (("INFO", "replication"), ("CONFIG", "GET", "min-replicas-to-write"))
 
 
-class Look(NamedTuple):
+class Reading(NamedTuple):
     """The latest reading of the master on the current connection.
 
     Args:
@@ -73,7 +73,9 @@ class Fence:
         connect = partial(Connection, config, system)
         self._redis = connect((config.address, config.port), config.redis)
         self._sentinels = [
-            Probe(system, partial(connect, place_of(name), config.sentinel), self._ask_sentinel)
+            Probe(
+                system, partial(connect, parse_endpoint(name), config.sentinel), self._ask_sentinel
+            )
             for name in config.sentinels
         ]
         self._servers = {
@@ -83,7 +85,7 @@ class Fence:
             for address in config.servers
             if address != config.address
         }
-        self._look: Look | None = None
+        self._reading: Reading | None = None
         self._links: dict[str, Link] = {}
         self._late: set[str] = set()
         self._stalls: list[Stall] = []
@@ -98,11 +100,11 @@ class Fence:
                 self._read_server()
                 self._drop_late_replicas()
             except ConnectionRefusedError:
-                self._look, self._links = None, {}
+                self._reading, self._links = None, {}
             except OSError:  # the guard's loop reports an unresponsive server
-                self._look = None
+                self._reading = None
             if self._redis.wait_closed(self._time_to_tick()):
-                self._look = None
+                self._reading = None
 
     # The master
 
@@ -118,16 +120,22 @@ class Fence:
     def _read_server(self) -> None:
         """Read the server's replication state, and update the links to its replicas."""
         asked_s = self._system.monotonic()
-        text, setting = self._request(*LOOK)
+        text, setting = self._request(*READ_STATE)
         info, now_s, min_replicas = parse_info(text), self._system.monotonic(), int(setting[1])
         # After a stall, Redis may reply to the guard before it reads its other connections.
-        known_s = min(asked_s, self._look.asked_s + TICK_S) if self._look else -math.inf
-        self._look = Look(asked_s, known_s, now_s - asked_s, info["master_replid"], min_replicas)
+        known_s = min(asked_s, self._reading.asked_s + TICK_S) if self._reading else -math.inf
+        self._reading = Reading(
+            asked_s, known_s, now_s - asked_s, info["master_replid"], min_replicas
+        )
         is_master, sent = info["role"] == "master", int(info["master_repl_offset"])
         needs_replicas = "min_slaves_good_slaves" in info
         self._links = {
             one["ip"]: support.follow_link(
-                self._links.get(one["ip"]), one, self._received(one["ip"], self._look), sent, now_s
+                self._links.get(one["ip"]),
+                one,
+                self._received(one["ip"], self._reading),
+                sent,
+                now_s,
             )
             for one in (replicas_in(info) if is_master and needs_replicas else ())
             if one["state"] == "online"
@@ -156,7 +164,7 @@ class Fence:
         if kills := [
             ("CLIENT", "KILL", "ID", client["id"])
             for client in map(client_fields, clients.splitlines())
-            if place_of(client["addr"])[0].strip("[]") in late
+            if parse_endpoint(client["addr"])[0].strip("[]") in late
         ]:
             self._request(*kills)
             self._system.log(f"dropped unresponsive replicas: {', '.join(sorted(late))}")
@@ -214,7 +222,9 @@ class Fence:
 
     def _patience(self, waited_s: float) -> Patience:
         """Return the current time limits, allowing for how slowly the master responds."""
-        lead_s = max(waited_s, self._look.duration_s) if self._look and self._is_tolerant else 0
+        lead_s = (
+            max(waited_s, self._reading.duration_s) if self._reading and self._is_tolerant else 0
+        )
         return Patience(silent_s(self._down_after_s), lead_s, self._stalls)
 
     def _drop_times(self, patience: Patience, now_s: float) -> tuple[dict[str, float], bool]:
@@ -222,7 +232,9 @@ class Fence:
         support_s = support.supported_until(self._opinions, len(self._sentinels), patience)
         if support_s > now_s or (self._urgent_until_s > now_s and self._is_down(patience, now_s)):
             self._urgent_until_s = now_s + FAILOVER_S
-        is_urgent = support_s <= now_s < self._urgent_until_s and self._has_quorum(patience, now_s)
+        is_urgent = support_s <= now_s < self._urgent_until_s and self._quorum_may_fail_over(
+            patience, now_s
+        )
         late_s = {
             one: self._late_s(one, patience, now_s, is_urgent=is_urgent) for one in self._links
         }
@@ -235,7 +247,7 @@ class Fence:
 
     def _leaves_too_few(self, late: set[str]) -> bool:
         """Return True if dropping these replicas would leave too few to accept writes."""
-        needed = self._look.min_replicas if self._look else 0
+        needed = self._reading.min_replicas if self._reading else 0
         return bool(late) and len(self._links) - len(late) < needed
 
     def _recent_opinions(self, patience: Patience, now_s: float) -> list[Opinion]:
@@ -252,7 +264,7 @@ class Fence:
         recent = self._recent_opinions(patience, now_s)
         return sum(one.is_down for one in recent) >= support.quorum(self._opinions)
 
-    def _has_quorum(self, patience: Patience, now_s: float) -> bool:
+    def _quorum_may_fail_over(self, patience: Patience, now_s: float) -> bool:
         """Return True if a quorum of running Sentinels may be replacing the master."""
         running = (probe.answer for probe in self._sentinels if not probe.is_refused)
         doubts = sum(not one or support.reaches_until(one, patience) <= now_s for one in running)
@@ -261,7 +273,7 @@ class Fence:
     def _late_s(self, address: str, patience: Patience, now_s: float, *, is_urgent: bool) -> float:
         """Return when a replica becomes late. It must both receive data and answer the guard."""
         link, limit_s = self._links[address], patience.silent_s
-        heard_s = link.alive_s + now_s - (self._look.known_s if self._look else -math.inf)
+        heard_s = link.alive_s + now_s - (self._reading.known_s if self._reading else -math.inf)
         if probe := self._servers.get(address):
             heard_s = min(heard_s, max(probe.asked_s, link.since_s))
             if is_urgent and probe.asked_s >= link.since_s:
@@ -276,10 +288,12 @@ class Fence:
         is_current = probe and link and probe.asked_s >= link.since_s
         return (probe.answer if probe and is_current else None) or Position()
 
-    def _received(self, address: str, look: Look) -> int | None:
+    def _received(self, address: str, reading: Reading) -> int | None:
         """Return the offset that a replica reports for this master's data, or None if unusable."""
         position = self._position(address)
-        return position.offset if position.history == look.history and self._is_tolerant else None
+        return (
+            position.offset if position.history == reading.history and self._is_tolerant else None
+        )
 
     def _ask_sentinel(self, connection: Connection, before: Opinion | None) -> Opinion:
         """Ask a Sentinel for its opinion of this master."""

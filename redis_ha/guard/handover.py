@@ -63,10 +63,10 @@ class Handover:
         history = self._own.info["master_replid"]
 
         def choose() -> str:
-            view = self._look()._replace(waited_s=self._system.monotonic() - last_s)
+            view = self._take_survey()._replace(waited_s=self._system.monotonic() - last_s)
             return heir.after_crash(view, history, last_s - first_s)
 
-        master = self._soon(choose, CATCH_UP_S)
+        master = self._retry(choose, CATCH_UP_S)
         election = self._election()
         self._promote(master, election)
         self._announce(master, election)
@@ -81,7 +81,7 @@ class Handover:
             raise Declined("the server is not a master")
         self._check_permission()
         with suppress(NotYet):  # find hung peers now, so that later surveys do not wait for them
-            heir.before_stop(self._look(TIMEOUT_S), server, wanted)
+            heir.before_stop(self._take_survey(TIMEOUT_S), server, wanted)
         with ExitStack() as pause:
             with system.lock():  # keeps the guard's loop from acting until there is a new master
                 at_s, start_s = system.time(), system.monotonic()
@@ -91,7 +91,7 @@ class Handover:
             self._release_clients()
         result = HandoverResult(master, at_s, system.monotonic() - start_s)
         with suppress(NotYet):
-            self._soon(lambda: self._joined(master, server.replicas), JOIN_S)
+            self._retry(lambda: self._check_joined(master, server.replicas), JOIN_S)
         return result
 
     def _check_permission(self) -> None:
@@ -102,7 +102,7 @@ class Handover:
         ) < STAY_S:
             raise Declined("a redis-ha command has turned the hand-over off")
 
-    def _look(self, extra_s: float = 0) -> View:
+    def _take_survey(self, extra_s: float = 0) -> View:
         """Survey the other servers and the Sentinels, and remember the view and its time."""
         self._viewed_s = self._system.monotonic()
         self._survey.begin()
@@ -133,7 +133,7 @@ class Handover:
         the hand-over stops there, the Sentinels still name this server, and its guard resumes it.
         """
         own = self._own
-        self._soon(lambda: heir.before_stop(self._look(), own.read(), wanted), CATCH_UP_S)
+        self._retry(lambda: heir.before_stop(self._take_survey(), own.read(), wanted), CATCH_UP_S)
         election = self._election()
         own.connection.batch(DEMOTE, DROP_REPLICAS)
         master = heir.before_stop(self._view, own.read(), wanted)
@@ -161,7 +161,7 @@ class Handover:
         try:
             self._wake_guards(master)
             with suppress(NotYet):
-                self._soon(lambda: self._takes_writes(connection), FIRST_REPLICAS_S)
+                self._retry(lambda: self._check_writable(connection), FIRST_REPLICAS_S)
             election.announce(master)
         finally:
             connection.close()
@@ -174,7 +174,7 @@ class Handover:
             connections.append(self._own.connection)
         exchange(dict.fromkeys(connections, DROP_CLIENTS))
 
-    def _takes_writes(self, master: Connection) -> str:
+    def _check_writable(self, master: Connection) -> str:
         """Raise `NotYet` unless the new master has enough replicas to accept writes."""
         (info,) = master.batch(("INFO", "replication"))
         if int(parse_info(info).get("min_slaves_good_slaves", 0)) < self._own.min_replicas:
@@ -191,19 +191,19 @@ class Handover:
         if self._system.monotonic() - self._viewed_s > 2 * self._answer_s:
             raise Declined("the hand-over took too long")
 
-    def _joined(self, master: str, replicas: int) -> str:
+    def _check_joined(self, master: str, replicas: int) -> str:
         """Raise `NotYet` until enough of the other replicas have joined the new master.
 
         The old master may be its only replica so far, and stopping it would block writes again.
         """
         others = sum(
-            server.is_linked and server.follows == master for server in self._look().servers
+            server.is_linked and server.follows == master for server in self._take_survey().servers
         )
         if others < min(replicas - 1, max(1, self._own.min_replicas)):
             raise NotYet("the replicas have not joined")
         return master
 
-    def _soon(self, attempt: Callable[[], str], timeout_s: float) -> str:
+    def _retry(self, attempt: Callable[[], str], timeout_s: float) -> str:
         """Repeat an attempt until it no longer raises `NotYet`, or the timeout expires."""
         deadline_s = self._system.monotonic() + timeout_s
         while self._system.monotonic() < deadline_s:

@@ -40,7 +40,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
         raise Declined("a new master would have too few replicas")
     if any(replica.is_linked for replica in replicas):
         raise NotYet("a replica is still connected to the old master")
-    return _complete(view, replicas, max(map(_offset, replicas)))
+    return _select_replica(view, replicas, max(map(_offset, replicas)))
 
 
 def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
@@ -54,7 +54,7 @@ def before_stop(view: View, own: ServerView, wanted: str = "") -> str:
     backing = compare.enough(view.size, view.min_replicas) if view.min_replicas else 0
     if len(replicas) < max(view.min_replicas, backing - 1, 1):
         raise Declined("too few replicas are reachable and in sync, with a running guard")
-    return _complete(
+    return _select_replica(
         view, [replica for replica in replicas if wanted in ("", replica.address)], _offset(own)
     )
 
@@ -94,7 +94,7 @@ def _replicas(view: View, history: str) -> list[ServerView]:
     ]
 
 
-def _complete(view: View, replicas: list[ServerView], offset: int) -> str:
+def _select_replica(view: View, replicas: list[ServerView], offset: int) -> str:
     """Return the address of the best eligible, reachable replica that has reached `offset`."""
     eligible = [server for server in replicas if server.is_eligible]
     if not eligible:

@@ -34,12 +34,12 @@ class History:
     def __init__(self, hours: int) -> None:
         self._kept_s = hours * 3600
         self._source: object = None
-        self._may_have_copied = True
-        self._held: list[Path] = []
+        self._may_have_synced = True
+        self._undo_chains: list[Path] = []
 
     def interrupt(self) -> None:
         """Record that the next files may come from a full sync, and so may need a new chain."""
-        self._may_have_copied = True
+        self._may_have_synced = True
 
     def follow(self, server: ServerView, info: dict[str, str], settings: disk.Settings) -> None:
         """Link new append-only files into the history, and into the chains of an undo."""
@@ -50,11 +50,11 @@ class History:
             self.interrupt()
         self._source = source
         if appends:
-            self._continue_held(settings)
+            self._extend_undo_chains(settings)
         if appends and self._kept_s:
             self._link(settings)
         if is_steady and not is_rewriting(info):  # a full sync ends with a rewrite
-            self._may_have_copied = False
+            self._may_have_synced = False
 
     def _link(self, settings: disk.Settings) -> None:
         """Link the current files into the latest chain, or into a new one after a gap."""
@@ -69,26 +69,26 @@ class History:
             last.parent.mkdir(mode=0o700)
         link(files, last.parent)
 
-    def _continue_held(self, settings: disk.Settings) -> None:
+    def _extend_undo_chains(self, settings: disk.Settings) -> None:
         """Extend the chains of an undo.
 
         A chain that the last tick skipped is extended only if its last file is still in use,
         because a full sync may have left a gap.
         """
-        followed, self._held = self._held, []
+        followed, self._undo_chains = self._undo_chains, []
         for chain in Path(settings["dir"], UNDO_FOLDER).glob("[0-9]*"):
             files, last = _loaded_files(settings), max(chain.glob("*.incr"), default=None)
             if not (files and last and (last.name in files or chain in followed)):
                 continue
             if self._continues(last, files):
-                self._held.append(chain)
+                self._undo_chains.append(chain)
                 link(files, chain)
 
     def _continues(self, last: Path, files: dict[str, Path]) -> bool:
         """Return True if the current files continue a chain's last file without a gap."""
         if last.name in files:
             return last.samefile(files[last.name])
-        return not self._may_have_copied and int(min(files).partition(".")[0]) == int(last.stem) + 1
+        return not self._may_have_synced and int(min(files).partition(".")[0]) == int(last.stem) + 1
 
     def holds_undo_files(self, settings: disk.Settings) -> bool:
         """Return True if the node has the directory of an unfinished undo."""
@@ -97,7 +97,7 @@ class History:
     def prune(self, settings: disk.Settings) -> bool:
         """Delete old files; return True if a full disk also forced out the files of an undo."""
         self._remove_oldest(settings)
-        return _release_held(settings)
+        return _delete_undo_files(settings)
 
     def _remove_oldest(self, settings: disk.Settings) -> None:
         """Delete the oldest base file and its commands, if they are too old or too large."""
@@ -127,7 +127,7 @@ def link(files: dict[str, Path], chain: Path) -> None:
             os.link(file, chain / name)
 
 
-def _release_held(settings: disk.Settings) -> bool:
+def _delete_undo_files(settings: disk.Settings) -> bool:
     """Delete an undo's files from a nearly full disk if that frees space; return True if so."""
     folder = Path(settings["dir"], UNDO_FOLDER)
     if not (folder.exists() and 0 <= disk.free_percent(str(folder)) < HELD_FREE_PERCENT):

@@ -27,9 +27,9 @@ IDLE_S = 0.25
 """The longer interval for a linked replica, and for an idle master."""
 SLOW_S = 1.0
 """The interval for housekeeping, and for surveys once a state is old."""
-LASTING_S = 60
+OLD_STATE_S = 60
 """Poll less often once a state is this old."""
-CALM_S = 3
+STABLE_S = 3
 """The polling interval while the Sentinels agree on the master."""
 STALE_S = 1.0
 """A decision that took this long is checked again before the guard acts on it."""
@@ -81,7 +81,7 @@ class Guard:
         self._witnesses: frozenset[str] = frozenset()
         self._unreached_s: dict[str, float] = {}
         # When the guard last read, surveyed, polled and saved, and when it last saw each change
-        self._looked_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
+        self._observed_s = self._surveyed_s = self._asked_s = self._saved_s = 0.0
         self._new_role_s = self._new_links_s = self._new_opinion_s = self._due_s = 0.0
 
     def tick(self) -> None:
@@ -102,8 +102,8 @@ class Guard:
         """Wait for the next tick, or until the server closes the connection."""
         step, now_s = self.action.step, self._system.monotonic()
         is_idle = step is Step.LEAD and now_s - self._actions.marked_s > SLOW_S
-        is_calm = not self._error and (is_idle or step is Step.FOLLOW)
-        self._own.connection.wait_closed(IDLE_S if is_calm else TICK_S)
+        is_stable = not self._error and (is_idle or step is Step.FOLLOW)
+        self._own.connection.wait_closed(IDLE_S if is_stable else TICK_S)
 
     def end(self) -> None:
         """Release the server on shutdown if it is a working master or a linked replica.
@@ -119,11 +119,11 @@ class Guard:
     def _after_crash(self, server: ServerView) -> None:
         """Try a hand-over if the master has exited, and record what the process left on disk."""
         self._server = None
-        is_recent = self._system.monotonic() - self._looked_s < STALE_S
+        is_recent = self._system.monotonic() - self._observed_s < STALE_S
         if self._config.hands_over and server.is_master and self.action.step is Step.LEAD:
             handover = Handover(self._config, self._system, self._own, self._survey)
             try:
-                master = handover.after_crash(self._new_role_s, self._looked_s)
+                master = handover.after_crash(self._new_role_s, self._observed_s)
                 self._system.log(f"handed over to {master}: Redis has exited", "hands")
             except (Declined, OSError) as reason:
                 self._system.log(f"leaving the failover to the Sentinels: {reason}", "leaves")
@@ -141,7 +141,7 @@ class Guard:
         self.action = action
         self._priority.set(action.priority if own.is_eligible or own.is_chosen else NEVER)
         self._close_stray_clients(view, own)
-        if self._is_still_right(action, view, own, start_s):
+        if self._is_still_valid(action, view, own, start_s):
             self._actions.run(action, view, own)
 
     def _observe(self, server: ServerView) -> None:
@@ -152,9 +152,9 @@ class Guard:
             self._is_agreed, self._saved_s = False, 0
         elif self._links(server) != self._links(last):
             self._new_links_s, self._saved_s = now_s, 0
-        if last and (server.replicas != last.replicas or now_s - self._looked_s > STALE_S):
+        if last and (server.replicas != last.replicas or now_s - self._observed_s > STALE_S):
             self._is_agreed = False  # a Sentinel may have promoted a replica
-        self._server, self._looked_s = server, now_s
+        self._server, self._observed_s = server, now_s
         self._priority.observe(server)
         self._reporter.observe(server, now_s)
 
@@ -170,9 +170,9 @@ class Guard:
         system = self._system
         with suppress(OSError):
             system.history.follow(server, self._own.info, self._own.settings)
-        if self._looked_s - self._saved_s < SLOW_S:
+        if self._observed_s - self._saved_s < SLOW_S:
             return
-        self._saved_s = self._looked_s
+        self._saved_s = self._observed_s
         with suppress(OSError):
             for path in system.replaced.prune():
                 system.log(f"deleted the replaced data at {path}", "removes")
@@ -221,9 +221,9 @@ class Guard:
         if action.step is Step.FOLLOW:
             return self._replica_interval_s(view, own)
         if action.step is Step.LEAD and self._is_agreed:
-            return CALM_S
-        is_lasting = view.waited_s > LASTING_S and action.step is self.action.step
-        return SLOW_S if is_lasting or own.is_loading else 0
+            return STABLE_S
+        is_old_state = view.waited_s > OLD_STATE_S and action.step is self.action.step
+        return SLOW_S if is_old_state or own.is_loading else 0
 
     def _replica_interval_s(self, view: View, own: ServerView) -> float:
         """Return the time between surveys for a linked replica: infinite while all is well.
@@ -234,7 +234,7 @@ class Guard:
             return 0
         sentinels = self._survey.last_sentinels()
         if any(sentinel.master != own.follows for sentinel in sentinels):
-            return 0 if view.waited_s < LASTING_S else SLOW_S
+            return 0 if view.waited_s < OLD_STATE_S else SLOW_S
         return (
             SLOW_S
             if any(own.follows in sentinel.unreachable for sentinel in sentinels)
@@ -243,9 +243,9 @@ class Guard:
 
     def _ask_sentinels(self, view: View, own: ServerView) -> None:
         """Poll only the Sentinels when due, which puts no load on a healthy master."""
-        interval_s = min(view.down_after_s / 4, CALM_S) if own.silence_s else CALM_S
-        if self._looked_s - self._asked_s >= interval_s:
-            self._asked_s = self._looked_s
+        interval_s = min(view.down_after_s / 4, STABLE_S) if own.silence_s else STABLE_S
+        if self._observed_s - self._asked_s >= interval_s:
+            self._asked_s = self._observed_s
             self._survey.ask_sentinels()
 
     def _decide_by_survey(self, view: View, own: ServerView) -> tuple[View, Action]:
@@ -314,7 +314,7 @@ class Guard:
             self._own.drop_applications()
             self._has_stray_clients = False
 
-    def _is_still_right(self, action: Action, view: View, own: ServerView, start_s: float) -> bool:
+    def _is_still_valid(self, action: Action, view: View, own: ServerView, start_s: float) -> bool:
         """Return True if it is still safe to act on a decision.
 
         A slow decision counts only if the roles are unchanged, and a very slow one is discarded.

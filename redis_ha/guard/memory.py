@@ -26,7 +26,7 @@ class Memory:
         self._stored: Mark | None = None
         self._recent: deque[tuple[float, Mark]] = deque()
         self._has_joined = False
-        self._is_copy_unsaved = False
+        self._is_sync_unsaved = False
 
     def join(self) -> None:
         """Record that the server is joining a master, so a sync may replace its data."""
@@ -39,16 +39,16 @@ class Memory:
             is_rewriting: the server is writing a new append-only file. After a full sync, its disk
                 has only the old data until that finishes.
         """
-        if self._has_lost_its_memory(server):
+        if self._has_discarded_data(server):
             self._keep_latest_as_note(server)
         if server.is_linked and self._has_joined:
-            self._begin_after_copy()
+            self._reset_after_sync()
         if not is_rewriting:
-            self._is_copy_unsaved = False
+            self._is_sync_unsaved = False
         self._record_mark(server, now_s)
         self._advance_note(now_s)
 
-    def _has_lost_its_memory(self, server: ServerView) -> bool:
+    def _has_discarded_data(self, server: ServerView) -> bool:
         """Return True if Redis has restarted, or has discarded its data for a full sync."""
         return server.run_id != self._run_id or not (server.has_replicated or server.is_master)
 
@@ -61,9 +61,9 @@ class Memory:
         self._run_id, self.latest = server.run_id, None
         self._recent.clear()
 
-    def _begin_after_copy(self) -> None:
+    def _reset_after_sync(self) -> None:
         """Forget the marks from before a sync, which say nothing about the current data."""
-        self._has_joined, self._is_copy_unsaved, self.latest = False, True, None
+        self._has_joined, self._is_sync_unsaved, self.latest = False, True, None
         self._recent.clear()
 
     def _record_mark(self, server: ServerView, now_s: float) -> None:
@@ -77,7 +77,7 @@ class Memory:
 
         There is no lag until a sync has been saved to disk, because a restart would lose all of it.
         """
-        lag_s = 0 if self._is_copy_unsaved else NOTE_LAG_S
+        lag_s = 0 if self._is_sync_unsaved else NOTE_LAG_S
         while self._recent and self._recent[0][0] <= now_s - lag_s:
             self.note = self._recent.popleft()[1]
 

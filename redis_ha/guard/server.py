@@ -27,7 +27,7 @@ SETTINGS = (
     *(*disk.PLACES, DISKLESS_LOAD),
 )
 POLL_S = 0.005
-ENDS_WITHIN = 20
+EXIT_CHECKS = 20
 """The number of connection attempts within which an exited process must refuse one."""
 PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
@@ -66,7 +66,7 @@ class OwnServer:
 
     def has_ended(self) -> bool:
         """Return True if the Redis process has exited, which shows as a refused connection."""
-        for _ in range(ENDS_WITHIN):
+        for _ in range(EXIT_CHECKS):
             try:
                 self.read()
             except ConnectionRefusedError:

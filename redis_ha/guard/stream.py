@@ -29,8 +29,8 @@ class Stream:
         timeout_s: the timeout of the TLS handshake.
     """
 
-    def __init__(self, place: tuple[str, int], ca: str, timeout_s: float) -> None:
-        plain = socket.create_connection(place, CONNECT_S)
+    def __init__(self, endpoint: tuple[str, int], ca: str, timeout_s: float) -> None:
+        plain = socket.create_connection(endpoint, CONNECT_S)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         plain.settimeout(timeout_s)
         self._socket = _encrypt(plain, ca) if ca else plain

@@ -119,16 +119,16 @@ class Survey:
             if address != config.address
         }
         self._sentinels = {
-            name: self._peer(name, place_of(name), config.sentinel, self._read_sentinel)
+            name: self._peer(name, parse_endpoint(name), config.sentinel, self._read_sentinel)
             for name in config.sentinels
         }
         self._peers = {**self._servers, **self._sentinels}
         self._client_ids: dict[str, list[str]] = {}
 
     def _peer(
-        self, name: str, place: tuple[str, int], login: Login, read: Callable[[str], Any]
+        self, name: str, endpoint: tuple[str, int], login: Login, read: Callable[[str], Any]
     ) -> Peer:
-        connection = Connection(self._config, self._system, place, login)
+        connection = Connection(self._config, self._system, endpoint, login)
         return Peer(self._system, connection, partial(read, name))
 
     def empty_view(self, min_replicas: int) -> View:
@@ -231,7 +231,7 @@ class Survey:
         return bool(server["runid"]) and has_replied and not is_overdue
 
 
-def place_of(name: str) -> tuple[str, int]:
+def parse_endpoint(name: str) -> tuple[str, int]:
     """Split `ADDRESS:PORT` into address and port."""
     host, _, port = name.rpartition(":")
     return host, int(port)

@@ -22,7 +22,7 @@ BEAT_S = 2
 def start() -> Callable[[], None]:
     """Start the watchdog; return the heartbeat function, which the guard must call regularly."""
     address = os.environ.get("NOTIFY_SOCKET") if "WATCHDOG_USEC" in os.environ else None
-    send = partial(_notify_systemd, address) if address else _for_child()
+    send = partial(_notify_systemd, address) if address else _fork_watchdog()
     # systemd's timer includes Python's slow start, so the first heartbeat shortens the limit.
     message = f"WATCHDOG_USEC={HANG_S * 1_000_000}\nWATCHDOG=1".encode()
     last_s = float("-inf")
@@ -42,7 +42,7 @@ def _notify_systemd(address: str, data: bytes) -> None:
         channel.sendto(data, re.sub("^@", "\0", address))
 
 
-def _for_child() -> Callable[[bytes], object]:
+def _fork_watchdog() -> Callable[[bytes], object]:
     """Fork a watchdog process, and return the function that sends it a heartbeat.
 
     This stands in for systemd's watchdog where there is none. The child exits with the guard.
