@@ -43,8 +43,8 @@ def test_old_decision_to_join_counts_only_for_the_same_master(bench, stall_s, fa
 def test_old_decision_to_resume_counts_only_for_the_same_process(bench, fault, resumes):
     master = bench.nodes[0]
     for node in bench.nodes[1:]:
-        bench.before(node, "^waits", stall_s=3)
-    stalled = bench.before(master, "^resumes", lambda: fault(master), stall_s=1.5)
+        bench.before(node, "^waiting", stall_s=3)
+    stalled = bench.before(master, "^resuming", lambda: fault(master), stall_s=1.5)
     bench.world.is_idle = True
     bench.run(0.5)
     master.redis.follow(None)
