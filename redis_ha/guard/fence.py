@@ -18,7 +18,7 @@ from .probe import Probe
 from .server import DROP_REPLICAS, client_fields
 from .stream import Command, Refused
 from .support import Link, Opinion, Patience, Stall
-from .survey import address_of, parse_info, parse_endpoint
+from .survey import address_of, parse_endpoint, parse_info
 from .system import System
 from .timing import MARGIN_S, SHORTEST_DOWN_AFTER_S, silent_s
 from .view import replicas_in
