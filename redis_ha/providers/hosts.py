@@ -1,19 +1,20 @@
 """Existing machines, such as production servers. They are used over SSH, and never created."""
 
 import shutil
+from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 
 from redis_ha import inventory, state
-from redis_ha.errors import CheckFailed, ProviderError, Unreachable
+from redis_ha.errors import CheckFailed, ProviderError, RedisHaError, Unreachable
 from redis_ha.inventory.hosts import Hosts, SshAddress
 from redis_ha.places import CMD
 from redis_ha.providers import Host, Log, Provider, Ssh, no_log, routes, ssh_config, ssh_login
 from redis_ha.providers.passwords import passwords
 from redis_ha.providers.ssh_config import HostConfig
-from redis_ha.providers.ssh_host_keys import HostKeyRefused
+from redis_ha.providers.ssh_host_keys import HostKeyRefused, UntrustedKey
 
 
 class HostsProvider(Provider):
@@ -54,13 +55,8 @@ class HostsProvider(Provider):
                 logins, pool.map(ssh_login.problem_of, logins, logins.values()), strict=True
             )
             problems = {name: problem for name, problem in results if problem}
-        refused = {  # that of a jump host comes once
-            str(problem.__cause__): problem.diagnosis
-            for problem in reversed(problems.values())
-            if isinstance(problem.__cause__, HostKeyRefused)
-        }
-        if refused:
-            raise Unreachable(*reversed(refused.values()))
+        if lines := [*_host_key_lines(problems, logins)]:
+            raise Unreachable(lines[0], details=lines[1:])
         self.problems = {name: str(problem) for name, problem in problems.items()}
 
     def running(self) -> frozenset[str]:
@@ -149,3 +145,24 @@ class HostsProvider(Provider):
         config = replace(config, proxy_command="") if jump else config
         known, secrets = self._folder / "known_hosts", passwords(self._settings)
         return Ssh(config.address, config.user, key, known, config.port, jump, secrets, config)
+
+
+def _host_key_lines(
+    problems: Mapping[str, RedisHaError], logins: Mapping[str, Ssh]
+) -> Iterator[str]:
+    """Yield each reason for refusing a host key, then its servers and the commands to run."""
+    by_reason: dict[str, dict[str, UntrustedKey]] = {}
+    others: dict[str, str] = {}
+    for name, problem in problems.items():
+        if isinstance(key := problem.__cause__, UntrustedKey):
+            server = name if key.ssh == logins[name] else "jump host"
+            by_reason.setdefault(key.reason, {})[f"{server} ({key.host}): {key.fingerprint}"] = key
+        elif isinstance(key, HostKeyRefused):
+            others.setdefault(str(key), str(problem))  # machines may share a jump host
+    for reason, keys in by_reason.items():
+        yield f"SSH host key {reason}"
+        yield from keys
+        for text in next(iter(keys.values())).steps:
+            yield f"{text}:"
+            yield from dict.fromkeys(f"  `{key.steps[text]}`" for key in keys.values())
+    yield from others.values()

@@ -4,10 +4,11 @@ import os
 import shlex
 import time
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 from tempfile import NamedTemporaryFile
@@ -34,6 +35,24 @@ CERTIFICATE = "-cert-v01@openssh.com"
 
 class HostKeyRefused(SSHException):
     """The host key is unknown or revoked, or differs from the known one."""
+
+
+class UntrustedKey(HostKeyRefused):
+    """A host has presented a key that is not accepted.
+
+    Args:
+        host: its name in known_hosts.
+        reason: what is wrong with the key, such as `not found in known_hosts`.
+        steps: the commands that fix it, each by the instruction that introduces it.
+    """
+
+    def __init__(
+        self, ssh: Ssh, host: str, key: PKey, reason: str, steps: Mapping[str, str] | None = None
+    ) -> None:
+        self.ssh, self.host, self.fingerprint = ssh, host, key.fingerprint
+        self.reason, self.steps = reason, steps or {}
+        fix = "".join(f"; {text}: `{command}`" for text, command in self.steps.items())
+        super().__init__(f"host key {self.fingerprint} of {host} {reason}{fix}")
 
 
 @dataclass(frozen=True)
@@ -123,23 +142,23 @@ class KnownKeys:
         if (config := self._ssh.config) and config.known_hosts_command:
             self._load(key)
         text, signer, own = key.get_base64(), self._signer(key), self._with("")
-        subject = f"host key {key.fingerprint} of {self._name}"
+        untrusted = partial(UntrustedKey, self._ssh, self._name, key)
         if revoked := [
             entry for name, entry in self._with(REVOKED).items() if name in (text, signer)
         ]:
-            raise HostKeyRefused(f"{subject} is revoked in {revoked[0].file}")
+            raise untrusted(f"is revoked in {revoked[0].file}")
         if config and (reason := _restriction(config, key, algorithm)):
-            raise HostKeyRefused(f"{subject} {reason}")
+            raise untrusted(reason)
         if signer in self._with(AUTHORITY):
             return
         if text in own:
             self._check_address(key, address)
             return
         if other := self._own:
-            remove = f"`ssh-keygen -R {self._name} -f {other.file}` removes the old one"
-            fix = f"; {remove} if this is right" if self._ssh.config else ""
-            raise HostKeyRefused(f"{subject} does not match the known one{fix}")
-        raise HostKeyRefused(f"{subject} not found in known_hosts{self._how_to_save(key)}")
+            remove = shlex.join(("ssh-keygen", "-R", self._name, "-f", other.file))
+            steps = {"if you expected this change, remove the old key": remove} if config else {}
+            raise untrusted("does not match the known one", steps)
+        raise untrusted("not found in known_hosts", self._how_to_save(key))
 
     def _check_address(self, key: PKey, address: str) -> None:
         is_wanted = address and self._ssh.config and self._ssh.config.checks_address
@@ -148,10 +167,9 @@ class KnownKeys:
         name = self._with_port(address)
         known = {entry.key: entry for entry in self._read(name, key) if not entry.marker}
         if known and key.get_base64() not in known:
-            raise HostKeyRefused(
-                f"host key {key.fingerprint} of {self._name} differs from the key for {name} in "
-                f"{next(iter(known.values())).file} (`CheckHostIP`)"
-            )
+            file = next(iter(known.values())).file
+            reason = f"differs from the key for {name} in {file} (`CheckHostIP`)"
+            raise UntrustedKey(self._ssh, self._name, key, reason)
 
     def _signer(self, key: PKey) -> str | None:
         """Return the authority of a key's certificate, None without a valid one for this host."""
@@ -179,14 +197,16 @@ class KnownKeys:
         )
         return authority.decode() if is_valid else None
 
-    def _how_to_save(self, key: PKey) -> str:
+    def _how_to_save(self, key: PKey) -> dict[str, str]:
         if not self._ssh.config:
-            return ""
+            return {}
         kind = key.get_name().removeprefix("ssh-").partition("-")[0]
-        return (
-            f"; if `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` shows the same on "
-            f"{self._host}, `{_manual_login(self._ssh, self._ssh.key)}` saves it"
-        )
+        show = f"ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub"
+        log_in = _manual_login(self._ssh, self._ssh.key)
+        return {
+            "print the fingerprint on the server itself": show,
+            "if it matches, log in once from this machine and accept the key": log_in,
+        }
 
 
 def _find(name: str, file: str) -> list[list[str]]:

@@ -66,23 +66,61 @@ def test_unknown_host_key_stops_with_its_fingerprint(machine: Machine) -> None:
     with pytest.raises(Unreachable) as caught:
         machine.provider().running()
     message = str(caught.value)
-    assert "host key SHA256:" in message
-    assert f"`ssh -p {machine.port} ops@127.0.0.1` saves it" in message
+    assert f"\n  redis1 ([127.0.0.1]:{machine.port}): {fingerprint(machine)}\n" in message
+    assert message.endswith(f"accept the key:\n    `ssh -p {machine.port} ops@127.0.0.1`")
 
 
-def test_all_unknown_host_keys_are_named(machine: Machine) -> None:
-    topology = machine.provider()._topology
+def fingerprint(machine: Machine) -> str:
+    command = ("ssh-keygen", "-lf", "-")
+    return subprocess.check_output(command, input=machine.host_key, text=True).split()[1]
+
+
+def refusal_of_two_servers(machine: Machine, **settings: str) -> list[str]:
+    topology = machine.provider(**settings)._topology
     (first,) = topology.nodes
     second = replace(first, name="redis2", login=f"ops@localhost:{machine.port}")
     with pytest.raises(Unreachable) as caught:
         HostsProvider(replace(topology, nodes=(first, second))).running()
-    assert [diagnosis.node for diagnosis in caught.value.diagnoses] == ["redis1", "redis2"]
+    return str(caught.value).splitlines()
+
+
+def test_unknown_host_keys_and_their_commands_each_have_a_line(machine: Machine) -> None:
+    assert refusal_of_two_servers(machine) == [
+        "SSH host key not found in known_hosts",
+        f"  redis1 ([127.0.0.1]:{machine.port}): {fingerprint(machine)}",
+        f"  redis2 ([localhost]:{machine.port}): {fingerprint(machine)}",
+        "  print the fingerprint on the server itself:",
+        "    `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`",
+        "  if it matches, log in once from this machine and accept the key:",
+        f"    `ssh -p {machine.port} ops@127.0.0.1`",
+        f"    `ssh -p {machine.port} ops@localhost`",
+    ]
+
+
+def test_unknown_key_of_a_shared_jump_host_is_listed_once(machine: Machine) -> None:
+    lines = refusal_of_two_servers(machine, jump=f"ops@127.0.0.1:{machine.port}")
+    assert [line for line in lines if "SHA256:" in line] == [
+        f"  jump host ([127.0.0.1]:{machine.port}): {fingerprint(machine)}"
+    ]
+
+
+def test_changed_host_key_is_not_listed_among_unknown_ones(machine: Machine) -> None:
+    _, other = ssh_keys.ensure_key(machine.home / "other")
+    replace(machine, host_key=other).accept()
+    assert refusal_of_two_servers(machine)[:6] == [
+        "SSH host key does not match the known one",
+        f"  redis1 ([127.0.0.1]:{machine.port}): {fingerprint(machine)}",
+        "  if you expected this change, remove the old key:",
+        f"    `ssh-keygen -R '[127.0.0.1]:{machine.port}' -f {machine.home}/.ssh/known_hosts`",
+        "  SSH host key not found in known_hosts",
+        f"  redis2 ([localhost]:{machine.port}): {fingerprint(machine)}",
+    ]
 
 
 def test_changed_host_key_stops(machine: Machine) -> None:
     _, other = ssh_keys.ensure_key(machine.home / "other")
     replace(machine, host_key=other).accept()
-    with pytest.raises(Unreachable, match=r"does not match.*ssh-keygen -R"):
+    with pytest.raises(Unreachable, match=r"(?s)does not match.*ssh-keygen -R"):
         machine.provider().running()
 
 
