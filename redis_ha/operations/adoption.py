@@ -112,7 +112,7 @@ def _require_healthy(found: ExistingSet) -> Snapshot:
     ]
     problems = [*version.too_old(snapshot.versions), *existing.diagnose(found, snapshot), *renamed]
     if problems:
-        raise CheckFailed(f"only a healthy set can be adopted: {'; '.join(map(str, problems))}")
+        raise CheckFailed("only a healthy set can be adopted", details=[*map(str, problems)])
     if names := [
         server.name for server in snapshot.nodes if not (server.settings and server.users)
     ]:
@@ -131,9 +131,11 @@ def _same(setting: str, values: Mapping[str, Value]) -> Value:
     """
     first, *others = values.values()
     if any(value != first for value in others):
-        each = ", ".join(f"{name} has `{value}`" for name, value in values.items())
+        each = [f"{name} has `{value}`" for name, value in values.items()]
         raise CheckFailed(
-            f"an inventory has one {setting} for all nodes, but {each}: make them the same"
+            f"an inventory has one {setting} for all nodes, but the servers differ",
+            fix="make them the same",
+            details=each,
         )
     return first
 
@@ -333,8 +335,8 @@ def _drafted(
         try:
             loaded = inventory.load(str(draft))
         except InvalidValues as error:
-            reason = "; ".join(text for texts in error.problems.values() for text in texts)
-            raise NotApplicable(f"{path} would not be valid: {reason}") from None
+            reasons = [text for texts in error.problems.values() for text in texts]
+            raise NotApplicable(f"{path} would not be valid", details=reasons) from None
     topology = replace(loaded, name=state.claimed(loaded.name, path), path=path)
     machines = open_machines(topology, state.folder(topology.name, HOSTS))
     environment = replace(machines, given_secrets=secrets.Secrets(passwords))

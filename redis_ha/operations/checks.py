@@ -30,7 +30,7 @@ def reset_master(environment: Environment) -> str:
     environment.require_up()
     snapshot = query.read_snapshot(environment)
     if failures := health.failures(snapshot):
-        raise CheckFailed(f"not healthy: {'; '.join(map(str, failures))}")
+        raise CheckFailed("the set is not healthy", details=[*map(str, failures)])
     preferred = environment.topology.first_master.name
     if snapshot.master == preferred:
         return f"{preferred} is master already"

@@ -74,11 +74,12 @@ class UpResult:
             CheckFailed: one does not.
         """
         problems = [*self.service_problems, *self.machine_problems.values()]
+        cause = "Redis is up, but other services are not"
+        fix = f"fix that, then repeat `{CMD} up`" if self.machine_problems else ""
+        if len(problems) > 1:
+            raise CheckFailed(cause, fix=fix, details=problems)
         if problems:
-            raise CheckFailed(
-                f"Redis is up, but other services are not: {'; '.join(problems)}",
-                fix=f"fix that, then repeat `{CMD} up`" if self.machine_problems else "",
-            )
+            raise CheckFailed(f"{cause}: {problems[0]}", fix=fix)
 
 
 def up(
@@ -223,8 +224,8 @@ def _reporting_changes(run: ScriptRun) -> Iterator[list[str]]:
         if is_installed and updated:
             changes.append(f"updated {', '.join(sorted(updated))}")
         if changes:
-            changed = f"changed so far: {'; '.join(changes)}"
-            error.details = [*error.details, changed, _still_running(run)]
+            changed = (f"  {change}" for change in changes)
+            error.details = [*error.details, "changed so far:", *changed, _still_running(run)]
         raise
 
 

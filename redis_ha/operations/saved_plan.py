@@ -26,8 +26,6 @@ from redis_ha.roles.role import Role
 SAVE = f"`{CMD} provision --check --save PLAN`"
 STAGE = re.compile(r"\d+\. ")
 """Matches the lines that describe a stage. Other lines may describe clients, which come and go."""
-MAX_LISTED = 4
-"""The maximum number of differences listed in a message."""
 
 
 class SavedPlan(BaseModel):
@@ -72,10 +70,10 @@ class SavedPlan(BaseModel):
             raise CheckFailed(f"the plan is for {self.environment}, not for {present.environment}")
         old, new = self._facts(), present._facts()
         if names := [name for name in old | new if old.get(name) != new.get(name)]:
-            more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
             raise CheckFailed(
-                f"not as in the plan: {', '.join(names[:MAX_LISTED])}{more}; nothing was "
-                f"changed, and {SAVE} writes a new one"
+                "the plan is out of date, so nothing was changed",
+                fix=f"{SAVE} writes a new one",
+                details=["not as in the plan:", *(f"  {name}" for name in names)],
             )
 
     def _facts(self) -> dict[str, object]:

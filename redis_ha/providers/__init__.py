@@ -277,8 +277,12 @@ def change_of(provider: Provider) -> InventoryChange:
         for host in provider.hosts()
     ]
     change = plan_change(provider.existing_nodes(), nodes, keeps_names=provider.keeps_names)
+    if len(change.refusals) > 1:
+        raise ProviderError(
+            "the inventory does not fit the existing nodes", details=change.refusals
+        )
     if change.refusals:
-        raise ProviderError("; ".join(change.refusals))
+        raise ProviderError(*change.refusals)
     return change
 
 

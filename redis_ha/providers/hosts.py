@@ -72,8 +72,12 @@ class HostsProvider(Provider):
         """
         self.log_in()
         problems, self.problems = self.problems, {}
+        if len(problems) > 1:
+            raise CheckFailed(
+                f"{len(problems)} machines cannot be used", details=[*problems.values()]
+            )
         if problems:
-            raise CheckFailed("; ".join(problems.values()))
+            raise CheckFailed(*problems.values())
         return True
 
     def reach_through(self, name: str, address: str) -> None:

@@ -75,12 +75,16 @@ def fingerprint(machine: Machine) -> str:
     return subprocess.check_output(command, input=machine.host_key, text=True).split()[1]
 
 
-def refusal_of_two_servers(machine: Machine, **settings: str) -> list[str]:
+def two_servers(machine: Machine, **settings: str) -> HostsProvider:
     topology = machine.provider(**settings)._topology
     (first,) = topology.nodes
     second = replace(first, name="redis2", login=f"ops@localhost:{machine.port}")
+    return HostsProvider(replace(topology, nodes=(first, second)))
+
+
+def refusal_of_two_servers(machine: Machine, **settings: str) -> list[str]:
     with pytest.raises(Unreachable) as caught:
-        HostsProvider(replace(topology, nodes=(first, second))).running()
+        two_servers(machine, **settings).running()
     return str(caught.value).splitlines()
 
 
@@ -115,6 +119,15 @@ def test_changed_host_key_is_not_listed_among_unknown_ones(machine: Machine) -> 
         "  SSH host key not found in known_hosts",
         f"  redis2 ([localhost]:{machine.port}): {fingerprint(machine)}",
     ]
+
+
+def test_each_unusable_machine_has_a_line(machine: Machine) -> None:
+    keys = {f"[{host}]:{machine.port}": machine.host_key for host in ("127.0.0.1", "localhost")}
+    ssh_keys.write_known_hosts(machine.home / ".ssh/known_hosts", keys)
+    (machine.home / "login").write_text("damaged")
+    lines = r"^2 machines cannot be used\n  redis1: no SSH .*\n  redis2: no SSH .*$"
+    with pytest.raises(CheckFailed, match=lines):
+        two_servers(machine).is_up()
 
 
 def test_changed_host_key_stops(machine: Machine) -> None:

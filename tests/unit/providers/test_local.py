@@ -318,6 +318,19 @@ def test_changed_address_of_a_node_is_refused(
         LocalProvider(inventory.load(str(path))).up(pytest.fail)
 
 
+def test_each_changed_address_has_a_line(
+    own_state: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = own_network(tmp_path)
+    provider = LocalProvider(inventory.load(str(path)))
+    without_supervisord(monkeypatch, provider)
+    provider.up(lambda line: None)
+    path.write_text(path.read_text().replace("= 12", "= 42").replace("= 13", "= 43"))
+    lines = r"^the inventory does not fit .*\n  redis2 was created .*\n  redis3 was created .*$"
+    with pytest.raises(ProviderError, match=lines):
+        LocalProvider(inventory.load(str(path))).up(pytest.fail)
+
+
 def test_swapped_addresses_of_running_nodes_rename_their_folders(
     own_state: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
