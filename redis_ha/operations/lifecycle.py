@@ -272,6 +272,7 @@ def _provision_servers(run: ScriptRun, file: Source | None, removal: Removal) ->
         request = replace(request, data_from=new_set.place(run, file))
     else:
         new_set.require_finished(environment)
+    log("provisioning Redis and Sentinel")
     snapshot = apply.provision_required(environment, run.on_step, log, request)
     if not is_undone:
         recover.undo(environment, log)
@@ -291,6 +292,8 @@ def _provision_services(
     """Provision the optional roles, and check that all processes keep running."""
     environment = run.environment
     request = replace(run.request, data_from=None)  # the servers have their data by now
+    if plan.optional_roles(environment):
+        run.log("provisioning the other services")
     missing = apply.provision_optional(environment, run.on_step, run.log, snapshot, request)
     new_set.finish(environment)
     credentials.report_outdated(environment, run.log)
@@ -352,6 +355,7 @@ def down(
             stopped = environment.nodes.keys() - environment.provider.running()
             persist.persist_all(environment.without(stopped), log)
         if isinstance(environment.provider, ExistingMachines):
+            log("waiting for the services to stop")
             machines.take_down(environment, how, log)
         environment.provider.down(purge=purge, log=log)
         if purge:

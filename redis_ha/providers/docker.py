@@ -163,6 +163,7 @@ class DockerProvider(Provider):
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         if self._compose.exists() or self._entries():
             if purge:
+                log("removing the containers and their data")
                 self._run_compose("down", "--volumes", "--remove-orphans", "--timeout", "0")
             else:
                 self._stop(log)
@@ -171,6 +172,7 @@ class DockerProvider(Provider):
 
     def _stop(self, log: Log) -> None:
         running = self.running()
+        log("waiting for the containers to shut down")
         self._run_compose("stop")
         for name, container in self._containers().items():
             if name in running and container.attrs["State"]["ExitCode"] == SIGKILL_STATUS:

@@ -335,15 +335,16 @@ class VagrantProvider(Provider):
         self._ssh.wait(names)
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
-        del log  # Vagrant's log file names the machines that did not shut down
         vagrant_host.require_programs(self.kind)
         if self.ids():
             vagrant_host.start_services(self.kind)
             if not self._machines.exists():
                 self._describe_machines()
             if purge:
+                log("destroying the machines")
                 self._vagrant.run("destroy", "--force", machines=self._machines)
             else:
+                log(f"waiting up to {HALT_S} s for the machines to shut down")
                 self._halt()
         if purge:
             shutil.rmtree(self._vagrant.dot, ignore_errors=True)

@@ -276,7 +276,19 @@ def test_killed_node_is_logged(
     monkeypatch.setattr(provider, "_run_compose", lambda *_: None)
     lines: list[str] = []
     provider.down(purge=False, log=lines.append)
-    assert lines == ["redis1 did not stop in time: killed"]
+    assert lines[1:] == ["redis1 did not stop in time: killed"]
+
+
+@pytest.mark.parametrize(("purge", "start"), [(False, "waiting for"), (True, "removing")])
+def test_down_logs_a_line_before_it_waits_for_compose(
+    purge: bool, start: str, provider: DockerProvider, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines: list[str] = []
+    monkeypatch.setattr(provider, "_run_compose", lambda *_: lines.append("compose"))
+    Path(provider._compose).write_text("{}")
+    provider.down(purge=purge, log=lines.append)
+    assert lines[0].startswith(f"{start} the containers")
+    assert lines[1:] == ["compose"]
 
 
 def test_purge_works_without_the_state_folder(

@@ -204,6 +204,14 @@ def test_power_cut_of_a_missing_machine_is_refused(host: Host) -> None:
         host.provider().cut_power(["redis1"])
 
 
+@pytest.mark.parametrize("purge", [False, True])
+def test_down_logs_a_line_before_it_waits_for_vagrant(host: Host, purge: bool) -> None:
+    provider = host.up()
+    was_up: list[bool] = []
+    provider.down(purge=purge, log=lambda _: was_up.append(provider.is_up()))
+    assert was_up == [True]
+
+
 def test_purge_removes_all_files(host: Host) -> None:
     provider = host.up()
     provider.down(purge=True)
