@@ -378,4 +378,5 @@ def masked(owner: Environment | Secrets) -> Iterator[None]:
     except RedisHaError as error:
         mask = owner.masked
         error.revise(lambda item: replace(item, problem=mask(item.problem), fix=mask(item.fix)))
+        error.details = [*map(mask, error.details)]
         raise

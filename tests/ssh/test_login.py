@@ -249,7 +249,7 @@ def test_advised_command_removes_the_old_host_key(machine):
     with pytest.raises(Unreachable) as caught:
         machine.provider().running()
     subprocess.run(shlex.split(str(caught.value).split("`")[1]), check=True)
-    with pytest.raises(Unreachable, match=rf"`ssh -p {machine.port} ops@server` saves it"):
+    with pytest.raises(Unreachable, match=rf"`ssh -p {machine.port} ops@server`$"):
         machine.provider().running()
 
 
@@ -257,7 +257,7 @@ def test_advised_command_passes_the_jump_host_with_the_key_of_the_inventory(mach
     machine.configure("Host server\n  HostKeyAlias behind")
     machine.start()
     settings = {"user": "ops", "jump": "hop", "key": str(machine.home / "right")}
-    with pytest.raises(Unreachable, match="shows the same on behind") as caught:
+    with pytest.raises(Unreachable, match=r"redis1 \(behind\): SHA256:") as caught:
         machine.provider(**settings).running()
     # ssh ignores HOME. The user answers "yes".
     options = f"-F {machine.home}/.ssh/config -o BatchMode=yes -o StrictHostKeyChecking=accept-new"

@@ -26,7 +26,7 @@ def test_unknown_host_key_stops_up_and_is_shown(machines: Machines) -> None:
     fingerprint = machines.jump.run("ssh-keygen", "-lf", file).stdout.split()[1]
     assert result.status == 2
     assert fingerprint in result.error
-    assert f"`ssh {USER}@{machines.jump.address}` saves it" in result.error
+    assert f"accept the key: `ssh {USER}@{machines.jump.address}`" in result.error
 
 
 def test_refused_login_has_one_line(machines: Machines) -> None:

@@ -6,7 +6,9 @@ import pytest
 from rich.console import Console
 
 from redis_ha.cli import output
+from redis_ha.errors import RedisHaError
 from redis_ha.provision.scripts import StepResult
+from redis_ha.secrets import Secrets
 
 STEPS = [
     StepResult("redis1", "packages", "ok", 0.1),
@@ -15,6 +17,13 @@ STEPS = [
     StepResult("redis1", "redis", "due", 0.1),
     StepResult("redis1", "redis", "changed", 0.2),
 ]
+
+
+def test_passwords_are_masked_in_the_details_of_an_error() -> None:
+    with pytest.raises(RedisHaError) as caught, output.masked(Secrets({"redis": "hunter2"})):
+        raise RedisHaError("services are down", details=["web1: hunter2 is rejected"])
+    assert "is rejected" in str(caught.value)
+    assert "hunter2" not in str(caught.value)
 
 
 def test_steps_are_shown_as_table() -> None:

@@ -37,6 +37,12 @@ def test_up_starts_a_set_and_then_changes_nothing(empty):
     assert empty.events == []
 
 
+def test_up_logs_a_line_before_it_installs_the_servers(empty):
+    lines_at_step = []
+    lifecycle.up(empty.environment, lambda _: lines_at_step.append([*empty.lines]), empty.log)
+    assert "provisioning Redis and Sentinel" in lines_at_step[0]
+
+
 def test_refused_inventory_does_not_count_as_applied(fake):
     fake.change(replace(fake.topology.redis, directives={"maxclient": 1}))
     with pytest.raises(RedisHaError, match="refuses its configuration"):

@@ -104,7 +104,7 @@ def test_later_failure_says_what_has_changed_and_what_still_runs(fake):
     environment = fake.environment
     environment.provider.up = lambda _: lose(fake, "newredis1")
     report = (
-        r"\n  changed so far: moved the master away from redis1; stopped redis1.*"
+        r"\n  changed so far:\n    moved the master away from redis1\n    stopped redis1(\n    .*)*"
         r"\n  still running: Redis on redis2 \(master\), redis3, and 2 of 3 Sentinels$"
     )
     with pytest.raises(RedisHaError, match=report):
