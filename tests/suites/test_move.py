@@ -241,13 +241,43 @@ def test_three_failed_full_syncs_name_the_output_buffer(source, nodes):
 
 
 @pytest.mark.night
-def test_question_names_the_replicas_of_the_source(tmp_path, source, nodes):
+def test_source_with_a_replica_and_a_sentinel(tmp_path, source, nodes):
+    """The question warns of them. A Sentinel that the operator forgets cannot harm the new set."""
     address = f"{move.network(NETWORK)}.98"
     options = ("--replicaof", HOST, str(move.PORT), "--replica-announce-ip", address)
-    with running(SourceServer(tmp_path / "replica", address, options)):
+    with (
+        running(SourceServer(tmp_path / "replica", address, options)) as replica,
+        move.watched(source) as sentinel,
+    ):
         wait_until(lambda: source("INFO")["connected_slaves"], what="a replica", timeout_s=20)
-        with nodes.asking(source.url) as question:
+        with writing(source) as writes, nodes.asking(source.url) as question:
             assert f"replicas: {address}:{move.PORT}. Stop their Sentinels first" in question.text
+            wait_until(
+                lambda: len(sentinel.sentinel_slaves(move.MASTER_NAME)) == 2,
+                what="the Sentinel knows the first node",
+                timeout_s=20,
+            )
+            succeeded(question.answer("y"))
+        assert not source.takes_writes()
+        assert not replica.takes_writes()
+        source.stop()
+        wait_until(replica.takes_writes, what="the failover of the old set", timeout_s=60)
+        assert nodes.writable_nodes() == ["redis1"]
+        assert nodes.missing(writes) == 0
+        assert succeeded(nodes.inv("status", "--json")).record["failover_ready"]
+
+
+@pytest.mark.night
+def test_sentinels_know_all_replicas_as_soon_as_they_have_started(source, nodes):
+    """A Sentinel that starts before the replicas have joined learns of them only after 10 s."""
+    nodes.killed("move.switch:start_services:after", "up", "--from", source.url, "--yes")
+    with nodes.environment() as environment:
+        state = wait.wait_for(environment, knows_both_replicas, 5)
+    assert knows_both_replicas(state)
+
+
+def knows_both_replicas(state):
+    return all(len(sentinel.replicas) == 2 for sentinel in state.sentinels)
 
 
 @pytest.mark.night

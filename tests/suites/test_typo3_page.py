@@ -3,14 +3,11 @@
 A folder of this machine stands for the web server, so the test needs no sudo and no SSH for it.
 """
 
-import ipaddress
-import json
 import os
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event
 
@@ -21,66 +18,14 @@ from redis_ha.wait import wait_until
 from tests.contract.places import copy_checkout
 from tests.extension.installation import HERE, Administrator, Site, install, log_in
 from tests.extension.web_site import pool
-from tests.manual.reader import INV, Reader, Step, reading, steps
-from tests.suites.support.machines import JUMP, Machines, enter_servers, machines
-from tests.unit.docs.pages import Page, page
+from tests.manual.reader import INV, Step, reading
+from tests.suites.support.machines import Machines, machines
+from tests.suites.support.typo3_guide import SETTINGS, Walk, is_logged_in
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.week, pytest.mark.timeout(1800), pytest.mark.needs("TYPO3")]
 
-SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
-KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
-"""The one command of the page that ends with status 1."""
 VISITORS = 2
-
-
-@dataclass
-class Walk:
-    """An operator who follows the page, on their own machine and on the web server."""
-
-    machines: Machines
-    site: Site
-    operator: Reader
-    web_server: Reader
-    sections: dict[str, str] = field(default_factory=dict)
-
-    def read(self, replacements: Mapping[str, str]) -> None:
-        text = page("docs/typo3.md").text
-        for old, new in replacements.items():
-            assert old in text
-            text = text.replace(old, new)
-        self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
-
-    def follow(self, title: str) -> str:
-        """Follow one section, and return the output of its last command."""
-        output = ""
-        for block in Page(title, self.sections.pop(title)).tokens:
-            if block.info == "toml":
-                enter_servers(self.operator, self.machines, block.content)
-            elif block.info == "php":
-                additional = self.site.folder / self.site.settings / "additional.php"
-                additional.write_text(SETTINGS + block.content)
-            elif block.info == "console":
-                reader = self.web_server if block.content.startswith("$ cd ") else self.operator
-                for step in steps(Page("block", f"```console\n{block.content}```")):
-                    output = self._type(reader, step)
-        return output
-
-    def _type(self, reader: Reader, step: Step) -> str:
-        if step.command != KEEPS_OLD_PASSWORD:
-            return reader.follow(step)
-        status, output = reader.run(step.command)
-        assert status == 1, output
-        return output
-
-    def findings(self) -> set[str]:
-        output = self.operator.follow(Step(f"./inv typo3.check {self.site.folder} --json"))
-        return {finding["name"] for finding in json.loads(output)}
-
-
-def is_logged_in(user: Administrator) -> bool:
-    status, body = user.request("typo3/")
-    return status == 200 and "/typo3/logout" in body
 
 
 @contextmanager
@@ -157,36 +102,20 @@ def follow_the_page(walk: Walk, address: str, folder: Path) -> None:
 
 
 def test_page_leads_to_a_site_that_survives_a_failover(machines: Machines, tmp_path: Path) -> None:
-    checkout, home = tmp_path / "work", tmp_path / "home"
+    checkout = tmp_path / "work"
     checkout.mkdir()
-    home.mkdir()
     copy_checkout(checkout)
     shutil.copytree(PROJECT / "php", checkout / "php", symlinks=True)
     site = install(tmp_path / "site", "13.4", None, is_classic=False)
     (site.folder / site.settings / "additional.php").write_text(SETTINGS)
     site.accept_any_address()
-    network = ipaddress.ip_network(machines.addresses[JUMP]).supernet(prefixlen_diff=8)
     with (
         pool(site.folder, php=("-d", "opcache.revalidate_freq=0")) as web,
         reading(checkout, INV, os.environ["PATH"]) as operator,
         reading(site.folder, INV, os.environ["PATH"]) as web_server,
     ):
         walk = Walk(machines, site, operator, web_server)
-        walk.read(
-            {
-                "192.0.2.0/24": str(network),
-                "scp -r for-site ops@web.example:": f"cp -r for-site {home}",
-                "ssh://ops@web.example": "",
-                "https://web.example/": f"http://{web.address}/",
-                "/srv/www": str(tmp_path),
-                "/etc/redis-ha": str(tmp_path / "etc"),
-                "/etc/cron.d/typo3": str(tmp_path / "crontab"),
-                "~": str(home),
-                "sudo ": "",
-                " -g www-data": "",
-            }
-        )
-        web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
+        walk.begin(web.address, tmp_path)
         try:
             follow_the_page(walk, web.address, tmp_path)
         finally:

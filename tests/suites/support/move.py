@@ -27,7 +27,8 @@ from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import NODES
 
 PASSWORD = "source-password-0123456789"
-PORT = 6399
+PORT, SENTINEL_PORT = 6399, 26399
+MASTER_NAME = "old"
 REDIS_7, REDIS_8, VALKEY_9 = servers.SERVERS
 KILLER = """
 import os, signal
@@ -130,6 +131,25 @@ def running(source: SourceServer) -> Iterator[SourceServer]:
         yield source
     finally:
         source.stop()
+
+
+@contextmanager
+def watched(source: SourceServer) -> Iterator[redis.Redis]:
+    """Run a Sentinel that can fail the source over on its own, and yield its client."""
+    (config := source.folder / "sentinel.conf").write_text(
+        f"bind {source.host}\nport {SENTINEL_PORT}\nlogfile sentinel.log\n"
+        f"sentinel monitor {MASTER_NAME} {source.host} {PORT} 1\n"
+        f"sentinel down-after-milliseconds {MASTER_NAME} 2000\n"
+    )
+    command, variables = ("redis-server", config, "--sentinel"), provided(source.server)
+    with (
+        subprocess.Popen(command, cwd=source.folder, env={**os.environ, **variables}) as process,
+        redis.Redis(source.host, SENTINEL_PORT, protocol=2) as client,
+    ):
+        try:
+            yield client
+        finally:
+            process.kill()
 
 
 @dataclass

@@ -1,0 +1,84 @@
+"""An operator who follows docs/typo3.md. A folder of this machine stands for the web server."""
+
+import ipaddress
+import json
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from tests.extension.installation import Administrator, Site
+from tests.manual.reader import Reader, Step, steps
+from tests.suites.support.machines import JUMP, Machines, enter_servers
+from tests.unit.docs.pages import Page, page
+
+SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
+KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
+"""The one command of the page that ends with status 1."""
+
+
+@dataclass
+class Walk:
+    """An operator who follows the page, on their own machine and on the web server."""
+
+    machines: Machines
+    site: Site
+    operator: Reader
+    web_server: Reader
+    sections: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def network(self) -> str:
+        """Return the network from which this machine reaches the containers."""
+        return str(ipaddress.ip_network(self.machines.addresses[JUMP]).supernet(prefixlen_diff=8))
+
+    def begin(self, address: str, folder: Path) -> None:
+        """Read the page, with the site at this address and the web server's files in a folder."""
+        (home := folder / "home").mkdir()
+        replacements = {
+            "192.0.2.0/24": self.network,
+            "scp -r for-site ops@web.example:": f"cp -r for-site {home}",
+            "ssh://ops@web.example": "",
+            "https://web.example/": f"http://{address}/",
+            "/srv/www": str(folder),
+            "/etc/redis-ha": str(folder / "etc"),
+            "/etc/cron.d/typo3": str(folder / "crontab"),
+            "~": str(home),
+            "sudo ": "",
+            " -g www-data": "",
+        }
+        text = page("docs/typo3.md").text
+        for old, new in replacements.items():
+            assert old in text
+            text = text.replace(old, new)
+        self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
+        self.web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
+
+    def follow(self, title: str) -> str:
+        """Follow one section, and return the output of its last command."""
+        output = ""
+        for block in Page(title, self.sections.pop(title)).tokens:
+            if block.info == "toml":
+                enter_servers(self.operator, self.machines, block.content)
+            elif block.info == "php":
+                additional = self.site.folder / self.site.settings / "additional.php"
+                additional.write_text(SETTINGS + block.content)
+            elif block.info == "console":
+                reader = self.web_server if block.content.startswith("$ cd ") else self.operator
+                for step in steps(Page("block", f"```console\n{block.content}```")):
+                    output = self._type(reader, step)
+        return output
+
+    def _type(self, reader: Reader, step: Step) -> str:
+        if step.command != KEEPS_OLD_PASSWORD:
+            return reader.follow(step)
+        status, output = reader.run(step.command)
+        assert status == 1, output
+        return output
+
+    def findings(self) -> set[str]:
+        output = self.operator.follow(Step(f"./inv typo3.check {self.site.folder} --json"))
+        return {finding["name"] for finding in json.loads(output)}
+
+
+def is_logged_in(user: Administrator) -> bool:
+    status, body = user.request("typo3/")
+    return status == 200 and "/typo3/logout" in body
