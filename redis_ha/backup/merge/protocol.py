@@ -50,7 +50,10 @@ class Client:
             return None
         if kind == b"*":
             return [self.receive() for _ in range(number)]
-        return self._replies.read(number + 2)[:-2]
+        value = self._replies.read(number + 2)
+        if len(value) < number + 2:
+            raise ConnectionError("the server has closed the connection")
+        return value[:-2]
 
     def info(self, *sections: str) -> dict[str, str]:
         text = self.call("INFO", *sections).decode(errors="replace")
