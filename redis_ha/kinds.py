@@ -168,7 +168,7 @@ class Kind(StrEnum):
 
     NO_CANDIDATE = "no_candidate", FAILOVER_FOR_NOW, "no replica may become master"
     TILT = "tilt", FAILOVER_FOR_NOW, "a Sentinel is in TILT"
-    NO_QUORUM = "no_quorum", FAILOVER_FOR_NOW, "a Sentinel sees no quorum"
+    NO_QUORUM = "no_quorum", FAILOVER_FOR_NOW, "a Sentinel cannot reach a quorum"
     UNKNOWN_SERVERS = "unknown_servers", FAILOVER_FOR_NOW, "a Sentinel does not know all servers"
     RECONNECTING = "reconnecting", FAILOVER_FOR_NOW, "a Sentinel has not reconnected after a start"
     NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel cannot reach a server that is up"

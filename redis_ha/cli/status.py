@@ -215,7 +215,7 @@ def _sentinel_changes(old: SentinelState, new: SentinelState) -> Iterator[str]:
     elif old.is_in_tilt != new.is_in_tilt:
         yield "is in TILT" if new.is_in_tilt else "is no longer in TILT"
     elif old.quorum_ok != new.quorum_ok:
-        yield "sees a quorum again" if new.quorum_ok else "sees no quorum"
+        yield "can reach a quorum again" if new.quorum_ok else "cannot reach a quorum"
 
 
 INTERVAL_S = 1.0

@@ -48,7 +48,7 @@ CASES = {
         ["Sentinel redis1:26379: now reports redis2 as master instead of redis1"],
     ),
     "tilt": (with_sentinel(is_in_tilt=True), ["Sentinel redis1:26379: is in TILT"]),
-    "no quorum": (with_sentinel(quorum_ok=False), ["Sentinel redis1:26379: sees no quorum"]),
+    "no quorum": (with_sentinel(quorum_ok=False), ["Sentinel redis1:26379: cannot reach a quorum"]),
 }
 
 
