@@ -65,6 +65,24 @@ final class WaitingTest extends TestCase
         self::assertSame('1', $this->master->run('GET', 'count'));
     }
 
+    public function testARequestKeepsItsConnectionWhileTheMasterHasNoReplicas(): void
+    {
+        $client = $this->client();
+        $this->master->run('CONFIG', 'SET', 'min-replicas-to-write', 1);
+        $this->master->run('CONFIG', 'RESETSTAT');
+
+        try {
+            $client->run([['INCR', 'count']], waitS: 2.0);
+            self::fail('the master has no replicas');
+        } catch (Unavailable $failure) {
+            self::assertStringContainsString('has lost its replicas', $failure->getMessage());
+        }
+
+        preg_match('/total_connections_received:(\d+)/', (string) $this->master->run('INFO', 'stats'), $match);
+        self::assertLessThan(5, (int) $match[1]);
+        self::assertNull($client->address(), 'the connection is closed at the deadline');
+    }
+
     public function testASlowReplyOpensTheBreakerOnlyIfAProbeFailsToo(): void
     {
         $client = $this->client();

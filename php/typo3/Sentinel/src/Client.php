@@ -115,7 +115,12 @@ final class Client
                 $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
                 $isWaiting = $failure->isPassing && $mayWait();
                 $silent = $failure->isSilent ? $this->address() : null;
-                $this->close();
+                if ($isWaiting && $failure->hasWrongRole) {
+                    // Keep the connection: a TLS handshake for each try of each request would overload both machines.
+                    $this->checkedAt = 0.0;
+                } else {
+                    $this->close();
+                }
                 if ($silent !== null && !$isWaiting) {
                     $this->probe($silent);
                 }
@@ -224,10 +229,10 @@ final class Client
         }
         if (!$master->isMaster) {
             $advice = $this->settings->server === null ? '' : ', but a replica: only `sentinels` follow the master';
-            throw new Unavailable("{$address} is not the master{$advice}");
+            throw new Unavailable("{$address} is not the master{$advice}", hasWrongRole: true);
         }
         if ($master->goodReplicas === 0) {
-            throw new Unavailable("{$address} has lost its replicas, so another server may be the master");
+            throw new Unavailable("{$address} has lost its replicas, so another server may be the master", hasWrongRole: true);
         }
         $this->checkedAt = microtime(true);
         $this->replication = $master;

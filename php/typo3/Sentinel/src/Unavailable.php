@@ -16,6 +16,7 @@ final class Unavailable extends RuntimeException
      * @param bool $isPassing another try may work, maybe on another server
      * @param bool $isMaybeDone the server may have run the commands
      * @param bool $isSilent the server did not answer in time
+     * @param bool $hasWrongRole the server answers, but is a replica, or a master without its replicas
      */
     public function __construct(
         string $message,
@@ -23,6 +24,7 @@ final class Unavailable extends RuntimeException
         public readonly bool $isMaybeDone = false,
         public readonly bool $isSilent = false,
         bool $isRefusal = false,
+        public readonly bool $hasWrongRole = false,
     ) {
         $this->isRefusal = $isRefusal || !$isPassing;
         parent::__construct($message);
