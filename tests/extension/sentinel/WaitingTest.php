@@ -46,6 +46,8 @@ final class WaitingTest extends TestCase
     {
         $client = $this->client(addressLifetimeS: 3600.0);
         $this->replica->start();
+        // A master gets a new replication ID with its first replica, which the client would take for a failover.
+        wait_until(fn (): bool => str_contains($this->master->run('INFO'), 'state=online'), 'the replica has joined');
         $client->run([['SET', 'count', 0]], waitS: 60.0, replicas: 1);
 
         $this->{$busy}->signal(SIGSTOP);
