@@ -26,6 +26,7 @@ from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
 from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, UNITS, directive_lines
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.users import DEFAULT, secret
@@ -331,8 +332,20 @@ def own_servers(environment: Environment, node: Node) -> own_master.OwnServers:
     return own_master.OwnServers(
         topology.sentinel.master_name,
         {redis.address for redis in environment.whole.redis_nodes},
-        {str(topology.redis.port), str(applied.redis.port)},
+        {str(topology.redis.port), str(applied.redis.port), *_configured_ports(node)},
     )
+
+
+def _configured_ports(node: Node) -> set[str]:
+    """Return the ports in the file of a node's Redis, if that file is ours.
+
+    A node that returns to the inventory gets the set's records before its files are replaced. Only
+    this file then shows the port that the set had when the node left.
+    """
+    text = read_configs(node).get(REDIS) or ""
+    config = config_file.parse_config(text if config_file.MANAGED in text else "")
+    lines = (*config.get(("port",), ()), *config.get(("tls-port",), ()))
+    return {port for line in lines for port in line} - {"0"}
 
 
 def _repaired(text: str | None) -> str | None:

@@ -222,6 +222,18 @@ def test_a_new_master_name_with_another_port_replaces_the_old_one(nodes: Nodes) 
                 assert "master1" not in client.info("sentinel")
 
 
+@pytest.mark.night
+def test_a_node_returns_after_the_master_got_another_name_and_port(nodes: Nodes) -> None:
+    specs = nodes.topology.nodes
+    change(nodes, consistent(replace(nodes.topology, nodes=specs[:2])), is_down=False)
+    change(
+        nodes, nodes.topology.with_tables(replace(nodes.topology.redis, port=6380)), is_down=False
+    )
+    change(nodes, with_master_name(nodes.topology, "shop"), is_down=False)
+    change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=False)
+    assert monitored_ports(nodes) == [{"shop": 6380}] * 3
+
+
 def monitor(nodes: Nodes, name: str, port: int) -> None:
     """Have all Sentinels monitor another Redis on the first node. It need not run."""
     with nodes.environment() as environment:

@@ -19,7 +19,7 @@ class OwnServers:
 
     Args:
         name: the master name in the inventory.
-        ports: the port in the inventory, and the one that was applied last.
+        ports: the port in the inventory, and those that the node has had last.
     """
 
     name: str
