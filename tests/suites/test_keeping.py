@@ -300,7 +300,7 @@ def test_a_switchover_keeps_users_in_memory_and_unread_lines(
     log: list[str] = []
     restart.restart_all(environment, log.append)
     assert all(has_user(environment, "handed"))
-    assert [line for line in log if f"{extended_node.node.name}: redis: user handed" in line]
+    assert any(f"{extended_node.node.name}: redis: saved user handed" in line for line in log)
 
 
 def test_a_restart_is_refused_if_memory_and_acl_file_have_different_users(

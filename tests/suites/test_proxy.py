@@ -347,9 +347,8 @@ def test_a_failed_reload_leaves_the_proxy_as_it_was(
         occupant.bind((address, 0))  # it does not listen, so only HAProxy notices it
         port = occupant.getsockname()[1]
         moved = with_proxy(environment, port=port)
-        with pytest.raises(
-            RedisHaError, match=rf"HAProxy says: .*cannot bind.*{port}.*is back; free that"
-        ):
+        message = rf"HAProxy says: .*cannot bind.*{port}.*restored the previous file; free that"
+        with pytest.raises(RedisHaError, match=message):
             provision_proxy(moved)
         assert kept.send("PING") == "PONG"
         assert proxy_node.read(CONFIG, FORMER_CONFIG) == before
