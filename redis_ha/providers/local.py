@@ -43,6 +43,7 @@ from redis_ha.providers.supervisor import (
     supervised_programs,
 )
 from redis_ha.roles.process import STOPS_S, Process, killed_message
+from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.templates import render
 from redis_ha.version import Version
 from redis_ha.wait import poll, wait_until
@@ -239,6 +240,7 @@ class LocalProvider(Provider):
         if self.pending_restarts().all_at_once:
             log("stopping all nodes, because they cannot change one at a time")
             self._shutdown(log)
+        self._reset_returning_sentinels(renamed)
         self._rename(renamed, log)
         for node in nodes:
             for folder in ("etc/redis", "var/lib/redis", "var/log", "tmp"):
@@ -326,6 +328,20 @@ class LocalProvider(Provider):
             for name, address in addresses.items()
         )
         return with_applied_roles(nodes, self._folder, self._topology.table(Local).network)
+
+    def _reset_returning_sentinels(self, renamed: Mapping[str, str]) -> None:
+        """Delete the Sentinel files of nodes that return to the inventory, so that they join as new.
+
+        Since such a node left, another one may have taken its Sentinel's ID, and the master may
+        have got another name.
+        """
+        if not (existing := self.existing_nodes()):
+            return
+        members = {node.name for node in existing}.union(renamed.values())
+        for spec in self._topology.nodes:
+            if spec.name not in members:
+                for process in self._topology.processes(spec).of(SENTINEL):
+                    Path(f"{self._folder / spec.name}{process.config}").unlink(missing_ok=True)
 
     def _rename(self, names: Mapping[str, str], log: Log) -> None:
         """Rename the folders of renamed nodes in two steps, because two nodes may swap names.

@@ -179,6 +179,18 @@ def test_a_new_node_can_take_the_former_name_of_a_renamed_one(nodes: Nodes) -> N
 
 @pytest.mark.night
 @pytest.mark.only_on("local", reason="containers and virtual machines keep their names")
+def test_a_node_returns_after_another_one_has_taken_its_sentinel_id(nodes: Nodes) -> None:
+    """The ID follows from the name under which a node first joined."""
+    first, second, third = nodes.topology.nodes
+    former, new = replace(third, name="cache1"), redis_node(third.name, host=14)
+    for others in ((former,), (), (new,), (new, former)):
+        specs = first, second, *others
+        change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=False)
+        assert nodes.topology.nodes == specs
+
+
+@pytest.mark.night
+@pytest.mark.only_on("local", reason="containers and virtual machines keep their names")
 def test_the_only_redis_node_can_swap_names_with_a_proxy(nodes: Nodes) -> None:
     nodes.write("key", database=0)
     server, proxy = nodes.topology.nodes[0], replace(nodes.topology.nodes[1], roles=("proxy",))
@@ -223,8 +235,11 @@ def test_a_new_master_name_with_another_port_replaces_the_old_one(nodes: Nodes) 
 
 
 @pytest.mark.night
-def test_a_node_returns_after_the_master_got_another_name_and_port(nodes: Nodes) -> None:
-    specs = nodes.topology.nodes
+@pytest.mark.parametrize("role", ["redis", "proxy"])
+def test_a_node_returns_after_the_master_got_another_name_and_port(nodes: Nodes, role: str) -> None:
+    *others, last = nodes.topology.nodes
+    specs = *others, replace(last, roles=(role,))
+    change(nodes, consistent(replace(nodes.topology, nodes=specs)), is_down=False)
     change(nodes, consistent(replace(nodes.topology, nodes=specs[:2])), is_down=False)
     change(
         nodes, nodes.topology.with_tables(replace(nodes.topology.redis, port=6380)), is_down=False
