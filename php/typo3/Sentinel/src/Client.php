@@ -34,7 +34,8 @@ final class Client
     /** After a failure, the age up to which an address counts as new. */
     private const NEW_S = 0.05;
 
-    private const PROBE_S = 0.4;
+    /** The first page that finds a hung master waits for the probe too, so it has to be short. */
+    private const PROBE_S = 0.3;
 
     /** Pass it as `waitS` to wait out a failover. It ends `failoverWaitS` after the start of an outage. */
     public readonly Deadline $deadline;
