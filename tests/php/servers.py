@@ -61,10 +61,18 @@ php_value[session.gc_maxlifetime] = 600
 """
 
 
+_assigned_ports: set[int] = set()
+
+
 def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind((ADDRESS, 0))
-        return int(listener.getsockname()[1])
+    """Return a new port each time. The kernel can offer one again until a server listens on it."""
+    while True:
+        with socket.socket() as listener:
+            listener.bind((ADDRESS, 0))
+            port = int(listener.getsockname()[1])
+        if port not in _assigned_ports:
+            _assigned_ports.add(port)
+            return port
 
 
 @dataclass
