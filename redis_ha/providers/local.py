@@ -330,7 +330,7 @@ class LocalProvider(Provider):
         return with_applied_roles(nodes, self._folder, self._topology.table(Local).network)
 
     def _reset_returning_sentinels(self, renamed: Mapping[str, str]) -> None:
-        """Delete the Sentinel files of nodes that return to the inventory, so that they join as new.
+        """Delete the old Sentinel files of nodes that return to the inventory.
 
         Since such a node left, another one may have taken its Sentinel's ID, and the master may
         have got another name.
