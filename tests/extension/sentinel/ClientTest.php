@@ -6,6 +6,7 @@ namespace RedisHa\Tests\sentinel;
 
 use PHPUnit\Framework\TestCase;
 use RedisHa\Sentinel\Address;
+use RedisHa\Sentinel\Bookmark;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Connection;
@@ -39,6 +40,7 @@ final class ClientTest extends TestCase
     {
         self::$set->settle();
         apcu_clear_cache();
+        (new Bookmark(self::$set->settings()))->write(0); // It outlasts APCu.
     }
 
     public function testCommandsRunOnTheMasterInTheirDatabase(): void
