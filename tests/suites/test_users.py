@@ -186,7 +186,8 @@ def test_missing_rights_are_named_and_restored(changed: Result) -> None:
         return {(one.kind, one.node) for one in read_verdict(environment).problems}
 
     wait_until(problems, accept=lambda found: not found, what="no problem", timeout_s=60)
-    node = environment.redis_nodes[2]
+    # On the master, the missing rights would break the running replication.
+    node = environment.node(query.read_snapshot(environment).replicas[-1].name)
     with redis_client(environment, node) as client:
         send(client, "ACL", "SETUSER", "sentinel", "-slaveof")
         send(client, "ACL", "SETUSER", "replica", "-psync", "-replconf")
