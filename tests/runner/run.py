@@ -40,7 +40,8 @@ class Job:
 def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     """Run the sessions that this machine can run, and print a summary.
 
-    Those without nodes run beside the others, one at a time: they fill the waits.
+    Those without nodes form one job. It fills the waits of the others, in a thread that is added
+    for it and then takes other jobs. With `parallel` 1, every session has the machine for itself.
 
     Raises:
         CheckFailed: a session failed, or cannot run although CI=true.
@@ -50,11 +51,11 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     without_nodes = [run.name for run in runnable if not run.session.has_nodes]
     started_s = time.time() - 0.01  # a file gets the time of the last clock tick
     stopped = Event()
-    with ThreadPoolExecutor(parallel) as pool, ThreadPoolExecutor(1) as beside:
+    queue = [Job(without_nodes), *jobs(with_nodes)]
+    threads = parallel + 1 if without_nodes and parallel > 1 else parallel
+    with ThreadPoolExecutor(threads) as pool:
         try:
-            others = beside.submit(_run_job, Job(without_nodes), stopped)
-            failed = list(chain(*pool.map(lambda job: _run_job(job, stopped), jobs(with_nodes))))
-            failed += others.result()
+            failed = list(chain(*pool.map(lambda job: _run_job(job, stopped), queue)))
         finally:
             stopped.set()  # after Ctrl-C the jobs only remove their nodes
     for line in read_summary(REPORTS, started_s).lines():

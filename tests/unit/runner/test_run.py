@@ -4,6 +4,7 @@ import shutil
 import sys
 from contextlib import contextmanager
 from pathlib import Path
+from threading import Barrier
 
 import pytest
 from invoke.context import Context
@@ -106,9 +107,27 @@ def test_long_sessions_start_before_short_ones():
     assert [job.sessions for job in run.jobs(runs)] == [["tls(docker)"], ["lint"]]
 
 
+def test_the_thread_of_sessions_without_nodes_takes_other_jobs_afterwards(calls, monkeypatch):
+    meeting = Barrier(3, timeout=10)
+
+    def run_session(name):
+        if name != "long_unit":
+            meeting.wait()
+        return True
+
+    monkeypatch.setattr(run, "run_session", run_session)
+    run.run_all([*TABLE["long_unit"].runs(), *TABLE["tls"].runs() * 3], parallel=2)
+    assert not meeting.broken
+
+
+def test_sessions_that_measure_time_run_one_after_the_other(calls):
+    run.run_all([*TABLE["tls"].runs(), *TABLE["long_unit"].runs()], parallel=1)
+    assert calls == ["long_unit", "tls(docker)"]
+
+
 def test_a_failure_is_final_and_other_sessions_still_run(calls, failing):
     failing.update(["lint", "benchmark(local)", "long_unit"])
-    with pytest.raises(Exit, match=r"failed \(benchmark\(local\), lint, long_unit\)") as error:
+    with pytest.raises(Exit, match=r"failed \(long_unit, benchmark\(local\), lint\)") as error:
         host.ci(Context())
     assert error.value.code == 1
     assert [calls.count(name) for name in of_tiers(QUICK, PULL_REQUEST)] == [1] * 7
