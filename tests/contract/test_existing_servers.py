@@ -296,7 +296,7 @@ def test_passwords_come_from_a_private_file(servers: Servers, tmp_path: Path) ->
     result = run(*words, "--password-file", password_file(tmp_path))
     assert result.status == 0, result.err
     result = run(*words, "--password-file", password_file(tmp_path, 0o640))
-    assert (result.status, "other users can read this file" in result.error) == (2, True)
+    assert (result.status, "others can read it" in result.error) == (2, True)
 
 
 def test_password_file_is_read_as_an_editor_saves_it(servers: Servers, tmp_path: Path) -> None:
