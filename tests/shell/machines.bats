@@ -197,6 +197,17 @@ NAMES=(--name appendonlydir --name dump.rdb)
 	[ -z "$(ls "$root/var/lib/redis")" ]
 }
 
+@test "a Redis that keeps failing is stopped before its guard, and a running one after it" {
+	processes=(--process guard=redis-guard.service --process redis=redis.service)
+	stub systemctl '[[ $* != "is-active --quiet redis.service" ]]'
+	run bash "$COMMON/take-down.sh" stop --root "$root" "${processes[@]}"
+	[ "$(sed -n 's/^systemctl disable --now //p' "$calls" | xargs)" = 'redis.service redis-guard.service' ]
+	: >"$calls"
+	stub systemctl 'exit 0'
+	run bash "$COMMON/take-down.sh" stop --root "$root" "${processes[@]}"
+	[ "$(sed -n 's/^systemctl disable --now //p' "$calls" | xargs)" = 'redis-guard.service redis.service' ]
+}
+
 @test "a machine without a Redis can be purged" {
 	mkdir -p "$root/etc/systemd/system"
 	stub systemctl 'exit 0'
