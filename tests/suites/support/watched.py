@@ -181,7 +181,10 @@ def crashes(watched: Watched) -> Iterator[None]:
     for count in range(1, 5):
         (uptime_s,) = watched.prometheus.last_values(uptime)
         watched.until(f"{uptime} > {uptime_s} + 1")
+        crash_s = time.time()
         node.units.crash("redis")
+        # The count may include the restarts of earlier tests, so wait for this one.
+        watched.until(f"timestamp({uptime}) - {uptime} > {crash_s} - 1")
         watched.until(f"resets({uptime}[15m]) >= {count}")
     yield
     wait.wait_healthy(watched.environment)
