@@ -89,11 +89,17 @@ def say(text: str, style: str = "") -> None:
 
 
 def listing(title: str, rows: Mapping[str, str]) -> None:
-    """Print a title and a list of names with their texts, wrapped with a hanging indent."""
+    """Print a title and a list of names with their texts, wrapped with a hanging indent.
+
+    If the names fill more than half of a terminal, each text stands below its name.
+    """
     say(title, style="bold")
     width = max(map(len, rows))
     for name, text in rows.items():
         head = f"  {name:<{width}}  "
+        if OUT.is_terminal and width > OUT.width / 2:
+            OUT.print(f"  {name}")
+            head = "      "
         OUT.print(wrapped(head + text, OUT, " " * len(head)))
 
 

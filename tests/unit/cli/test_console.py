@@ -57,6 +57,14 @@ def test_commands_and_paths_stay_whole() -> None:
     assert terminal_output(program).splitlines() == ["x" * 70, "`./inv logs.guard`", path]
 
 
+@pytest.mark.parametrize(
+    ("name", "lines"), [("a", ["  a  text"]), ("a" * 41, [f"  {'a' * 41}", "      text"])]
+)
+def test_text_stands_below_a_long_name(name: str, lines: list[str]) -> None:
+    program = f"from redis_ha.cli.output import listing; listing('Next:', {{{name!r}: 'text'}})"
+    assert terminal_output(program).splitlines()[1:] == lines
+
+
 def test_an_error_does_not_repeat_the_verdict_in_a_terminal() -> None:
     program = (
         "from redis_ha.cli.output import *; verdict('bad', good=False); "
