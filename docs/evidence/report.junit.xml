@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="utf-8"?>
-<testsuites name="redis-ha" tests="17" failures="0" errors="0" skipped="0" time="73.911">
-  <testsuite name="cold-start all on docker" timestamp="2026-12-28T14:26:54+00:00" tests="1" failures="0" errors="0" skipped="0" time="13.955">
+<testsuites name="redis-ha" tests="17" failures="0" errors="0" skipped="0" time="66.537">
+  <testsuite name="cold-start all on docker" timestamp="2026-12-31T04:24:19+00:00" tests="1" failures="0" errors="0" skipped="0" time="10.691">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -8,12 +8,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.cold-start.all" name="round 1" time="13.955" />
+    <testcase classname="docker.cold-start.all" name="round 1" time="10.691" />
   </testsuite>
-  <testsuite name="disk-full master on docker" timestamp="2026-12-28T14:27:15+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.265">
+  <testsuite name="disk-full master on docker" timestamp="2026-12-31T04:24:35+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.178">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -21,12 +21,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.disk-full.master" name="round 1" time="3.265" />
+    <testcase classname="docker.disk-full.master" name="round 1" time="3.178" />
   </testsuite>
-  <testsuite name="hang master on docker" timestamp="2026-12-28T14:25:36+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.578">
+  <testsuite name="hang master on docker" timestamp="2026-12-31T04:23:11+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.569">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -34,12 +34,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.hang.master" name="round 1" time="2.578" />
+    <testcase classname="docker.hang.master" name="round 1" time="2.569" />
   </testsuite>
-  <testsuite name="host master on docker" timestamp="2026-12-28T14:25:47+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.142">
+  <testsuite name="host master on docker" timestamp="2026-12-31T04:23:22+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.116">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -47,12 +47,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.host.master" name="round 1" time="0.142" />
+    <testcase classname="docker.host.master" name="round 1" time="0.116" />
   </testsuite>
-  <testsuite name="kill master on docker, handover False" timestamp="2026-12-28T14:29:42+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.517">
+  <testsuite name="kill master on docker, handover False" timestamp="2026-12-31T04:26:44+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.500">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -60,12 +60,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="False" />
     </properties>
-    <testcase classname="docker.kill.master" name="round 1" time="2.517" />
+    <testcase classname="docker.kill.master" name="round 1" time="2.500" />
   </testsuite>
-  <testsuite name="kill master on docker" timestamp="2026-12-28T14:25:25+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.210">
+  <testsuite name="kill master on docker" timestamp="2026-12-31T04:23:03+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.104">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -73,12 +73,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.kill.master" name="round 1" time="0.210" />
+    <testcase classname="docker.kill.master" name="round 1" time="0.104" />
   </testsuite>
-  <testsuite name="kill master on docker, min_replicas_to_write 0" timestamp="2026-12-28T14:28:56+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.130">
+  <testsuite name="kill master on docker, min_replicas_to_write 0" timestamp="2026-12-31T04:25:54+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.096">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -86,14 +86,14 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="0" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.kill.master" name="round 1" time="0.130">
-      <system-out>for comparison only: valid; 0 of 1,293 confirmed writes lost; recovery 0.13</system-out>
+    <testcase classname="docker.kill.master" name="round 1" time="0.096">
+      <system-out>for comparison only: valid; 0 of 1,006 confirmed writes lost; recovery 0.10</system-out>
     </testcase>
   </testsuite>
-  <testsuite name="partition master on docker" timestamp="2026-12-28T14:26:13+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.769">
+  <testsuite name="partition master on docker" timestamp="2026-12-31T04:23:44+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.632">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -101,12 +101,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition.master" name="round 1" time="2.769" />
+    <testcase classname="docker.partition.master" name="round 1" time="2.632" />
   </testsuite>
-  <testsuite name="partition master on docker, min_replicas_to_write 0" timestamp="2026-12-28T14:29:08+00:00" tests="1" failures="0" errors="0" skipped="0" time="22.361">
+  <testsuite name="partition master on docker, min_replicas_to_write 0" timestamp="2026-12-31T04:26:02+00:00" tests="1" failures="0" errors="0" skipped="0" time="21.553">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -114,14 +114,14 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="0" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition.master" name="round 1" time="22.361">
-      <system-out>for comparison only: invalid; 4,021 of 4,726 confirmed writes lost; recovery 22.36; no other node took a write while the fault lasted</system-out>
+    <testcase classname="docker.partition.master" name="round 1" time="21.553">
+      <system-out>for comparison only: invalid; 3,876 of 4,513 confirmed writes lost; recovery 21.55; no other node took a write while the fault lasted</system-out>
     </testcase>
   </testsuite>
-  <testsuite name="partition-groups minority on docker" timestamp="2026-12-28T14:26:27+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.866">
+  <testsuite name="partition-groups minority on docker" timestamp="2026-12-31T04:23:57+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.758">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -129,12 +129,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.partition-groups.minority" name="round 1" time="2.866" />
+    <testcase classname="docker.partition-groups.minority" name="round 1" time="2.758" />
   </testsuite>
-  <testsuite name="power master on docker" timestamp="2026-12-28T14:25:59+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.276">
+  <testsuite name="power master on docker" timestamp="2026-12-31T04:23:32+00:00" tests="1" failures="0" errors="0" skipped="0" time="3.017">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -142,12 +142,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.power.master" name="round 1" time="3.276" />
+    <testcase classname="docker.power.master" name="round 1" time="3.017" />
   </testsuite>
-  <testsuite name="replicas-gone replicas on docker" timestamp="2026-12-28T14:26:40+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.419">
+  <testsuite name="replicas-gone replicas on docker" timestamp="2026-12-31T04:24:07+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.188">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -155,12 +155,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.replicas-gone.replicas" name="round 1" time="6.419" />
+    <testcase classname="docker.replicas-gone.replicas" name="round 1" time="6.188" />
   </testsuite>
-  <testsuite name="rolling-restart master on docker" timestamp="2026-12-28T14:27:52+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.099">
+  <testsuite name="rolling-restart master on docker" timestamp="2026-12-31T04:25:04+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.092">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -168,12 +168,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.rolling-restart.master" name="round 1" time="0.099" />
+    <testcase classname="docker.rolling-restart.master" name="round 1" time="0.092" />
   </testsuite>
-  <testsuite name="sentinel-kill one on docker" timestamp="2026-12-28T14:27:30+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.540">
+  <testsuite name="sentinel-kill one on docker" timestamp="2026-12-31T04:24:47+00:00" tests="1" failures="0" errors="0" skipped="0" time="5.851">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -181,12 +181,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.sentinel-kill.one" name="round 1" time="6.540" />
+    <testcase classname="docker.sentinel-kill.one" name="round 1" time="5.851" />
   </testsuite>
-  <testsuite name="setting master on docker" timestamp="2026-12-28T14:28:10+00:00" tests="1" failures="0" errors="0" skipped="0" time="6.532">
+  <testsuite name="setting master on docker" timestamp="2026-12-31T04:25:17+00:00" tests="1" failures="0" errors="0" skipped="0" time="5.037">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -194,12 +194,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.setting.master" name="round 1" time="6.532" />
+    <testcase classname="docker.setting.master" name="round 1" time="5.037" />
   </testsuite>
-  <testsuite name="setting-restart master on docker" timestamp="2026-12-28T14:28:28+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.118">
+  <testsuite name="setting-restart master on docker" timestamp="2026-12-31T04:25:30+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.078">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -207,12 +207,12 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.setting-restart.master" name="round 1" time="0.118" />
+    <testcase classname="docker.setting-restart.master" name="round 1" time="0.078" />
   </testsuite>
-  <testsuite name="switchover master on docker" timestamp="2026-12-28T14:27:44+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.134">
+  <testsuite name="switchover master on docker" timestamp="2026-12-31T04:24:58+00:00" tests="1" failures="0" errors="0" skipped="0" time="0.077">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />
@@ -220,9 +220,9 @@
       <property name="sentinels" value="3" />
       <property name="nodes" value="3" />
       <property name="min_replicas_to_write" value="1" />
-      <property name="min_replicas_max_lag" value="1" />
+      <property name="min_replicas_max_lag" value="5" />
       <property name="handover" value="True" />
     </properties>
-    <testcase classname="docker.switchover.master" name="round 1" time="0.134" />
+    <testcase classname="docker.switchover.master" name="round 1" time="0.077" />
   </testsuite>
 </testsuites>
