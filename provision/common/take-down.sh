@@ -17,20 +17,18 @@ NAMES=()
 # stop_all - begin with the processes that do not run: systemd keeps restarting a Redis that fails,
 # and each attempt starts its guard again.
 stop_all() {
-	local process
+	local process inactive=() active=()
 	for process in "${PROCESSES[@]}"; do
+		if service_active "$process"; then active+=("$process"); else inactive+=("$process"); fi
+	done
+	for process in "${inactive[@]}" "${active[@]}"; do
 		# A service that was never installed has no unit
-		if ! service_active "$process" && service_enabled "$process" 2>/dev/null; then disable "$process"; fi
+		if service_active "$process" || service_enabled "$process" 2>/dev/null; then
+			due "$process" || continue
+			service_disable "$process"
+			report "$process" changed
+		fi
 	done
-	for process in "${PROCESSES[@]}"; do
-		if service_active "$process"; then disable "$process"; fi
-	done
-}
-
-disable() {
-	due "$1" || return 0
-	service_disable "$1"
-	report "$1" changed
 }
 
 # own_data - print our Redis's entries. On a node without our Redis, files with those names belong
