@@ -24,7 +24,7 @@ from .server import (
 from .stream import Refused
 from .survey import Survey
 from .system import System
-from .view import ServerView, View
+from .view import JOINING, ServerView, View
 
 FULL_S = 1.0
 """The interval between attempts to mark a master at `maxmemory`. Redis logs a warning for each."""
@@ -132,7 +132,7 @@ class Actions:
 
     def _try_handshake(self, master: str, own: ServerView, latency_s: float) -> None:
         """Release the server for one handshake. After a timeout, allow more time for the next."""
-        self._own.publish(own.details._replace(state="joining", tail=-1, is_exact=False))
+        self._own.publish(own.details._replace(state=JOINING, tail=-1, is_exact=False))
         if self._own.join(master, own, self._handshake_s + latency_s):
             self._handshake_s = HANDSHAKE_S
         else:

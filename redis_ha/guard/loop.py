@@ -19,7 +19,7 @@ from .server import OwnServer
 from .stream import Refused
 from .survey import Survey
 from .system import System
-from .view import HELLO_S, PASSING, ServerView, View
+from .view import HELLO_S, JOINING, PASSING, ServerView, View
 
 TICK_S = 0.1
 """The interval at which the guard reads its server and writes marks."""
@@ -42,8 +42,8 @@ QUICK_S, ANSWER_S = 0.03, 0.4
 STATES = {
     Step.LEAD: "master",
     Step.FOLLOW: "replica",
-    Step.JOIN: "joining",
-    Step.COPY: "joining",
+    Step.JOIN: JOINING,
+    Step.COPY: JOINING,
     Step.RESUME: "taking-over",
     Step.TAKE_OVER: "taking-over",
     Step.ASK: "taking-over",

@@ -19,6 +19,8 @@ ELECTED = f"{NAME}-elected"
 """The name of the connection that promoted a server in a hand-over, until the announcement."""
 PASSING = "passing"
 """The state of a guard whose server is master only to pass its data on."""
+JOINING = "joining"
+"""The state of a guard that has compared the data, and lets its server sync from a master."""
 CHANGES = "rdb_changes_since_last_save"
 LOADING = -1
 LARGE_BYTES = 32 << 20

@@ -5,7 +5,7 @@ import pytest
 from redis_ha.guard import rules
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.rules import CANDIDATE, NEVER, PREFERRED, Step
-from redis_ha.guard.view import PASSING, Report, Sentinel, ServerView, View
+from redis_ha.guard.view import JOINING, PASSING, Report, Sentinel, ServerView, View
 
 EPOCH = 4
 OLD, MARK, NEW = (Mark("set", EPOCH, 2, time_ms, "a") for time_ms in (900, 1000, 1100))
@@ -177,6 +177,25 @@ OLDER = replica("b", OLD), replica("c", OLD)
     ),
 )
 def test_master_without_replicas(state, expected):
+    assert rules.decide(state).step is expected
+
+
+def joined_by(mark=MARK, follows="a", **report):
+    """Return the view of a master whose only intact replica needs a full sync."""
+    report = UNMEASURED | {"state": JOINING} | report
+    other = replica("b", mark, follows=follows, offsets=(("old", 90),), report=report)
+    return view(master(offsets=(("new", 90),)), other, sentinels=NEXT_EPOCH)
+
+
+@cases(
+    ("a replica is in its handshake", joined_by(), Step.WAIT),
+    ("its guard has not released it", joined_by(state="waiting"), Step.STEP_DOWN),
+    ("it joins another master", joined_by(follows="c"), Step.STEP_DOWN),
+    ("it has a newer mark", joined_by(NEW), Step.STEP_DOWN),
+    ("it has a longer tail", joined_by(tail=30, is_exact=True), Step.STEP_DOWN),
+    ("it is chosen", joined_by(is_chosen=True), Step.STEP_DOWN),
+)
+def test_master_with_a_joining_replica(state, expected):
     assert rules.decide(state).step is expected
 
 
