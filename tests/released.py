@@ -114,7 +114,7 @@ def documented_records() -> dict[str, list[str]]:
 
 
 def role_can_use(module: str, name: str) -> bool:
-    """Say whether a module has a name, or an attribute of a class such as `Node.address`."""
+    """Return whether a module has a name, or an attribute of a class such as `Node.address`."""
     compat.install()
     owner = import_module(f"redis_ha.{module}")
     kind, _, attribute = name.rpartition(".")

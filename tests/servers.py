@@ -162,7 +162,7 @@ ALL_SERVERS = (
 
 
 def is_required() -> bool:
-    """Say whether a missing server is an error, as in continuous integration."""
+    """Return whether a missing server is an error, as in continuous integration."""
     return os.environ.get("CI") == "true"
 
 

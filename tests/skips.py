@@ -92,7 +92,7 @@ def wrong_provider(item: pytest.Item, provider: str | None) -> str | None:
 
 @cache
 def is_vagrant_emulated() -> bool:
-    """Say whether Vagrant's machines would run without hardware virtualisation."""
+    """Return whether Vagrant's machines would run without hardware virtualisation."""
     from redis_ha.providers import vagrant_box, vagrant_host
 
     is_libvirt = vagrant_host.choose_hypervisor((), vagrant_host.AUTOMATIC) == "libvirt"

@@ -34,7 +34,7 @@ export class Watch {
     return now - this.answeredAt;
   }
 
-  /** Continue after the page was in the background. That time is no gap, and changes in it cost nothing. */
+  /** Continue after the page was in the background. That time is not a gap, and changes in it cost nothing. */
   resume(now) {
     this.spans.push({ from: this.answeredAt, to: now, name: null });
     this.answeredAt = now;

@@ -106,7 +106,7 @@ def needs_build(box: BoxImage, hypervisor: str) -> bool:
 
 
 def kernels() -> list[Path]:
-    """Return kernels for the test of KVM, first those of our box."""
+    """Return kernels for the test of KVM, our box's first."""
     return [
         *(folder / "vmlinuz" for folder in _builds()),
         *_installed_files(BoxImage(OWN_NAME), "libvirt/vmlinuz"),

@@ -156,7 +156,7 @@ class Figure:
 
     Args:
         value: None if it is not known, infinite for a missing recovery.
-        noise: smaller differences are no change.
+        noise: smaller differences do not count as a change.
     """
 
     text: str

@@ -29,7 +29,7 @@ USERS = {
 
 
 def secret(user: str) -> str:
-    """Return the name of a user's password among those of an environment."""
+    """Return the name of a user's password in the environment's secrets."""
     return f"user_{user}"
 
 

@@ -170,7 +170,7 @@ def start_server(
 
 
 def _is_ready(servers: Set, number: int) -> bool:
-    """Say whether a Redis is linked, and whether its Sentinel knows all replicas by INFO."""
+    """Return whether a Redis is linked, and whether its Sentinel knows all replicas by INFO."""
     with suppress(redis.RedisError):
         with servers.sentinel_client(number) as client:
             client.execute_command("SENTINEL", "DEBUG", "INFO-PERIOD", "300")

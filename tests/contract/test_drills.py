@@ -32,7 +32,7 @@ def network_of(inv: Inv) -> str:
 
 
 def has_killed_redis(inv: Inv) -> bool:
-    """Say whether a Redis refuses connections. `status` would take longer than a short fault."""
+    """Return whether a Redis refuses connections. `status` would take longer than a short fault."""
     for host in (11, 12, 13):
         try:
             socket.create_connection((f"{network_of(inv)}{host}", 6379), timeout=1).close()
@@ -42,7 +42,7 @@ def has_killed_redis(inv: Inv) -> bool:
 
 
 def has_paused_redis(inv: Inv) -> bool:
-    """Say whether a Redis of this environment is stopped by a signal."""
+    """Return whether a Redis of this environment is stopped by a signal."""
     network = network_of(inv)
     for folder in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):  # the process has ended

@@ -98,7 +98,7 @@ class Pool:
         return self.user().load(f"story-{number}")
 
     def is_cached(self, number: int) -> bool:
-        """Say whether two requests get the same rendering of a story."""
+        """Return whether two requests get the same rendering of a story."""
         return made(self.story(number)) == made(self.story(number))
 
     def timed(self, path: str) -> tuple[int, float]:

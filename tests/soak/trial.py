@@ -28,7 +28,7 @@ class Violation(Exception):
 
 
 def may_ask(setup: Setup, holdings: Collection[set[int]], damaged: int) -> bool:
-    """Say whether `up` may ask: two nodes each have writes of their own, or too few are intact."""
+    """Return whether `up` may ask: two nodes each have their own writes, or too few are intact."""
     have_diverged = any(one - other and other - one for one, other in combinations(holdings, 2))
     return have_diverged or damaged > setup.min_replicas
 

@@ -79,7 +79,7 @@ def wait_for_history(team, *, exists):
 
 
 def reaches_redis(team):
-    """Say whether the firewall admits the application server."""
+    """Return whether the firewall admits the application server."""
     path = f"/dev/tcp/{team.machines.addresses[team.servers[0].name]}/6379"
     return team.spare.run("timeout", "5", "bash", "-c", 'exec 3<>"$0"', path, check=False).ok
 

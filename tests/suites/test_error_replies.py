@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.night, pytest.mark.timeout(400)]
 
 
 def is_reported_down(name: str, message: str) -> bool:
-    """Say whether a message calls a server dead."""
+    """Return whether a message calls a server dead."""
     return "does not answer" in message or f"{name} is down" in message
 
 

@@ -77,7 +77,7 @@ def test_local_nodes_refuse_unsupported_faults(environment: Environment, fault: 
 
 
 def answers(environment: Environment, node: Node, unit: str) -> bool:
-    """Say whether a service answers."""
+    """Return whether a service answers."""
     port, password = environment.topology.redis.port, environment.secrets.redis
     if unit != REDIS:
         port = int(str(node.processes.named(unit).port))

@@ -123,7 +123,7 @@ def test_a_killed_logs_command_leaves_no_process_on_the_node(
 
 
 def is_log_followed(node: Node) -> bool:
-    """Say whether a process on the node follows the log of its Sentinel."""
+    """Return whether a process on the node follows the log of its Sentinel."""
     last = node.units.log_command("sentinel", 0, follow=True)[-1]
     script = 'grep -qas -e "$1" /proc/[0-9]*/cmdline'
     return node.run("bash", "-c", script, "grep", f"[{last[0]}]{last[1:]}", check=False).ok

@@ -77,7 +77,7 @@ class Site:
         )
 
     def is_open(self, number, port):
-        """Say whether a machine outside the set and the allowed networks reaches a port."""
+        """Return whether a machine outside the set and the allowed networks reaches a port."""
         path = f"/dev/tcp/{self.addresses[number]}/{port}"
         return self.run(JUMP, "bash", "-c", 'exec 3<>"$0"', path, check=False).returncode == 0
 

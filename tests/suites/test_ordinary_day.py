@@ -90,7 +90,7 @@ class Outcome:
 
     @property
     def is_ordinary(self) -> bool:
-        """Say whether the servers replied in time. A slow machine can prevent that."""
+        """Return whether the servers replied in time. A slow machine can prevent that."""
         return self.stall_s <= LONGEST_STALL_S + PING_S
 
     def problems(self) -> Iterator[str]:

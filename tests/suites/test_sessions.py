@@ -88,7 +88,7 @@ def make_target(environment: Environment, fault: str, target: str = "") -> fault
 
 
 def has_new_master(environment: Environment, old: str) -> bool:
-    """Say whether the Sentinels name another master.
+    """Return whether the Sentinels name another master.
 
     The role of the promoted replica changes a second earlier. If the old master returns within this
     second, the proxy uses it again, and disconnects its clients once more.

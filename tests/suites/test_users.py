@@ -134,7 +134,7 @@ def test_no_other_administrative_command_is_allowed(changed: Result, role: str, 
 
 
 def may_run(client: redis.Redis, user: str, name: str) -> bool:
-    """Say whether a user may run a command, with as many arguments as it needs."""
+    """Return whether a user may run a command, with as many arguments as it needs."""
     for arguments in range(MOST_ARGUMENTS):
         with suppress(redis.ResponseError):  # too few or too many
             words = *name.split("|"), *["1"] * arguments
@@ -250,7 +250,7 @@ def read_until_refused(client: redis.Redis) -> None:
 
 
 def accepts(environment: Environment, secret: str, password: str) -> bool:
-    """Say whether every Redis accepts a password of `app` or `default`."""
+    """Return whether every Redis accepts a password of `app` or `default`."""
     results = set()
     for node in environment.redis_nodes:
         user = secret.removeprefix("user_") if secret in users.SECRETS else None

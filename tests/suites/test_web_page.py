@@ -221,7 +221,7 @@ class PageObserver:
         return read_master
 
     def has_counted(self, more: int) -> bool:
-        """Say whether the counter has increased by a number since the first value."""
+        """Return whether the counter has increased by a number since the first value."""
         self._read_heading()
         return self.counts[-1] >= self.counts[0] + more
 

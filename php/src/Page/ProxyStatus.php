@@ -130,7 +130,7 @@ final class ProxyStatus
         return $former;
     }
 
-    /** Say whether a new connection may reach a master, now or as soon as the health checks have ended. */
+    /** Return whether a new connection may reach a master, now or as soon as the health checks have ended. */
     public function mayHaveMaster(): bool
     {
         $isNamed = fn (string $node): bool => ($this->votes[$node] ?? 0) >= $this->majority();

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Typo3;
 
-/** When TYPO3's scheduler last ran the garbage collection of each cache class, and that of the sessions. */
+/** When TYPO3's scheduler last ran the garbage collection of each cache class, and of the sessions. */
 final class GarbageCollection
 {
     public const SESSIONS = 'redis:sessions';

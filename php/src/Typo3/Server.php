@@ -90,7 +90,7 @@ final class Server
         ];
     }
 
-    /** Return whether it is no node of a Redis Cluster; true if the user may not ask. */
+    /** Return whether it runs without cluster mode; true if the user may not ask. */
     private function isSingle(\Redis $redis): bool
     {
         try {

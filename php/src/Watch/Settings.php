@@ -21,7 +21,7 @@ final class Settings
      * @param int $database the database of the cache `pages`
      * @param string $prefix the prefix of its keys
      * @param string $masterFile the file of `KnownMaster`
-     * @param string $digest that of the files of the role `web`, when they were read
+     * @param string $digest the digest of the files of the role `web`, when they were read
      */
     private function __construct(
         public readonly RedisSettings $master,
@@ -64,7 +64,7 @@ final class Settings
         );
     }
 
-    /** Say whether the files of the role `web` have changed since they were read. */
+    /** Return whether the files of the role `web` have changed since they were read. */
     public function isOutdated(): bool
     {
         return self::currentDigest() !== $this->digest;

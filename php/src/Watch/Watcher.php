@@ -106,7 +106,7 @@ final class Watcher
         if (!$state->isMaster || !preg_match('/ laddr=(\S+)/', (string) $client, $match)) {
             $this->connection->close();
 
-            return ['the server is no master', null, 0];
+            return ['the server is not a master', null, 0];
         }
 
         preg_match('/errorstat_NOREPLICAS:count=(\d+)/', (string) $errors, $count);

@@ -23,7 +23,7 @@ use TYPO3\CMS\Core\Utility\GeneralUtility;
  */
 class Registry
 {
-    /** @var array<int, Connection> by process: a forked one must neither use nor close that of its parent */
+    /** @var array<int, Connection> by process: a forked one must neither use nor close its parent's */
     private array $own = [];
 
     public function __construct(private readonly string $namespace = 'redis_sentinel')

@@ -59,7 +59,7 @@ final class Setup
      * @param int|null $minReplicas the master's `min-replicas-to-write`, for a user that may not run CONFIG GET
      * @param string $cachePrefix what follows `$prefix` in the keys of caches, such as the name of a release
      * @param int $lockLifetimeS how long a lock stays when Redis cannot know whether its holder lives
-     * @param int $lockPriority TYPO3 takes the locking strategy with the highest priority; that of files is 75
+     * @param int $lockPriority TYPO3 takes the locking strategy with the highest priority; file locks have 75
      * @throws InvalidArgumentException a value is wrong
      */
     public static function apply(

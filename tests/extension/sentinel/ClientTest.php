@@ -285,7 +285,7 @@ final class ClientTest extends TestCase
         $address = '127.0.0.1:' . self::$set->master()->port;
         $client = new Client(self::$set->settings(sentinels: [$address], sentinelPassword: self::$set->password));
 
-        self::assertStringContainsString("{$address} is no Sentinel", $this->failure($client));
+        self::assertStringContainsString("{$address} is not a Sentinel", $this->failure($client));
     }
 
     public function testAReplicaAsServerIsNamed(): void

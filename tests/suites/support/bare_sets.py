@@ -84,7 +84,7 @@ class BareSet(Set):
                 self.to_sentinels((number,), "SENTINEL", "SET", self.master, *times)
 
     def has_failed_over(self) -> bool:
-        """Say whether a former replica takes writes, and the other one follows it if it runs."""
+        """Return whether a former replica takes writes, and the other one follows it if it runs."""
         infos = {}
         for number in (FAVOURITE, FOLLOWER):
             with suppress(redis.ConnectionError):

@@ -35,7 +35,7 @@ def journal_entries(environment: Environment) -> list[Change]:
 
 
 def is_changed(environment: Environment, kind: str) -> bool:
-    """Say whether the journal has a change of this kind that has taken effect."""
+    """Return whether the journal has a change of this kind that has taken effect."""
     entries = [entry for entry in journal_entries(environment) if entry.kind == kind]
     if kind in TEMPORARY:
         return bool(entries)

@@ -18,7 +18,7 @@ def drills() -> list[Drill]:
 
 
 def is_usual(drill: Drill) -> bool:
-    """Say whether a drill ran with the shipped settings."""
+    """Return whether a drill ran with the shipped settings."""
     return drill.settings["handover"] and not drill.comparison
 
 

@@ -27,7 +27,7 @@ def store(built: Environment) -> Store:
 
 
 def accepts(store: Store, built: Environment, name: str = "redis1", address: str = "") -> bool:
-    """Say whether a node and a client of this CA accept each other's certificate."""
+    """Return whether a node and a client of this CA accept each other's certificate."""
     node = built.node(name)
     return not own_certificates._problem(
         store.trusted, store.text_for(node), address or node.address

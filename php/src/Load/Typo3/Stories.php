@@ -53,7 +53,7 @@ final class Stories
         return $this->acknowledged[$story] ?? 0;
     }
 
-    /** Return whether a page shows an older text than that of an edit; by default the last acknowledged one. */
+    /** Return whether a page shows a text from before an edit; by default the last acknowledged one. */
     public function isOutdated(int $story, string $html, ?int $edit = null): bool
     {
         $text = preg_quote(substr($this->text($story, 0), 0, -1), '/');

@@ -29,7 +29,7 @@ final class Record
         return json_encode($originals === [] ? $session : [self::ORIGINALS => $originals] + $session);
     }
 
-    /** @return array<mixed>|null null if this is no session */
+    /** @return array<mixed>|null null if this is not a session */
     public static function decode(string $json): ?array
     {
         $session = json_decode($json, true);

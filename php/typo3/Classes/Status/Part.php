@@ -24,7 +24,7 @@ final class Part
     public readonly int $database;
     public readonly string $prefix;
 
-    /** @param array<mixed> $options those of its backend */
+    /** @param array<mixed> $options the options of its backend */
     public function __construct(public readonly string $name, array $options)
     {
         $this->client = Clients::fromOptions($options, $name);

@@ -46,7 +46,7 @@ final class WebServers
     }
 
     /**
-     * @param array<string, string> $places those of this process, by part
+     * @param array<string, string> $places the places of this process, by part
      * @return list<Line> the web servers that have others
      */
     public function lines(array $places): array

@@ -13,7 +13,7 @@ final class Address
     {
     }
 
-    /** @throws InvalidArgumentException the text is no address */
+    /** @throws InvalidArgumentException the text is not an address */
     public static function parse(string $text, int $defaultPort): self
     {
         $text = trim($text);

@@ -29,7 +29,7 @@ final class Connection
     /** What an unknown command shows about the kind of server. */
     private const WRONG_SERVER = [
         "ERR unknown command 'SELECT'" => self::IS_SENTINEL,
-        "ERR unknown command 'SENTINEL'" => 'is no Sentinel: give `sentinels` the ports of the Sentinels',
+        "ERR unknown command 'SENTINEL'" => 'is not a Sentinel: give `sentinels` the ports of the Sentinels',
     ];
 
     private const LONGEST_REPLY = 200;

@@ -43,20 +43,20 @@ def exceeded_limits(outcomes):
 
 
 def is_working(node):
-    """Say whether a node's Redis and guard run at normal speed, and the network reaches them."""
+    """Return whether a node's Redis and guard run at normal speed, and the network reaches them."""
     redis = node.redis
     is_impaired = node.is_slow or node.lags or node.cut >= set(node.world.nodes) - {node} != set()
     return redis.is_alive and not (redis.is_frozen or node.is_disk_full or is_impaired)
 
 
 def is_out_of_the_way(node):
-    """Say whether a node is plainly absent: the others need not guess about it."""
+    """Return whether a node is plainly absent: the others need not guess about it."""
     is_cut_off = len(node.cut) == len(node.world.sentinel_nodes) - 1 > 0
     return not node.redis.is_alive or node.redis.is_frozen or node.is_disk_full or is_cut_off
 
 
 def could_take_writes(world):
-    """Say whether enough intact servers and Sentinels work, and nothing has to be waited for."""
+    """Return whether enough intact servers and Sentinels work, and nothing has to be waited for."""
     setup = world.setup
     present = [node for node in world.nodes if not is_out_of_the_way(node)]
     intact = [node for node in present if not node.is_damaged and node.redis.data.mark]
@@ -90,7 +90,7 @@ def longest_outage_s(world):
 
 
 def misleads_clients(node):
-    """Say whether a Sentinel names a replica while a master takes writes, and a guard can tell."""
+    """Return whether a Sentinel names a replica beside a writable master, and a guard can tell."""
     world = node.world
     if not _answers(node) or not (named := node.sentinel.named.redis).is_alive or named.is_master:
         return False

@@ -47,7 +47,7 @@ class Process:
 
     @property
     def is_running(self):
-        """Say whether it gets the processor now."""
+        """Return whether it gets the processor now."""
         is_due = not self.node.is_slow or self.clock.now % SLICES_S < SLICE_S
         return self.is_alive and not self.is_frozen and is_due
 

@@ -170,7 +170,7 @@ class World:
             self._next_write <<= 1
 
     def has_client(self, redis):
-        """Say whether the client that keeps its connection has one to this server."""
+        """Return whether the client that keeps its connection has one to this server."""
         return bool(redis and redis.is_alive) and self.kept_connection == (
             redis,
             redis.client_kills,

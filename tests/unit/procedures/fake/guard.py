@@ -42,7 +42,7 @@ class GuardProcess:
         self.guard, self._calm = Guard(config_of(machine), self.system), None
 
     def tick(self):
-        """Say whether anything has changed. A guard in a state that lasts is spared the look."""
+        """Return whether anything has changed. A guard in a state that lasts is spared the look."""
         before = self._state()
         if self.machine.is_locked or before == self._calm:
             return False

@@ -100,7 +100,7 @@ class Machine:
         self.world.react()
 
     def restart(self, process):
-        """Say whether it runs again. Ctrl-C does not stop systemd in the middle."""
+        """Return whether it runs again. Ctrl-C does not stop systemd in the middle."""
         self._stop(process)
         return self.start(process)
 

@@ -128,7 +128,7 @@ class Sentinel(Server):
         return has_acted
 
     def _has_waited(self):
-        """Say whether it has run long enough to know of a newer configuration."""
+        """Return whether it has run long enough to know of a newer configuration."""
         return self.world.now_s > self.start_s + 1
 
     def _reconfigure(self, redis, place):
