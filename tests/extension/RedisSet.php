@@ -82,18 +82,18 @@ final class RedisSet
         rmdir($this->folder);
     }
 
-    /** Return the server that the Sentinels name. */
+    /** Return the running server that a Sentinel names. Just after a failover, some still name the dead one. */
     public function master(): Server
     {
         foreach ($this->sentinels as $sentinel) {
             $address = $sentinel->run('SENTINEL', 'get-master-addr-by-name', self::MASTER);
             foreach ($this->servers as $server) {
-                if ($server->port === (int) $address[1]) {
+                if ($server->port === (int) $address[1] && $server->isRunning()) {
                     return $server;
                 }
             }
         }
-        throw new \LogicException('no Sentinel names a master');
+        throw new \LogicException('no Sentinel names a running master');
     }
 
     /**
