@@ -36,7 +36,8 @@ def run_php(site: Site, code: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(PROJECT)))
 def test_syntax_is_valid_and_types_are_strict(path: Path) -> None:
-    result = subprocess.run(("php", "-l", str(path)), capture_output=True, text=True, check=False)
+    command = ("php", "--no-php-ini", "-l", str(path))  # loading extensions takes most of the time
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout
     # TYPO3's extension repository refuses the declaration in this file.
     assert path.name == "ext_emconf.php" or "declare(strict_types=1);" in path.read_text()

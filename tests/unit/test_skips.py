@@ -37,6 +37,7 @@ def test_silent(): pytest.skip("not today")
 
 @pytest.fixture(autouse=True)
 def _project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")  # each run would import them again
     pytester.makeconftest(CONFTEST)
     monkeypatch.syspath_prepend(Path(__file__).parents[2])
     monkeypatch.setenv("CI", "true")

@@ -24,7 +24,8 @@ NETWORK_CHANGED = "net::ERR_NETWORK_CHANGED"
 @cache
 def _browser() -> Browser:
     """Start one Chromium for all tests: its start takes longer than most of them."""
-    chromium = programs()["browser"].path()
+    # The headless shell opens a page with a fifth of the processor time.
+    chromium = programs()["headless"].path() or programs()["browser"].path()
     root = ["--no-sandbox"] if os.geteuid() == 0 else []  # Chromium needs it to run as root
     playwright = sync_playwright().start()
     atexit.register(playwright.stop)

@@ -3,6 +3,7 @@
 import re
 from collections import Counter
 from datetime import date
+from functools import cache
 
 import pytest
 
@@ -11,11 +12,13 @@ from tests.unit.guard.simulation import checks, faults, sentinel
 from tests.unit.guard.simulation.sequences import SAVED, Sequence, play, play_random, play_saved
 
 RANDOM_SEQUENCES = 40
+saved_run = cache(play_saved)
+"""A sequence replays exactly, so the tests can share its run."""
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in SAVED.glob("*.txt")))
 def test_saved_sequence_loses_nothing_and_needs_no_operator(name):
-    assert play_saved(name).outcomes.keys() <= {"hand-overs"}
+    assert saved_run(name).outcomes.keys() <= {"hand-overs"}
 
 
 @pytest.mark.parametrize("first", range(0, RANDOM_SEQUENCES, 10))
@@ -33,7 +36,7 @@ def test_sequence_replays_exactly_from_its_seed_and_from_its_text():
 
 
 def test_clients_of_the_sentinels_get_no_error_in_a_hand_over():
-    run = play_saved("planned-hand-over")
+    run = saved_run("planned-hand-over")
     assert run.outcomes["hand-overs"] == 3
     assert not +run.errors
 
@@ -49,7 +52,7 @@ def test_clients_of_the_sentinels_get_no_error_in_a_hand_over():
     ],
 )
 def test_pause_is_short(name, limit_s):
-    assert 1 < play_saved(name).longest_pause_s < limit_s
+    assert 1 < saved_run(name).longest_pause_s < limit_s
 
 
 @pytest.mark.parametrize(("info_s", "gives_up"), [(sentinel.SHORT_INFO_S, False), (2, True)])
@@ -73,7 +76,7 @@ def test_leader_finds_a_replica_that_is_busy_for_a_moment(start, monkeypatch, in
     [("newest-replica-in-maintenance", "redis3"), ("one-newer-version", "redis2")],
 )
 def test_unsuitable_server_is_not_named(name, unwanted):
-    before_repair = play_saved(name).log.partition(" up\n")[0]
+    before_repair = saved_run(name).log.partition(" up\n")[0]
     assert "names redis" in before_repair
     assert f"names {unwanted}" not in before_repair
 
