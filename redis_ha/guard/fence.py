@@ -188,14 +188,15 @@ class Fence:
         if not self._links:
             self._urgent_until_s = 0
             return
-        drops_s, is_urgent = self._drop_times(self._patience(waited_s), now_s)
+        patience = self._patience(waited_s)
+        drops_s, is_urgent = self._drop_times(patience, now_s)
         self._late = _due(drops_s, now_s)
         if self._leaves_too_few(self._late):
             self._stop(replies_due)
             return
         next_drop_s = min((one for one in drops_s.values() if one > now_s), default=math.inf)
         is_hurried = next_drop_s - now_s < HURRY_S
-        if is_hurried or is_urgent:
+        if is_hurried or is_urgent or self._is_stranded(patience, now_s):
             self._tick_s = min(now_s + QUICK_TICK_S, next_drop_s)
         for sentinel in self._sentinels:
             sentinel.poll(is_hurried=is_hurried and not is_urgent)
@@ -249,6 +250,14 @@ class Fence:
         """Return True if dropping these replicas would leave too few to accept writes."""
         needed = self._reading.min_replicas if self._reading else 0
         return bool(late) and len(self._links) - len(late) < needed
+
+    def _is_stranded(self, patience: Patience, now_s: float) -> bool:
+        """Return True if too few replicas respond to confirm a write.
+
+        The other guards may then announce a successor, even if no quorum has lost this master.
+        """
+        late_s = {one: self._late_s(one, patience, now_s, is_urgent=False) for one in self._links}
+        return self._leaves_too_few(_due(late_s, now_s))
 
     def _recent_opinions(self, patience: Patience, now_s: float) -> list[Opinion]:
         return [one for one in self._opinions if now_s - one.asked_s < patience.silent_s]

@@ -114,6 +114,16 @@ def test_master_stops_when_a_replica_that_it_still_lists_is_promoted(start):
     assert stop_s(bench) < 0.12
 
 
+@pytest.mark.parametrize("timing", range(4))
+def test_master_that_loses_its_replicas_but_no_quorum_stops_before_its_successor(start, timing):
+    """Only two of five Sentinels lose the master, so the guards replace it without an election."""
+    bench = start(size=4, min_replicas=2, hands_over=True, timing=timing)
+    master, second, third, fourth, _ = bench.nodes
+    faults._cut(master, [second, fourth])
+    bench.run_until(lambda: third.redis.is_master and not third.redis.refusal())
+    assert master.redis.refusal()
+
+
 @pytest.mark.parametrize(
     "name", ["failover-is-forced-after-a-cut", "sentinels-are-reset-before-a-cut"]
 )
