@@ -263,8 +263,12 @@ class Fence:
         return [one for one in self._opinions if now_s - one.asked_s < patience.silent_s]
 
     def _is_overdue(self, patience: Patience, now_s: float) -> bool:
-        """Return True if a quorum has waited for the master beyond a short disturbance."""
-        waits_s = (one.asked_s - one.reached_s for one in self._recent_opinions(patience, now_s))
+        """Return True if a quorum has waited for the master beyond a short disturbance.
+
+        The wait starts again when an outage ends, because TCP has yet to retransmit the ping.
+        """
+        recent = self._recent_opinions(patience, now_s)
+        waits_s = (one.asked_s - max(one.reached_s, one.returned_s) for one in recent)
         count = sum(wait_s > patience.silent_s - MARGIN_S for wait_s in waits_s)
         return self._is_tolerant and count >= support.quorum(self._opinions)
 
@@ -318,6 +322,7 @@ class Fence:
             is_down=is_own and "s-down-time" in master,
             quorum=int(master["quorum"]),
             down_after_s=int(master["down-after-milliseconds"]) / 1000,
+            returned_s=support.last_return(before, asked_s),
         )
 
 

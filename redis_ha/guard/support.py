@@ -21,6 +21,7 @@ class Opinion(NamedTuple):
         reached_s: the latest time at which the Sentinel had no unanswered ping to this master.
         names_it: it names this master, and is not running a failover.
         is_down: it considers this master down.
+        returned_s: when it last answered the guard again after an outage.
     """
 
     asked_s: float
@@ -29,6 +30,7 @@ class Opinion(NamedTuple):
     is_down: bool
     quorum: int
     down_after_s: float
+    returned_s: float = -math.inf
 
 
 class Stall(NamedTuple):
@@ -58,6 +60,14 @@ class Patience(NamedTuple):
         """
         stalls = (stall for stall in self.stalls if stall.start_s - heard_s < self.silent_s / 2)
         return max((stall.end_s + GRACE_S for stall in stalls), default=-math.inf)
+
+
+def last_return(before: Opinion | None, asked_s: float) -> float:
+    """Return `returned_s` for a Sentinel that has just answered the query sent at `asked_s`."""
+    if before is None:
+        return -math.inf
+    was_silent = asked_s - before.asked_s > before.down_after_s / 2
+    return asked_s if was_silent else before.returned_s
 
 
 def names_until(opinion: Opinion, patience: Patience) -> float:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import fence, probe
+from redis_ha.guard import fence, probe, support
 from tests.unit.guard.simulation import faults, ordinary_day
 from tests.unit.guard.simulation.ordinary_day import AFTERMATH_S, Day
 from tests.unit.guard.simulation.world import Violation
@@ -36,6 +36,14 @@ def test_outage_of_the_master(start_day, seconds, setup, is_pause):
     day = start_day(**setup)
     day.outage([day.master], seconds, is_pause=is_pause)
     assert not is_disturbed(day)
+
+
+def test_pings_get_time_for_their_retransmission_after_an_outage(monkeypatch):
+    seed = 2026123102498  # an outage of 1.2 s on a slow network delays two pings by 1.8 s
+    assert ordinary_day.play_random(seed)["short disturbances"]
+    monkeypatch.setattr(support, "last_return", lambda *_: float("-inf"))
+    with pytest.raises(Violation, match="a short disturbance stops the master"):
+        ordinary_day.play_random(seed)
 
 
 @pytest.mark.parametrize(
