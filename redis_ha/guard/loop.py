@@ -259,6 +259,7 @@ class Guard:
             view, action = self._collect(view, own, ANSWER_S)
         if action.step is Step.WAIT:
             view, action = self._collect(view, own, LONGEST_TIMEOUT_S)
+        self._opinions = {sentinel.opinion for sentinel in view.sentinels}
         self._is_agreed = own.is_master and rules.is_agreed(view, own)
         self._witnesses = compare.witnesses(view, own)
         if not rules.is_takeover_due(view, own):
@@ -273,7 +274,7 @@ class Guard:
         opinions = {sentinel.opinion for sentinel in sentinels}
         if opinions - self._opinions:
             self._new_opinion_s = now_s
-        self._opinions = opinions
+        self._opinions |= opinions  # a distant Sentinel may reply only in a later stage
         view = view._replace(
             servers=tuple(sorted((own, *servers), key=lambda server: order(server.address))),
             sentinels=tuple(sentinels),
