@@ -45,6 +45,8 @@ def _risk_in_term(view: View, server: ServerView, term: Mark) -> Risk:
         return Risk.CONFIRMED
     if _is_ahead(own, server, term) or _is_probably_ahead(view, own, server, term):
         return extra_writes
+    if _may_have_unmarked_writes(own, server, term):
+        return Risk.UNCONFIRMED
     may_hide_writes = not server.details.is_exact and (_is_parent_mark(own, term) or own.is_first)
     return Risk.UNCONFIRMED if may_hide_writes or own.term < term.parent_term else Risk.NOTHING
 
@@ -69,6 +71,15 @@ def _is_ahead(own: Mark, server: ServerView, term: Mark) -> bool:
     # A power cut may erase all marks of a term. The next master then reuses its number.
     is_rival = own.term == term.parent_term and own.master_id != term.parent_master_id
     return is_rival or (own.term, own.time_ms, server.details.tail) > term.start
+
+
+def _may_have_unmarked_writes(own: Mark, server: ServerView, term: Mark) -> bool:
+    """Return True if the server's tail may come from a master that never wrote a mark.
+
+    Such a master leaves only a gap in the epochs. So does a failed election, hence no alarm.
+    """
+    tail = server.details.tail
+    return term.epoch > own.epoch + 1 and tail != 0 and (own.term, own.time_ms, tail) != term.start
 
 
 def _is_probably_ahead(view: View, own: Mark, server: ServerView, term: Mark) -> bool:

@@ -101,6 +101,20 @@ def test_each_rule_decides_a_case(mark, report, has_replicated, expected):
     assert risk(in_term(), server) is expected
 
 
+@pytest.mark.parametrize(
+    ("epoch", "time_ms", "tail", "expected"),
+    [
+        pytest.param(2, 900, 30, Risk.UNCONFIRMED, id="an epoch has no mark"),
+        pytest.param(1, 900, 30, Risk.NOTHING, id="the next epoch"),
+        pytest.param(2, 900, 0, Risk.NOTHING, id="no writes after the mark"),
+        pytest.param(2, 1000, 500, Risk.NOTHING, id="the master began with the same data"),
+    ],
+)
+def test_files_are_kept_if_a_master_may_have_left_no_mark(epoch, time_ms, tail, expected):
+    server = restarted("c", PARENT._replace(time_ms=time_ms), tail)
+    assert risk(in_term(epoch=epoch), server) is expected
+
+
 def test_extra_writes_are_unconfirmed_if_the_term_is_proven():
     assert risk(in_term(is_proven=1), restarted("c", PARENT, 600)) is Risk.UNCONFIRMED
 

@@ -35,6 +35,22 @@ def test_sequence_replays_exactly_from_its_seed_and_from_its_text():
     assert play(str(run.sequence)).log == play_random(3).log == run.log
 
 
+def test_replica_of_a_master_without_a_mark_keeps_its_files_when_the_previous_master_returns():
+    run = play("""
+        is_large=True syncs_always=True timing=63
+        3 crash redis1
+        4 cut_two_links redis2
+        0.5 hang redis2
+        3 wake redis1
+        0 boot redis1
+        0.1 cut_power redis2
+        3 hang_guard redis3
+        3 wake redis2
+        4 cut_file redis3
+    """)
+    assert "redis1 saved the current data" in run.log.partition("redis2 taking over")[2]
+
+
 def test_clients_of_the_sentinels_get_no_error_in_a_hand_over():
     run = saved_run("planned-hand-over")
     assert run.outcomes["hand-overs"] == 3
