@@ -14,11 +14,11 @@
 # If a file is unchanged, it is not written, and no process restarts for it.
 
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "${BASH_SOURCE[0]%/*}/lib.sh"
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
+. "${BASH_SOURCE[0]%/*}/packages.sh"
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "${BASH_SOURCE[0]}")/services.sh"
+. "${BASH_SOURCE[0]%/*}/services.sh"
 
 ROOT=
 FILES=
@@ -133,10 +133,22 @@ install_files() {
 	reload_units
 }
 
+# same_content FILE FILE - as `cmp -s`, but five times as fast for the small text files of a role
+same_content() {
+	local LC_ALL=C first second
+	[[ -f $1 && -r $1 && -f $2 && -r $2 ]] || return 1
+	# `read` succeeds only if it stops before the end of the file: at a NUL byte, or after 32 KiB
+	if IFS= read -r -d '' -n 32768 first <"$1" || IFS= read -r -d '' -n 32768 second <"$2"; then
+		cmp -s "$1" "$2"
+	else
+		[ "$first" = "$second" ]
+	fi
+}
+
 # install_one PATH MODE OWNER GROUP THEN PROCESSES
 install_one() {
 	local new=$FILES/files$1 file=$ROOT$1 step=${1##*/}
-	if [ -e "$file" ] && cmp -s "$new" "$file"; then
+	if same_content "$new" "$file"; then
 		report "$step" ok
 		return
 	fi

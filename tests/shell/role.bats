@@ -53,6 +53,21 @@ kill_run_at() {
 	[ "$(process_actions)" = $'signal TERM redis1:web\nstart redis1:web' ]
 }
 
+@test "a file counts as changed if any byte differs" {
+	local text ending plain=/etc/web/plain.txt
+	configure_first
+	for text in '' 'a\303' 'a\0b' "$(printf '%40000s' a)"; do
+		printf '%b' "$text" | tee "$files/files$plain" >"$root$plain"
+		configure --check
+		[[ $output == *":: plain.txt ok"* ]]
+		for ending in '\n' '\0' '\001'; do
+			printf '%b' "$text" "$ending" >"$root$plain"
+			configure --check
+			[[ $output == *":: plain.txt due"* ]]
+		done
+	done
+}
+
 @test "a file that no process reads is installed without a restart" {
 	configure_first
 	change_file /etc/web/plain.txt second
