@@ -112,9 +112,17 @@ REFUSALS = {
     "a high database": (("COPY", "key:0", "key:0", "DB", 9), "`redis.databases` to at least 10"),
     "too large": (("DEBUG", "POPULATE", 40, "big", 1 << 20), "`redis.maxmemory` is 32mb"),
 }
+LOSE_KEYS = ("no lag", "too large")
+"""Pull requests test only these sources: moving them would lose writes or evict keys."""
 
 
-@pytest.mark.parametrize(("command", "message"), REFUSALS.values(), ids=REFUSALS)
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        pytest.param(*case, id=name, marks=[] if name in LOSE_KEYS else pytest.mark.night)
+        for name, case in REFUSALS.items()
+    ],
+)
 def test_unsuitable_source_is_refused_before_any_node_exists(tmp_path, source, command, message):
     source(*command)
     tables = '[redis]\ndatabases = 8\nmaxmemory = "32mb"\n'

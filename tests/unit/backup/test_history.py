@@ -272,6 +272,7 @@ ORDINARY = {
 }
 
 
+@pytest.mark.night
 @pytest.mark.parametrize("has_marks", [True, False], ids=["guard", "stopped guard"])
 @pytest.mark.parametrize("load", ORDINARY)
 def test_memory_does_not_grow_with_ordinary_commands(data, monkeypatch, load, has_marks):

@@ -120,7 +120,7 @@ def test_fence_reads_a_healthy_master_less_than_ten_times_a_second(start_day):
     assert 50 < len(looks) < 70
 
 
-@pytest.mark.slow
+@pytest.mark.night
 def test_drawn_days_violate_no_check():
     outcomes = [ordinary_day.play_random(seed) for seed in range(12)]
     assert sum(one["short disturbances"] for one in outcomes) >= 20
