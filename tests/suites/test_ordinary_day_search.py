@@ -44,6 +44,10 @@ KNOWN_CASES = {
         Round((Step(STALL, MASTER, 1.25, REDIS),), round_trip_s=0.15),
     ),
     Layout(tls=True): (MIGRATION, SLOW_SERIES),
+    Layout(tls=True, down_after_s=3, away=("Sentinel",)): tuple(
+        Round((Step(PAUSE, REPLICAS, 2.2, after_s=after_s),), round_trip_s=0.2)
+        for after_s in (1.5, 2, 2.5)  # at different moments of the proxy's slow check
+    ),
     Layout(down_after_s=5): (
         Round((Step(OUTAGE, MASTER, 2.5, "both"),)),
         Round((Step(COMMANDS, MASTER, 2, count=3, gap_s=0.05),), round_trip_s=0.02),

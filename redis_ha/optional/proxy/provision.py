@@ -100,11 +100,15 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
     slow_check_ms = TLS_SLOW_CHECK_MS if has_tls else SLOW_CHECK_MS
     # A TLS handshake waits for the command that the master is running.
     slow_master_ms = silence_ms if has_tls else SLOW_CHECK_MS
+    # With TLS, a stall also aborts the check that is under way, and the next one starts over.
+    lost_check_ms = slow_check_ms if has_tls else 0
     grace_s = proxy_service.grace_s(topology)
     return {
         "check_ms": check_ms,
         "master_ms": master_ms,
         "slow_check_ms": slow_check_ms,
+        # A stalled Sentinel lets TLS handshakes time out. They repeat at once until it is down.
+        "slow_fall": ceil(silence_ms / slow_check_ms) + 1,
         "slow_master_ms": slow_master_ms,
         "choice_ms": CHOICE_MS,
         "tick_ms": TICK_MS,
@@ -112,7 +116,7 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
         "late_ticks": ceil((master_ms + LATE_MS) / TICK_MS),
         "master_ticks": ceil((master_ms + silence_ms) / TICK_MS),
         "busy_ticks": ceil((slow_master_ms + patience_ms) / TICK_MS),
-        "sentinel_ticks": ceil((slow_check_ms + silence_ms) / TICK_MS),
+        "sentinel_ticks": ceil((slow_check_ms + lost_check_ms + silence_ms) / TICK_MS),
         # After an outage, a new check is answered sooner than one that TCP has to retransmit.
         "reply_ms": round(timing.short_stall_s * 1000) or silence_ms,
         "busy_reply_ms": patience_ms,

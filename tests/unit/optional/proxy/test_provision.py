@@ -140,8 +140,12 @@ def test_replies_are_forgotten_about_down_after_their_next_check(
     default = inventory.load("default")
     topology = changed(default, sentinel=changed(default.sentinel, down_after_ms=down_after_ms))
     times: Any = proxy_provision.times(topology, has_tls=has_tls)
-    for limit, interval in (("master_ticks", "master_ms"), ("sentinel_ticks", "slow_check_ms")):
-        silence_ms = times[limit] * times["tick_ms"] - times[interval]
+    next_check_ms = {
+        "master_ticks": times["master_ms"],
+        "sentinel_ticks": times["slow_check_ms"] * (2 if has_tls else 1),  # one handshake is lost
+    }
+    for limit, check_ms in next_check_ms.items():
+        silence_ms = times[limit] * times["tick_ms"] - check_ms
         assert 0 <= silence_ms - max(down_after_ms, 1000) < times["tick_ms"]
     assert times["late_ticks"] < times["master_ticks"] <= times["busy_ticks"]
 
