@@ -1,5 +1,6 @@
 """The two sets of the comparison: the shipped one, and the same servers with Sentinel alone."""
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -56,7 +57,7 @@ def running(
         finally:
             for role in (GUARD, SENTINEL):  # machines have no files to copy
                 nodes.run(f"logs.{role}", "--lines", "5000")
-            nodes.save_logs(f"comparison-{nodes.inventory.stem}")
+            nodes.save_logs(f"comparison-{nodes.inventory.stem}-{time.strftime('%H%M%S')}")
 
 
 def _remove_guards(nodes: Nodes, environment: Environment) -> None:
