@@ -14,11 +14,11 @@
 # If a file is unchanged, it is not written, and no process restarts for it.
 
 # shellcheck source-path=SCRIPTDIR
-. "${BASH_SOURCE[0]%/*}/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source-path=SCRIPTDIR
-. "${BASH_SOURCE[0]%/*}/packages.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
 # shellcheck source-path=SCRIPTDIR
-. "${BASH_SOURCE[0]%/*}/services.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/services.sh"
 
 ROOT=
 FILES=

@@ -301,3 +301,9 @@ block() {
 	[ "$status" -eq 2 ]
 	[[ ${lines[-1]} == *': failed: many: '*'cannot copy: No space left on device' ]]
 }
+
+@test "role.sh can be sourced from its own directory" {
+	cd "$BATS_TEST_DIRNAME/../../provision/common"
+	run bash -ec '. role.sh; declare -F report install_packages'
+	[ "$status" -eq 0 ]
+}
