@@ -1,6 +1,8 @@
 """A master that is cut off stops before its successor begins. One with busy replicas goes on."""
 
+import os
 import shutil
+import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
@@ -20,7 +22,7 @@ from redis_ha.wait import now_s, pause_until, wait_until
 from tests.comparison import sets
 from tests.comparison.links import FIVE_NODES, LowQuorum
 from tests.comparison.sets import SHIPPED, RunningSet
-from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, SENTINEL, Nodes
+from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, REDIS_PORT, SENTINEL, Nodes
 from tests.suites.support import lost_machine, partitions
 from tests.suites.support.disturbances import ALLOW_DEBUG
 
@@ -346,3 +348,31 @@ def test_without_its_guard_the_master_stops_too_late(bench, time_limit):
         nodes.start([master], GUARD)
     assert stop_s > bench.timing.stop_s(is_fenced=True)
     time_limit(stop_s, bench.timing.stop_s(is_fenced=False))
+
+
+def socket_of(network: partitions.Network, name: str, port: int = 0) -> socket.socket:
+    """Return a socket that counts as one of this node."""
+    own_group = os.getegid()
+    os.setegid(partitions.FIRST_GROUP + [*network.addresses].index(name))
+    try:
+        result = socket.socket()
+    finally:
+        os.setegid(own_group)
+    result.settimeout(1.5)
+    result.bind(("127.0.0.1", port))
+    return result
+
+
+@on_sets("three", "2s", "quick")
+@pytest.mark.parametrize("direction", ["in", "out"])
+def test_node_reaches_itself_from_the_port_of_a_connection_that_was_cut(bench, direction):
+    """This tests the network. If it cut a fence off from its own master, nothing would stop it."""
+    network, (_, (name, other)) = bench.network, bench.settled()
+    server = (network.addresses[name], REDIS_PORT)
+    with network.cut(name, [other], direction):
+        with socket_of(network, other) as remote:
+            _, port = remote.getsockname()
+            assert remote.connect_ex(server) != 0
+        pause_until(now_s() + 1)
+        with socket_of(network, name, port) as local:
+            assert local.connect_ex(server) == 0

@@ -31,6 +31,11 @@ set connections { type ipv4_addr . inet_service; }
 set spared { type ipv4_addr . inet_service; }
 """
 """The first three hold the sender and the receiver of the packets to drop."""
+HANDSHAKES = """
+ct timeout handshakes { protocol tcp; l3proto ip; policy = { syn_sent: 1, syn_recv: 1 }; }
+"""
+"""By default, the kernel tracks a failed handshake for two minutes. A connection of another node
+that got the same source port would inherit its address, and be cut with the wrong node."""
 TO_REDIS = f"ct direction original meta l4proto tcp ct original proto-dst {REDIS_PORT}"
 DROPS = (
     f"ct direction original {CLIENT} . {SERVER} @links drop",
@@ -109,7 +114,13 @@ def separate_machines(running: RunningSet) -> Iterator[Network]:
         f"meta skgid {group} ip daddr {nodes.network}.0/24 ip daddr != {own} snat to {own}"
         for group, own in enumerate(addresses.values(), FIRST_GROUP)
     ]
-    rules = SETS + _chain("nat", "postrouting", 100, sources) + _chain("filter", "input", 0, DROPS)
+    expiry = f'ip daddr {nodes.network}.0/24 ct timeout set "handshakes"'
+    chains = (
+        _chain("filter", "output", 0, [expiry]),
+        _chain("nat", "postrouting", 100, sources),
+        _chain("filter", "input", 0, DROPS),
+    )
+    rules = "".join((SETS, HANDSHAKES, *chains))
     delay = PacketDelay(nodes.network)
     with nftables("machines", nodes.network, rules), delay.running():
         _restart_in_groups(nodes, [*addresses])
