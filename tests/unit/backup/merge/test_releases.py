@@ -17,6 +17,7 @@ COMMITS = {
     "0.4.0": "07adac83dc35677bea621be77a232dfe5e86efcc",
     "0.5.0": "15990acd8154ff9450a7a7d58b92844265c097c8",
     "0.6.0": "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
+    "0.7.0": "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
 }
 PROGRAM = Path(__file__).with_name("run_release.py")
 UNKNOWN = "the history no longer has these commands"
@@ -104,7 +105,7 @@ def test_ids_of_large_commands_and_flushes_select_the_same_commands(bench, relea
     bench("FLUSHDB")
     old = releases[version].chain()["deletions"]
     selected = bench.chain([deletion["id"] for deletion in old])["selected"]
-    old = [deletion for deletion in old if deletion["keys"] != 300]  # only 0.6.0 lists scripts
+    old = [deletion for deletion in old if deletion["keys"] != 300]  # 0.6.0 added scripts
     assert [deletion["keys"] for deletion in old] == [100, 120, None]
     assert [(one["id"], one["keys"]) for one in selected] == [
         (one["id"], one["keys"]) for one in old
