@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import chain
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING
 from redis_ha import roles
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import OUT, coloured, note, print_json, print_line, say, show, table
+from redis_ha.cli.streams import following
 from redis_ha.cli.task import (
     Options,
     TaskGroup,
@@ -67,7 +67,7 @@ def events(
         _show_changes(environment, recent, lines)
         return
     width = max(map(len, names), default=0) + len(":")
-    with suppress(KeyboardInterrupt):
+    with following():
         for event in chain(recent, new):
             if json:
                 print_line(event.as_json())
@@ -139,7 +139,7 @@ def logs(
     width = max(map(len, names), default=0)
     recent = cluster_logs.merge_logs(sources, lines, _report_missing)
     new = cluster_logs.follow_logs(sources, _report_missing) if follow else ()
-    with suppress(KeyboardInterrupt):
+    with following():
         for name, line in chain(recent, new):
             OUT.print(f"{name:<{width}} ", style=styles[name], end="")
             OUT.print(printable(environment.secrets.masked(line), allowed="\t"))

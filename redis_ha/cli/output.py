@@ -20,6 +20,7 @@ from rich.spinner import Spinner
 from rich.table import Table
 from rich.text import Text
 
+from redis_ha.cli.streams import show_question
 from redis_ha.cli.suggestions import completed
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -42,7 +43,8 @@ YES_HELP = "do not ask for confirmation of changes that affect users, such as en
 def confirm(*, yes: bool) -> Callable[[str], bool]:
     """Return a function that asks for confirmation.
 
-    With `--yes` it returns True without asking. Without a terminal it returns False.
+    With `--yes` it returns True without asking. Without a terminal, or if the question cannot be
+    shown, it returns False.
     """
 
     def ask(consequence: str) -> bool:
@@ -50,9 +52,8 @@ def confirm(*, yes: bool) -> Callable[[str], bool]:
             return yes
         separator = "\n" if "\n" in consequence else ". "
         with paused_progress():
-            sys.stderr.write(f"{consequence}{separator}Continue? [y/N] ")
-            sys.stderr.flush()
-            return sys.stdin.readline().strip().lower() in ("y", "yes")
+            is_shown = show_question(f"{consequence}{separator}Continue? [y/N] ")
+            return is_shown and sys.stdin.readline().strip().lower() in ("y", "yes")
 
     return ask
 
@@ -61,15 +62,8 @@ WIDTH = None if sys.stdout.isatty() else 160
 """Columns of a table in a file or a pipe."""
 
 
-class _Out(Console):
-    """Stdout; a closed pipe is not an error, although Rich would exit with 1."""
-
-    def on_broken_pipe(self) -> None:
-        raise BrokenPipeError
-
-
 # Rich would read parts of IPv6 addresses and of keys as markup or emoji: `[fd00:a::1]`, `a:lock:1`.
-OUT = _Out(markup=False, emoji=False, highlight=False, soft_wrap=True, width=WIDTH)
+OUT = Console(markup=False, emoji=False, highlight=False, soft_wrap=True, width=WIDTH)
 ERR = Console(stderr=True, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
@@ -14,6 +13,7 @@ from rich.live import Live
 from rich.text import Text
 
 from redis_ha.cli import output
+from redis_ha.cli.streams import following
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
 from redis_ha.kinds import Kind
@@ -228,7 +228,7 @@ OTHER_ROWS = 4
 def watch_status(environment: Environment, *, json: bool) -> None:
     """Show the status every second until Ctrl-C."""
     output.note("refreshing every second; press Ctrl-C to stop")
-    with suppress(KeyboardInterrupt):
+    with following():
         if json:
             for at, current in _statuses(environment, has_history=True):
                 time = at.isoformat(timespec="milliseconds")
