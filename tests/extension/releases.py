@@ -11,7 +11,7 @@ from tests.php.servers import ADDRESS, Server
 
 RELEASES = {
     "558b76e": ("typo3", "sentinel/src"),
-    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61"), ("typo3",)),
+    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61", "f7bfd72a"), ("typo3",)),
 }
 """Earlier releases, with the folders of their extension below `php`."""
 

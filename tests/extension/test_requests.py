@@ -364,7 +364,7 @@ def test_an_update_from_the_first_release_logs_no_user_out(
 
 @pytest.mark.parametrize("is_printed_anew", [False, True], ids=["its settings", "new settings"])
 @pytest.mark.parametrize("release", LATER_RELEASES)
-def test_an_update_keeps_sessions_and_pages(
+def test_an_update_keeps_sessions_and_with_its_settings_pages(
     site: Path, start: Start, tmp_path: Path, release: str, is_printed_anew: bool
 ) -> None:
     server = start()
@@ -379,7 +379,7 @@ def test_an_update_keeps_sessions_and_pages(
     with pool(site, printed=settings) as new:
         member.base = new.user().base
         assert member.session() == ("visitor", 2)
-        assert made(new.story(1)) == page
+        assert (made(new.story(1)) == page) != is_printed_anew, "a new print has its own prefix"
         assert new.edit(1) in new.story(1)
         new.typo3("redis:status")
 

@@ -1,5 +1,6 @@
 """The printed settings and the extension with a real Redis, and a stand-in for TYPO3."""
 
+import hmac
 import json
 import subprocess
 import urllib.request
@@ -7,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import mkdtemp
 
 import pytest
 import redis
@@ -23,6 +25,8 @@ REMOVALS = ("remove('page')", "flush()", "flushByTag('tag')", "flushByTags(['tag
 EACH_REMOVAL = pytest.mark.parametrize("removal", [f"pages()->{call};" for call in REMOVALS])
 EACH_MODE = pytest.mark.parametrize("mode", ["proxy", "sentinel"])
 NOT_FLUSHED = "The caches in Redis are not flushed"
+SITE_PREFIX = hmac.new(b"", b"redis-ha cache prefix", "sha256").hexdigest()[:8] + "_"
+"""The cache prefix of the stand-in, whose encryption key is empty."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +50,13 @@ class Site:
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             with opener.open(f"{url}page.php", timeout=TIMEOUT_S) as response:
                 return response.read().decode()
+
+    def with_system(self, system: dict[str, object]) -> "Site":
+        """Return another site with the same `redis.php`, and these settings in `SYS`."""
+        folder = Path(mkdtemp(dir=self.folder))
+        values = f"$GLOBALS['TYPO3_CONF_VARS']['SYS'] ??= json_decode('{json.dumps(system)}', true)"
+        (folder / "redis.php").write_text(f"<?php {values}; require '../redis.php';")
+        return Site(folder, self.server)
 
     @contextmanager
     def without_password(self) -> Iterator[None]:
@@ -150,7 +161,9 @@ def test_an_installation_can_have_keys_of_its_own(site: Site, mode: str, local: 
     printed = "echo json_encode($GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']);"
     assert site.request(printed) == site.command(printed).stdout
     options = json.loads(site.request(printed))["cacheConfigurations"]["pages"]["options"]
-    assert (options["database"], options.get("keyPrefix")) in {(9, None), (5, "staging_")}
+    common = SITE_PREFIX if mode == "sentinel" else None
+    place = (options["database"], options.get("keyPrefix"))
+    assert place in {(9, common), (5, f"staging_{common}")}
     if mode == "sentinel":  # the stand-in of TYPO3's own backend selects no database
         assert site.command(READ + STORE.replace("old", "draft") + READ).stdout == "draft"
         path.unlink()
@@ -161,10 +174,46 @@ def test_an_installation_can_have_keys_of_its_own(site: Site, mode: str, local: 
 def test_the_local_file_has_the_settings_that_must_survive_a_new_print(site: Site) -> None:
     setup = r"RedisHa\Typo3Sentinel\Setup"
     code = f"var_export({setup}::hasOneWebServer()); echo ' ', {setup}::places()['pages'];"
-    assert site.command(code).stdout == "true database 5, no prefix"
+    assert site.command(code).stdout == f"true database 5, prefix `{SITE_PREFIX}`"
     local = "<?php return ['oneWebServer' => false, 'cachePrefix' => 'r2_'];"
     (site.folder / "redis.local.php").write_text(local)
-    assert site.command(code).stdout == "false database 5, prefix `r2_`"
+    assert site.command(code).stdout == f"false database 5, prefix `{SITE_PREFIX}r2_`"
+
+
+def own_prefix(prefix: str) -> dict[str, object]:
+    return {"caching": {"cacheConfigurations": {"pages": {"options": {"keyPrefix": prefix}}}}}
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+@pytest.mark.parametrize("system", [{"encryptionKey": "another"}, own_prefix("blog_")])
+def test_two_sites_share_no_entries(site: Site, system: dict[str, object]) -> None:
+    other = site.with_system(system)
+    site.command(STORE)
+
+    assert other.command(READ).stdout == ""
+    other.command(STORE + "".join(f"pages()->{call};" for call in (*REMOVALS, "collectGarbage()")))
+
+    assert site.command(READ).stdout == "old"
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_the_own_prefix_of_a_cache_comes_last_and_once(site: Site) -> None:
+    local = "<?php return ['prefix' => 'shop_', 'cachePrefix' => 'r2_'];"
+    (site.folder / "redis.local.php").write_text(local)
+    code = r"require 'redis.php'; echo json_encode(RedisHa\Typo3Sentinel\Setup::places());"
+    assert json.loads(site.with_system(own_prefix("own_")).command(code).stdout) == {
+        "sessions": "database 2, prefix `shop_`",
+        "locks": "database 3, prefix `shop_`",
+        "pages": f"database 5, prefix `shop_{SITE_PREFIX}r2_own_`",
+    }
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_the_cleanup_removes_the_tags_that_earlier_settings_have_left(site: Site) -> None:
+    with redis.Redis(ADDRESS, site.server.port, 5, site.server.password) as client:
+        client.sadd("tagIdents:tag", "expired")
+        site.command("pages()->collectGarbage();")
+        assert client.keys() == []
 
 
 @pytest.mark.parametrize("mode", ["sentinel"])
@@ -215,7 +264,7 @@ def test_a_lifetime_may_be_any_number(site: Site) -> None:
     for lifetime, seconds in {"'3600'": 3600, "599.5": 600, "'0'": 31_536_000}.items():
         site.command(f"pages()->set('page', 'text', [], {lifetime});")
         with redis.Redis(ADDRESS, site.server.port, 5, site.server.password) as client:
-            assert seconds - TIMEOUT_S < client.ttl("identData:page") <= seconds
+            assert seconds - TIMEOUT_S < client.ttl(f"{SITE_PREFIX}identData:page") <= seconds
     done = site.command("pages()->set('page', 'text', [], 'an hour');", status=255)
     assert "must be a number" in done.stdout + done.stderr
 

@@ -332,8 +332,13 @@ def test_printed_script_installs_the_watcher(site: Site, two: Pair, tmp_path: Pa
     root = tmp_path / "root"
     command = ("bash", tmp_path / "install.sh", site.folder, "anybody", root)
     subprocess.run(command, check=True, capture_output=True)
-    unit = (root / "etc/systemd/system/redis-site-watch.service").read_text()
-    assert "User=anybody" in unit
+    second = ("env", "INSTANCE=blog", *command[:3], "blogger", root)
+    subprocess.run(second, check=True, capture_output=True)
+    for suffix, account in {"": "anybody", "-blog": "blogger"}.items():
+        unit = (root / f"etc/systemd/system/redis-site-watch{suffix}.service").read_text()
+        path = f"etc/redis-ha/typo3/watch{suffix}/watch.json"
+        assert {f"User={account}", f"/{path}"} <= set(unit.split())
+        assert f"/redis-site{suffix}/" in json.loads((root / path).read_text())["mark"]
     settings = root / "etc/redis-ha/typo3/watch"
     program = root / "usr/local/share/redis-ha/watch/bin/typo3-watch.php"
     with (tmp_path / "installed.log").open("w+") as log:

@@ -31,6 +31,7 @@ final class Setup
         'ratelimiter' => 'a lost entry would allow more password guesses',
     ];
 
+    private const NOT_CACHES = ['sessions' => true, 'locks' => true];
     private const DATABASES = ['sessions' => 2, 'locks' => 3, 'hash' => 4, 'pages' => 5, 'rootline' => 6];
     private const DATABASES_OF_12 = self::DATABASES + ['imagesizes' => 7];
 
@@ -42,8 +43,8 @@ final class Setup
 
     /** @var array<string, array<string, int>> the databases of the parts, by the ID of their servers */
     private static array $databases = [];
-    /** @var array<string, string> */
-    private static array $places = [];
+    /** @var array<string, array<string, int|string>> the database and the site's prefix of each part, as options of a backend */
+    private static array $parts = [];
     /** @var list<string> */
     private static array $newCaches = [];
     private static ?LockSettings $locks = null;
@@ -78,10 +79,10 @@ final class Setup
         $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority, $prefix);
         self::reserve($settings, $databases);
         Clients::setSite($settings, array_keys($databases));
-        foreach (array_intersect_key($databases, ['sessions' => 0, 'locks' => 0]) as $part => $database) {
-            self::notePlace($part, self::options($database, $prefix));
+        foreach ($databases as $part => $database) {
+            self::$parts[$part] = self::options($database, $prefix);
         }
-        foreach (array_diff_key($databases, ['sessions' => 0, 'locks' => 0]) as $cache => $database) {
+        foreach (array_diff_key($databases, self::NOT_CACHES) as $cache => $database) {
             self::moveCache($cache, self::options($database, $prefix . $cachePrefix));
         }
         if (isset($databases['sessions'])) {
@@ -127,15 +128,29 @@ final class Setup
     /** @return array<string, string> where the keys of each part are. All web servers of a site must agree on that */
     public static function places(): array
     {
-        return self::$places;
+        /** @var array{SYS?: array{caching?: array{cacheConfigurations: array<string, array{options?: array<mixed>}>}}} $variables */
+        $variables = $GLOBALS['TYPO3_CONF_VARS'] ?? [];
+        $parts = self::$parts;
+        foreach (array_diff_key($parts, self::NOT_CACHES) as $cache => $options) {
+            $parts[$cache] = ($variables['SYS']['caching']['cacheConfigurations'][$cache]['options'] ?? []) + $options;
+        }
+
+        return array_map(self::place(...), $parts);
+    }
+
+    /** Return the `prefix` with which a cache was moved, without `cachePrefix`; null if no call has named it. */
+    public static function sitePrefix(string $cache): ?string
+    {
+        return isset(self::$parts[$cache]) ? (string) (self::$parts[$cache]['keyPrefix'] ?? '') : null;
     }
 
     /** @param array<mixed> $options */
-    private static function notePlace(string $part, array $options): void
+    private static function place(array $options): string
     {
         /** @var array{database: int, keyPrefix?: string} $options */
         $prefix = $options['keyPrefix'] ?? '';
-        self::$places[$part] = "database {$options['database']}, " . ($prefix === '' ? 'no prefix' : "prefix `{$prefix}`");
+
+        return "database {$options['database']}, " . ($prefix === '' ? 'no prefix' : "prefix `{$prefix}`");
     }
 
     /** @return array<string, int|string> */
@@ -156,7 +171,6 @@ final class Setup
         $options += array_intersect_key($present['options'] ?? [], array_flip(self::KEPT_OPTIONS));
         $options += isset(self::LIFETIMES[$cache]) ? ['defaultLifetime' => self::LIFETIMES[$cache]] : [];
         $options += $cache === 'pages' ? ['compression' => true] : [];
-        self::notePlace($cache, $options);
         $moved = ['backend' => RedisSentinelBackend::class, 'options' => $options];
         $variables['SYS']['caching']['cacheConfigurations'][$cache] = array_replace($present ?? [], $moved);
     }

@@ -93,6 +93,31 @@ final class EntriesTest extends RedisTestCase
         self::assertSame('a session', $this->redis->run('GET', 'typo3_ses_FE_id'));
     }
 
+    public function testTheCleanupRemovesOnlyOrphansOfOtherPrefixesOfTheSite(): void
+    {
+        $prefixes = ['shop_', 'shop_r1_', 'shop_r1_0a1b2c3d.', 'shop_r2_own:', 'blog_'];
+        foreach ($prefixes as $prefix) {
+            $cache = $this->request(prefix: $prefix);
+            $cache->set('live', 'text', ['both'], 600);
+            $cache->set('expired', 'text', ['both', 'one'], 600);
+            $cache->flushByTags(['recent']);
+            $this->redis->run('DEL', "{$prefix}identData:expired");
+            $this->redis->run('SET', "{$prefix}flushed:old", '10' . substr($this->redis->run('GET', "{$prefix}flushed:recent"), 2));
+        }
+        $this->redis->run('MSET', 'shop_app:flushed:count', 5, 'shop_app:identTags:a', 1, 'shop_app:tagIdents:a', 1);
+        $this->redis->run('SADD', 'shop_app:flushed:jobs', 1);
+        $before = $this->redis->run('KEYS', '*');
+
+        $this->request(prefix: 'shop_r2_')->collectGarbage('shop_');
+
+        $orphans = preg_grep('/^shop_.*:(expired|one|old)$/', $before);
+        self::assertCount(12, $orphans);
+        self::assertEqualsCanonicalizing($orphans, array_diff($before, $this->redis->run('KEYS', '*')));
+        self::assertSame(['live'], $this->request(prefix: 'shop_r1_')->identifiers('both'));
+        self::assertCount(2, $this->request(prefix: 'blog_')->identifiers('both'));
+        self::assertSame([], $this->log);
+    }
+
     public function testAFullRedisFlushesAndTheWebServerKeepsWhatItRefuses(): void
     {
         $this->request()->set('page', 'old', ['tag'], 60);

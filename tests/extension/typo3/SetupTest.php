@@ -48,6 +48,8 @@ final class SetupTest extends TestCase
 
     public function testThePrefixOfCachesLeavesSessionsAlone(): void
     {
+        $GLOBALS['TYPO3_CONF_VARS']['SYS']['caching']['cacheConfigurations']['hash']['options']['keyPrefix'] = 'replaced_';
+
         Setup::apply(['server' => 'prefix'], ['sessions' => 2, 'hash' => 4], prefix: 'shop_', cachePrefix: 'r2_');
 
         $system = $GLOBALS['TYPO3_CONF_VARS']['SYS'];

@@ -96,6 +96,14 @@ $cachesInRedis = (static function (): array {
         @unlink($note);
     }
 
+    // TYPO3's cache identifiers are the same in all sites. The encryption key tells the sites apart.
+    $encryptionKey = (string)($GLOBALS['TYPO3_CONF_VARS']['SYS']['encryptionKey'] ?? '');
+    $cachePrefix = substr(hash_hmac('sha256', 'redis-ha cache prefix', $encryptionKey), 0, 8) . '_' . $local['cachePrefix'];
+    $ownPrefixes = [];
+    foreach ($names as $name) {
+        $ownPrefixes[$name] = (string)($configurations[$name]['options']['keyPrefix'] ?? '');
+    }
+
     \RedisHa\Typo3Sentinel\Setup::apply(
         [
             'server' => 'redis.example:6380',
@@ -106,8 +114,14 @@ $cachesInRedis = (static function (): array {
         databases: array_replace($databases, $local['databases']),
         oneWebServer: $local['oneWebServer'],
         prefix: $local['prefix'],
-        cachePrefix: $local['cachePrefix'],
+        cachePrefix: $cachePrefix,
     );
+
+    // apply() has replaced each cache's own keyPrefix. Append it, but only once if this file is included twice.
+    $common = $local['prefix'] . $cachePrefix;
+    foreach ($ownPrefixes as $name => $own) {
+        $configurations[$name]['options']['keyPrefix'] = str_starts_with($own, $common) ? $own : $common . $own;
+    }
 
     return $names;
 })();

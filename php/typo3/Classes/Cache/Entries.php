@@ -135,8 +135,12 @@ final class Entries
         });
     }
 
-    /** Remove what is left of expired entries, and everything of generations that have ended. */
-    public function collectGarbage(): void
+    /**
+     * Remove what is left of expired entries, and everything of generations that have ended.
+     *
+     * @param string|null $sitePrefix below it, also remove the orphaned tags of other prefixes, such as former releases
+     */
+    public function collectGarbage(?string $sitePrefix = null): void
     {
         try {
             // This saves the generation, so that all web servers agree on which ones have ended.
@@ -145,6 +149,9 @@ final class Entries
             foreach ($this->ownKeys() as $keys) {
                 $this->generations->refresh();
                 $this->clean($keys, $this->prefix($this->client->replication()));
+            }
+            foreach ($sitePrefix === null ? [] : $this->client->keys($sitePrefix, $this->database) as $keys) {
+                $this->removeOrphans(array_filter($keys, fn (string $key): bool => !$this->isOwn($key)));
             }
         } catch (Unavailable | CommandFailed $failure) {
             $this->report($failure);
@@ -247,18 +254,38 @@ final class Entries
         return $failure instanceof Unavailable && $failure->isRefusal;
     }
 
-    /** @param list<string> $keys */
+    /**
+     * @param list<string> $keys keys of this cache
+     * @param string $prefix that of the present generation
+     */
     private function clean(array $keys, string $prefix): void
+    {
+        $present = preg_grep('/^' . preg_quote($prefix, '/') . self::KINDS, $keys) ?: [];
+        $ended = array_values(array_diff($keys, $present));
+        if ($ended !== []) {
+            $this->client->run([['UNLINK', ...$ended]], $this->database);
+        }
+        $this->removeOrphans($present);
+    }
+
+    /**
+     * Remove old flush marks, and tags whose entry is gone. Each script checks before it removes, so any prefix is safe.
+     *
+     * @param array<string> $keys
+     */
+    private function removeOrphans(array $keys): void
     {
         $commands = [];
         foreach ($keys as $key) {
-            if (!preg_match('/^' . preg_quote($prefix, '/') . self::KINDS, $key, $parts)) {
-                $commands[] = ['UNLINK', $key];
-            } elseif ($parts[1] === 'identTags') {
-                $commands[] = ['EVAL', Scripts::CLEAN_ENTRY, 2, $key, "{$prefix}identData:{$parts[2]}"];
-            } elseif ($parts[1] === 'flushed') {
+            if (!preg_match('/^(.*?)' . self::KINDS, $key, $parts)) {
+                continue;
+            }
+            [, $prefix, $kind, $name] = $parts;
+            if ($kind === 'identTags') {
+                $commands[] = ['EVAL', Scripts::CLEAN_ENTRY, 2, $key, "{$prefix}identData:{$name}"];
+            } elseif ($kind === 'flushed') {
                 $commands[] = ['EVAL', Scripts::CLEAN_MARK, 1, $key];
-            } elseif ($parts[1] === 'tagIdents') {
+            } elseif ($kind === 'tagIdents') {
                 $this->cleanTag($key, $prefix);
             }
         }
@@ -350,14 +377,18 @@ final class Entries
     /** @return Generator<int, non-empty-list<string>> the keys of all generations of this cache, some at a time */
     private function ownKeys(): Generator
     {
-        $own = '/^' . preg_quote($this->keyPrefix, '/') . '([0-9a-f]{8}\.){0,3}' . self::KINDS;
         foreach ($this->client->keys($this->keyPrefix, $this->database) as $keys) {
-            // The prefix of another cache may begin with this one.
-            $keys = array_values(array_filter($keys, static fn (string $key): bool => preg_match($own, $key) === 1));
+            $keys = array_values(array_filter($keys, $this->isOwn(...)));
             if ($keys !== []) {
                 yield $keys;
             }
         }
+    }
+
+    /** Return true for a key of this cache. The prefix of another cache may begin with this one. */
+    private function isOwn(string $key): bool
+    {
+        return preg_match('/^' . preg_quote($this->keyPrefix, '/') . '([0-9a-f]{8}\.){0,3}' . self::KINDS, $key) === 1;
     }
 
     /** Return this web server's copy of an entry. While Redis answers, only entries that it refused count. */

@@ -107,7 +107,7 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
 
     public function collectGarbage(): void
     {
-        $this->entries()->collectGarbage();
+        $this->entries()->collectGarbage(Setup::sitePrefix($this->cacheIdentifier));
     }
 
     protected function setDatabase(mixed $database): void

@@ -192,8 +192,11 @@ final class Scripts
         return redis.call('EXISTS', unpack(KEYS)) > 0 and 1 or 0
         LUA;
 
+    /** The cleanup leaves a key of another application alone, even if it is named like a list of tags. */
+    private const ONLY_SETS = "if redis.call('TYPE', KEYS[1]).ok ~= 'set' then return '0' end\n";
+
     /** Remove expired entries from a tag. KEYS: the tag. ARGV: prefix, cursor. Returns the next cursor. */
-    public const CLEAN_TAG = <<<'LUA'
+    public const CLEAN_TAG = self::ONLY_SETS . <<<'LUA'
         local found = redis.call('SSCAN', KEYS[1], ARGV[2], 'COUNT', 1000)
         for _, identifier in ipairs(found[2]) do
           if redis.call('EXISTS', ARGV[1] .. 'identData:' .. identifier) == 0 then
@@ -203,14 +206,16 @@ final class Scripts
         return found[1]
         LUA;
 
-    /** Remove the mark of an old flush. KEYS: the mark. */
+    /** Remove the mark of an old flush, and no other value. KEYS: the mark. */
     public const CLEAN_MARK = <<<'LUA'
-        if redis.call('TIME')[1] * 1000 - (redis.call('GET', KEYS[1]) or 0) > 60000 then return redis.call('UNLINK', KEYS[1]) end
+        local mark = redis.pcall('GET', KEYS[1])
+        local isMark = type(mark) == 'string' and string.find(mark, '^' .. string.rep('%d', 13) .. '%.%d%d%d%d+$')
+        if isMark and redis.call('TIME')[1] * 1000 - mark > 60000 then return redis.call('UNLINK', KEYS[1]) end
         return 0
         LUA;
 
     /** Remove the tags of an entry that has expired. KEYS: the tags, the entry. */
-    public const CLEAN_ENTRY = <<<'LUA'
+    public const CLEAN_ENTRY = self::ONLY_SETS . <<<'LUA'
         if redis.call('EXISTS', KEYS[2]) == 0 then return redis.call('UNLINK', KEYS[1]) end
         return 0
         LUA;

@@ -254,7 +254,7 @@ def test_more_databases_than_redis_has_by_default_get_a_warning() -> None:
 
 
 def test_watch_service_supports_only_the_default_user() -> None:
-    assert "redis-site-watch.service" in typo3_settings.watch_script(
+    assert "redis-site-watch$SUFFIX.service" in typo3_settings.watch_script(
         environment(), SettingsRequest(V13, "proxy")
     )
     with pytest.raises(RedisHaError, match="default user"):
