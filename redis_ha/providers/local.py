@@ -22,7 +22,7 @@ from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.load import restore_inventory
 from redis_ha.inventory.networks import Local
-from redis_ha.places import CMD
+from redis_ha.places import CMD, ROOT_CMD
 from redis_ha.providers import (
     NO_FIREWALL,
     ExistingNode,
@@ -32,6 +32,7 @@ from redis_ha.providers import (
     Provider,
     Restarts,
     change_of,
+    local_daemon,
     no_log,
     with_applied_roles,
 )
@@ -162,8 +163,6 @@ RENAMED = ".renamed"
 KILLED_S = 10
 DELETED = " (deleted)"
 """Linux appends this to the path of a running program that was replaced."""
-LONGEST = 70
-"""The longest path of a folder for sockets, in bytes: a socket's path can have about 100."""
 SHARED = Path("/tmp")  # noqa: S108 - the owner and mode of the folder in it are checked
 
 
@@ -202,7 +201,9 @@ class LocalProvider(Provider):
         self._config = self._folder / "supervisord.conf"
         self._address_file = self._folder / "addresses.json"
         self._server_record = self._folder / SERVER_RECORD
-        self._socket = _runtime_folder() / f"{state.fingerprint(topology.name):08x}.sock"
+        daemon = local_daemon.find(self._config)
+        self._socket = daemon.socket if daemon else _new_socket(topology.name)
+        self._owner = local_daemon.Owner.of(self._config)
         self._supervisor = Supervisor(self._socket)
 
     def hosts(self) -> tuple[Host, ...]:
@@ -217,12 +218,32 @@ class LocalProvider(Provider):
         )
 
     def running(self) -> frozenset[str]:
-        return frozenset(self._addresses() if self.is_up() else ())
+        return frozenset(self._addresses() if self.is_up() or self._silent_daemon() else ())
 
     def is_up(self) -> bool:
         return self._supervisor.answers()
 
+    def _silent_daemon(self) -> local_daemon.Daemon | None:
+        """Return a supervisord that has lost its socket, as when a logout removes /run/user/UID.
+
+        Raises:
+            ProviderError: it belongs to another user.
+        """
+        daemon = local_daemon.find(self._config)
+        if daemon and os.geteuid() not in (0, daemon.uid):
+            problem = f"another user (uid {daemon.uid}) has started these nodes"
+            raise ProviderError(problem, fix=f"repeat the command with `{ROOT_CMD}`")
+        return daemon if daemon and not daemon.socket.exists() else None
+
+    def _require_control(self) -> None:
+        if daemon := self._silent_daemon():
+            raise ProviderError(
+                f"the nodes run, but the socket of their supervisord was deleted: {daemon.socket}",
+                fix=f"restart them with `{CMD} down` and `{CMD} up`, which keeps their data",
+            )
+
     def check(self) -> None:
+        self._require_control()
         if self._topology.table(Access).allow_from:
             raise ProviderError(NO_FIREWALL)
         server, version = find_server()
@@ -233,6 +254,7 @@ class LocalProvider(Provider):
 
     def up(self, log: Log) -> None:
         if not self.is_up():
+            self._require_control()
             self._stop_orphans(log)
         self.check()
         server, version = find_server()
@@ -247,10 +269,12 @@ class LocalProvider(Provider):
                 (node.root / folder).mkdir(parents=True, exist_ok=True, mode=0o700)
         remember_server(self._server_record, version)
         state.write_private(self._config, self._render(nodes))
+        self._owner.chown(self._folder)
         if self.is_up():
             self._update_groups(log)
             return
-        proc.run(sys.executable, "-P", "-m", "supervisor.supervisord", "-c", str(self._config))
+        supervisord = (sys.executable, "-P", "-m", "supervisor.supervisord")
+        proc.run(*self._owner.command(*supervisord, "-c", str(self._config)))
         wait_until(self.is_up, what="supervisord answers", timeout_s=10)
         log(f"supervisord runs {version} ({server})")
 
@@ -308,6 +332,9 @@ class LocalProvider(Provider):
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         if self.is_up():
             self._shutdown(log)
+        elif daemon := self._silent_daemon():
+            _signal([daemon.pid], signal.SIGKILL)  # at SIGTERM it would kill the servers
+            self._wait_for_exit()
         self._stop_orphans(log)
         if purge:
             shutil.rmtree(self._folder, ignore_errors=True)
@@ -317,7 +344,14 @@ class LocalProvider(Provider):
         for process in self._supervisor.terminate(self._supervisor.processes()):
             log(killed_message(process))
         self._supervisor.shutdown()
-        wait_until(lambda: not self._socket.exists(), what="supervisord exits", timeout_s=10)
+        self._wait_for_exit()
+
+    def _wait_for_exit(self) -> None:
+        wait_until(
+            lambda: not (self._socket.exists() or local_daemon.find(self._config)),
+            what="supervisord exits",
+            timeout_s=10,
+        )
 
     def existing_nodes(self) -> tuple[ExistingNode, ...]:
         if not self._address_file.exists():
@@ -472,12 +506,16 @@ def _check_port(address: str, port: int) -> None:
             ) from None
 
 
+def _new_socket(inventory_name: str) -> Path:
+    return _runtime_folder() / f"{state.fingerprint(inventory_name):08x}.sock"
+
+
 def _runtime_folder() -> Path:
-    """Return a private folder for sockets, whose paths have to be short."""
-    user_folder = os.environ.get("XDG_RUNTIME_DIR", "")
-    # After `su` without a login the folder may not exist.
-    is_usable = user_folder and Path(user_folder).is_dir() and len(user_folder) <= LONGEST
-    folder = (Path(user_folder) if is_usable else SHARED) / f"redis-ha-{os.getuid()}"
+    """Return a private folder for sockets, whose paths have to be short.
+
+    It is not in XDG_RUNTIME_DIR, which is deleted at a logout while the nodes keep running.
+    """
+    folder = SHARED / f"redis-ha-{os.getuid()}"
     folder.mkdir(mode=0o700, exist_ok=True)
     info = folder.lstat()
     if info.st_uid != os.getuid() or info.st_mode & (stat.S_IRWXG | stat.S_IRWXO):

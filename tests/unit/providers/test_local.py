@@ -195,9 +195,11 @@ def test_link_as_runtime_folder_is_refused(tmp_path: Path) -> None:
         local._runtime_folder()
 
 
-def test_missing_session_folder_is_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "none"))
-    monkeypatch.setattr(local, "SHARED", tmp_path, raising=False)
+def test_socket_is_not_in_the_folder_that_a_logout_deletes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", "/run")
+    monkeypatch.setattr(local, "SHARED", tmp_path)
     assert local._runtime_folder().parent == tmp_path
 
 
