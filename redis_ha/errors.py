@@ -199,7 +199,8 @@ class SeveralFailed(RedisHaError):
                 else replace(item, problem=item.statement, node=name)
                 for name, error in errors.items()
                 for item in error.diagnoses
-            )
+            ),
+            details=[f"{name}: {line}" for name, error in errors.items() for line in error.details],
         )
 
     @classmethod

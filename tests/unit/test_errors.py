@@ -116,3 +116,8 @@ def test_highest_exit_status_of_several_errors_counts(
 ) -> None:
     errors = {f"redis{number}": error for number, error in enumerate(failed)}
     assert SeveralFailed(errors).exit_status == status
+
+
+def test_several_errors_keep_the_details_of_each_node() -> None:
+    error = SeveralFailed({name: RedisHaError("no", details=[f"{name}.aof"]) for name in "ab"})
+    assert str(error).splitlines()[1:] == ["  a: a.aof", "  b: b.aof"]
