@@ -309,7 +309,7 @@ def require_room(node: Node, size: int) -> None:
     unused = (f"--exclude={name}" for name in others)
     # `du` fails if Redis removes a file meanwhile, and still prints the sum.
     used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()
-    free = node.run("df", "-m", "--output=avail", folder, sudo=True).stdout.split()[-1]
+    free = node.run("df", "-B1M", "--output=avail", folder, sudo=True).stdout.split()[-1]
     needed_mib = max(int(used[0]), size >> 20) + 1
     if int(free) <= needed_mib:
         raise CheckFailed(

@@ -125,7 +125,7 @@ class FakeNode(Node):
                 return [f"[info] {len(keys)} keys read"]
             case ["du", "-sDm", *_]:
                 return ["1"]
-            case ["df", "-m", "--output=avail", _]:
+            case ["df", "-B1M", "--output=avail", _]:
                 return ["Avail", str(machine.free_mib)]
             case ["ls", folder]:
                 paths = (path.removeprefix(f"{folder}/") for path in machine.below(folder))
