@@ -12,7 +12,7 @@ from secrets import token_hex
 
 from redis_ha import nodes, proc
 from redis_ha.errors import Unwritable
-from redis_ha.nodes import Command, Node, NodeMarks, Units, is_stopped, start_failure
+from redis_ha.nodes import Command, Node, NodeMarks, Units, echo, is_stopped, start_failure
 from redis_ha.nodes.start_failure import FailedNode
 from redis_ha.proc import Result
 from redis_ha.providers import Host, LocalHost, local
@@ -105,6 +105,7 @@ class LocalNode(Node):
         self.units: Units = SupervisorUnits(self, folder, self.processes)
 
     def execute(self, command: Command) -> Result:
+        echo.report(self.name, command.argv)
         return proc.run(
             *command.argv,
             where=self.name,
@@ -178,6 +179,7 @@ class LocalNode(Node):
         return self._uploads / f"{nodes.PREFIX}{name}"
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
+        echo.report(self.name, argv)
         path = f"PATH={self._environment()['PATH']}"
         return ("env", "-C", str(self._folder.root), path, *(argv or ("bash",)))
 

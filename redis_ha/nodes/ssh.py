@@ -14,6 +14,7 @@ from secrets import token_hex
 from typing import IO, cast
 
 from fabric import Config, Connection
+from invoke.config import Config as InvokeConfig
 from invoke.exceptions import CommandTimedOut, Failure, ResponseNotAccepted
 from invoke.watchers import StreamWatcher
 
@@ -21,7 +22,7 @@ from redis_ha import interrupt, nodes, proc
 from redis_ha.archive import Entry, tar, untar
 from redis_ha.concurrency import Once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
-from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units
+from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units, echo
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
@@ -48,6 +49,8 @@ PORT_IN_USE = "Could not request local forwarding."
 """The last line of OpenSSH's output if the local port is in use."""
 GRACE_S = 10
 """The extra time after a command's timeout, which the node itself enforces."""
+RUN_FLAGS = ("dry", "echo", "hide", "pty", "warn")
+"""The settings of `run` for which Invoke has a flag."""
 BYTES = "latin-1"
 """Maps each byte to one character. Fabric decodes its input in chunks, and with UTF-8 it would
 damage a character that is split between two chunks."""
@@ -141,6 +144,18 @@ class SshNode(Node):
         # Without the user's SSH configuration: the login has what is needed of it.
         return Connection(self._ssh.address, config=Config(runtime_ssh_path=os.devnull))
 
+    def connection(self, config: InvokeConfig) -> Connection:
+        """Return a connection for the user's own commands, with the flags given to Invoke."""
+        connection = self._create_connection()
+        with connection_errors(self.name, self._ssh):
+            # `run` uses the first, `put` and `get` use the second.
+            connection.transport = connection.client._transport = self._session.transport()
+            connection.config.sudo.password = self._session.sudo_password
+        connection.user, connection.port = self._ssh.user, self._ssh.port
+        connection.config.run.update({key: config.run[key] for key in RUN_FLAGS})
+        connection.config.timeouts.command = config.timeouts.command
+        return connection
+
     def execute(self, command: Command) -> Result:
         return self._execute(command, _decode)
 
@@ -153,6 +168,7 @@ class SshNode(Node):
         if command.stdin:
             fed = self._run_with_input(command.stdin, limited, is_root, command.timeout_s + GRACE_S)
             return replace(fed, argv=command.argv)
+        echo.report(self.name, argv, sudo=is_root)
         end = partial(self._end, " ".join(limited), sudo=is_root)
         with (
             connection_errors(self.name, self._ssh),
@@ -226,6 +242,7 @@ class SshNode(Node):
         Raises:
             Unreachable: the node does not accept commands, or sudo refuses.
         """
+        echo.report(self.name, argv, sudo=sudo)
         with connection_errors(self.name, self._ssh), ExitStack() as on_error:
             password = self._session.sudo_password if sudo else None
             text = self._announced(argv, password, sudo=sudo)
@@ -341,9 +358,11 @@ class SshNode(Node):
         return nodes.read_markers(self.run(*nodes.LIST_MARKERS, check=False).stdout)
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
+        echo.report(self.name, argv)
         return (*self._ssh_command("-t"), *([_command_text(argv)] if argv else []))
 
     def piped(self, *argv: str) -> tuple[str, ...]:
+        echo.report(self.name, argv)
         return (*self._ssh_command("-T", "-o", "BatchMode=yes"), _command_text(argv))
 
     def _ssh_command(self, *options: str) -> tuple[str, ...]:

@@ -318,6 +318,11 @@ def choose(name: str, inventory_name: str, topology: inventory.Inventory | None 
         return Choice(name, "as asked")
     if (last := state.last_used(inventory_name)) in PROVIDERS:
         return Choice(str(last), "last used for this inventory")
+    return best_available(topology)
+
+
+def best_available(topology: inventory.Inventory | None) -> Choice:
+    """Select the provider for an inventory that has no nodes yet."""
     if topology and all(node.address for node in topology.nodes):
         return Choice(HOSTS, "the inventory has their addresses")
     engine = docker_engine.find_engine()

@@ -16,6 +16,8 @@ from redis_ha.text import last_line
 
 COMMAND_S = 120
 """The time limit of a command. It may ask for the passphrase of a password store."""
+entered: dict[str, str] = {}
+"""Passwords that the operator has entered in advance, by key. They override the inventory."""
 
 
 class Passwords:
@@ -48,6 +50,8 @@ class Passwords:
             return self._known[name]
 
     def _read(self, key: str, purpose: str) -> str:
+        if password := entered.get(key):
+            return password
         kind, value = read_source(getattr(self._settings, key)) or (PROMPT, "")
         if kind == PROMPT:
             return _ask(key, purpose)
