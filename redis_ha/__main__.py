@@ -30,10 +30,9 @@ def main() -> None:
     if variables := _open_streams() | _encoding_variables():
         os.execve(sys.executable, sys.orig_argv, {**os.environ, **variables})  # noqa: S606
     from redis_ha.cli import program
-    from redis_ha.places import PROJECT, ROOT_CMD
+    from redis_ha.places import ROOT_CMD
 
     os.environ["REDIS_HA_ROOT_CMD"] = ROOT_CMD  # for the messages of scripts
-    sys.argv[1:1] = ["--search-root", str(PROJECT)]
     program.main()
 
 

@@ -212,7 +212,7 @@ def _is_unlocked(descriptor: int) -> bool:
 
 
 def command_line() -> str:
-    """Return the arguments of the user, without the option that `./inv` adds."""
+    """Return the arguments of the user, without a leading `--search-root`."""
     arguments = sys.argv[1:]
     return " ".join(arguments[2:] if arguments[:1] == ["--search-root"] else arguments)
 

@@ -2,9 +2,11 @@
 
 import inspect
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from importlib import import_module
+
+from invoke.parser.context import to_flag
 
 from redis_ha.errors import RedisHaError
 from redis_ha.roles import TYPO3
@@ -144,6 +146,8 @@ class Option:
         value: the placeholder of the value in the help; by default the name of the option.
         number: the accepted numbers, None for an option without a number.
         is_switch: whether an option without a parameter takes no value.
+        needs: it is refused without at least one of these options, such as `--check`.
+        excludes: it is refused together with any of these options.
     """
 
     text: str
@@ -152,6 +156,8 @@ class Option:
     value: str = ""
     number: Number | None = None
     is_switch: bool = False
+    needs: tuple[str, ...] = ()
+    excludes: tuple[str, ...] = ()
 
 
 COMMON = {
@@ -198,6 +204,7 @@ CREDENTIALS = {
         "a file written by `monitor.services`, instead of the inventory",
         default="none",
         value="FILE",
+        excludes=tuple(map(to_flag, SERVERS)),
     )
 }
 
@@ -252,6 +259,18 @@ class Flag:
         if not text:
             raise RedisHaError(f"`{self.name}` needs a value: {self.usage}")
         return self.option.number.required(self.name, text) if self.option.number else text
+
+    def check_among(self, given: Collection[str]) -> None:
+        """Check that the option has an effect beside the other typed options of its task.
+
+        Raises:
+            RedisHaError: it needs another one, or excludes one.
+        """
+        needs = self.option.needs
+        if needs and not any(name in given for name in needs):
+            raise RedisHaError(f"{self.name} only works with {' or '.join(needs)}")
+        if excluded := [name for name in self.option.excludes if name in given]:
+            raise RedisHaError(f"{self.name} does not work with {excluded[0]}", fix="omit one")
 
     def help_lines(self, inventory: str) -> Iterator[str]:
         """Yield the help text, the accepted values and the default."""

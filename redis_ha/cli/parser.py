@@ -3,11 +3,18 @@
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
+
+from invoke.exceptions import ParseError
+from invoke.parser.context import ParserContext
+from invoke.parser.parser import Parser
+from invoke.tasks import Task
 
 from redis_ha.cli.options import INVENTORIES, Flag
-from redis_ha.cli.task import CliTask
+from redis_ha.cli.task import CliTask, flags_of
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
 from redis_ha.text import did_you_mean, unknown_name
@@ -16,8 +23,10 @@ ALL = f"`{CMD}` lists all tasks"
 INVENTORY = "--inventory"
 GLOBAL_OPTIONS = ("--help", "--list", "--print-completion-script", "--version")
 """The useful ones among Invoke's own options."""
+BEFORE_TASKS = ("collection", "search-root")
+"""Invoke's options that select the tasks."""
 
-SHORT_OPTIONS = {"-h": "--help", "-f": "--follow", "-y": "--yes"}
+SHORT_OPTIONS = {"-f": "--follow", "-y": "--yes"}
 OTHER_TOOLS = {
     "start": "up",
     "setup": "up",
@@ -40,7 +49,15 @@ OTHER_TOOLS = {
     "resume": "maintenance all off",
 }
 """Commands of DDEV, Kamal, Patroni, Compose and Vagrant, with the equivalent tasks."""
-TAKE_COMMANDS = ("connect", "run")
+TAKE_COMMANDS = ("connect", "run", "shell")
+"""The tasks that read the arguments after `--`."""
+
+
+def context_of(task: Task[Any], name: str, *aliases: str) -> ParserContext:
+    """Return a task as Invoke's parser needs it."""
+    task = copy(task)
+    task.help = dict(task.help)  # `get_arguments` empties it
+    return ParserContext(name, aliases, task.get_arguments(ignore_unknown_help=True))
 
 
 @dataclass
@@ -49,18 +66,22 @@ class Line:
 
     Args:
         tasks: all tasks by all of their names.
-        core: Invoke's own options.
-        words: the translated line.
+        core: Invoke's own options. Those that follow a task are set here.
+        words: the translated line without them.
+        start: the index of the current task in `words`.
+        explained: the tasks that are followed by `--help`.
         task: the task to which the next words belong.
         family: the first word of tasks with two words, such as `logs`.
         open: the option that expects a value.
         given: the options of the task that the line already has.
     """
 
-    tasks: Mapping[str, CliTask]
-    core: frozenset[str] = frozenset()
+    tasks: Mapping[str, Task[Any]]
+    core: ParserContext = field(default_factory=ParserContext)
+    explained: list[str] = field(default_factory=list)
+    start: int = 0
     words: list[str] = field(default_factory=list)
-    task: CliTask | None = None
+    task: Task[Any] | None = None
     name: str = ""
     family: str = ""
     open: Flag | None = None
@@ -73,11 +94,14 @@ class Line:
         Raises:
             RedisHaError: a word is not valid in its place.
         """
-        for word in words:
+        rest = iter(words)
+        for word in rest:
             if self.open:
-                self._add_value(word)
+                self._add_value("" if self._is_option(word) else word)  # as in `--confirm --dry`
+            elif self._is_for_plain_task(word):
+                self.words.append(word)
             elif word.startswith("-") and word != "-":
-                self._add_option(word)
+                self._add_option(word, rest)
             else:
                 self._add_word(word)
 
@@ -92,6 +116,7 @@ class Line:
         if self.family and not self.task:
             names = " or ".join(self.members)
             raise RedisHaError(f"`{self.family}` needs a second word: {names}")
+        self._check_options()
         return self.words
 
     @property
@@ -102,8 +127,49 @@ class Line:
     @property
     def free(self) -> list[Flag]:
         """Return the options that a plain word can still set, the next one first."""
-        flags = self.task.words if self.task else ()
+        flags = self.task.words if isinstance(self.task, CliTask) else ()
         return [flag for flag in flags if flag.name not in self.given]
+
+    def _is_option(self, word: str) -> bool:
+        name = word.partition("=")[0]
+        return name in self.core.flags or name in self._flags
+
+    def _is_for_plain_task(self, word: str) -> bool:
+        """Ask Invoke whether a word is an argument of the current task, if that is a plain one."""
+        if not self.task or isinstance(self.task, CliTask):
+            return False
+        context = context_of(self.task, self.name)
+        if self._is_option(word) and word.partition("=")[0] not in context.flags:
+            return False
+        try:
+            parser = Parser(initial=context, ignore_unknown=True)
+            return not parser.parse_argv([*self.words[self.start + 1 :], word]).unparsed
+        except ParseError:  # it needs more arguments
+            return True
+
+    def _check_options(self) -> None:
+        for name, flag in self._flags.items():
+            if name in self.given and not self.explained:
+                flag.check_among(self.given)
+
+    def _add_core_option(self, word: str, rest: Iterator[str]) -> None:
+        name, equals, value = word.partition("=")
+        argument = self.core.flags[name]
+        if argument.name == "help":
+            self.explained.append(self.name)
+        elif argument.name in BEFORE_TASKS:
+            raise RedisHaError(f"`{name}` must come before the first task")
+        elif argument.takes_value and not argument.optional:
+            value = value if equals else next(rest, "")
+            if not value or self._is_option(value):
+                raise RedisHaError(f"`{name}` needs a value")
+            if argument.got_value:
+                raise RedisHaError(f"`{name}` is given twice")
+            argument.value = value
+        elif equals:
+            raise RedisHaError(f"`{name}` takes no value")
+        else:
+            argument.set_value(True, cast=False)
 
     def _add_value(self, word: str) -> None:
         if self.open:
@@ -113,15 +179,15 @@ class Line:
         self.words.append(word)
         self.open = None
 
-    def _add_option(self, word: str) -> None:
+    def _add_option(self, word: str, rest: Iterator[str]) -> None:
         name, equals, value = word.partition("=")
-        if self.family and not self.task and name not in self.core:
+        if self.family and not self.task and (name in SHORT_OPTIONS or not self._is_option(name)):
             example = f"{CMD} {self.family} {self.members[0]} {word}"
             raise RedisHaError(f"options follow the second word of `{self.family}`: `{example}`")
-        if self.task and SHORT_OPTIONS.get(name) in ("--help", *self._flags):
-            name = word = SHORT_OPTIONS[name]
-        if name in self.core:
-            self.words.append(word)
+        if SHORT_OPTIONS.get(name) in self._flags:
+            name = SHORT_OPTIONS[name]
+        if name in self.core.flags and name not in self._flags:
+            self._add_core_option(word, rest)
             return
         flag = self._find_flag(name)
         self.family = ""
@@ -137,7 +203,7 @@ class Line:
 
     @property
     def _flags(self) -> dict[str, Flag]:
-        return {flag.name: flag for flag in self.task.flags} if self.task else {}
+        return {flag.name: flag for flag in flags_of(self.task)}
 
     def _find_flag(self, name: str) -> Flag:
         if name in self._flags:
@@ -153,17 +219,24 @@ class Line:
                 f"`{self.name}` has no option `{name}`{hint}; see `{CMD} help {self.name}`"
             )
         is_task_option = any(
-            name == flag.name for task in self.tasks.values() for flag in task.flags
+            name == flag.name for task in self.tasks.values() for flag in flags_of(task)
         )
         hint = "; put it after the task" if is_task_option else did_you_mean(name, GLOBAL_OPTIONS)
         raise RedisHaError(f"unknown global option `{name}`{hint}; {ALL}")
 
     def _add_word(self, word: str) -> None:
         full_name = f"{self.family}.{word}"
-        if self.family and full_name in self.tasks:
+        if (
+            self.family
+            and full_name in self.tasks
+            and (not self.task or self.words[-1] == self.name)
+        ):
             if self.task:
                 self.words.pop()
             self._start_task(full_name)
+        elif self.family and not self.task:
+            hint, names = did_you_mean(word, self.members), ", ".join(self.members)
+            raise RedisHaError(f"unknown task `{self.family} {word}`{hint}; choose from {names}")
         elif word in self.tasks and not self._is_choice(word):
             self._start_task(word, family=word)
         elif self.free:
@@ -173,10 +246,8 @@ class Line:
             self.words += [flag.name, word]
             self.family = ""
         elif any(name.startswith(f"{word}.") for name in self.tasks):
+            self._check_options()
             self.task, self.family = None, word
-        elif self.family and not self.task:
-            hint, names = did_you_mean(word, self.members), ", ".join(self.members)
-            raise RedisHaError(f"unknown task `{self.family} {word}`{hint}; choose from {names}")
         else:
             raise RedisHaError(self._unknown_word(word))
 
@@ -190,7 +261,7 @@ class Line:
         if word in OTHER_TOOLS:
             return f"unknown task `{word}` (did you mean `{OTHER_TOOLS[word]}`?); {ALL}"
         hint = did_you_mean(word, first_words(self.tasks))
-        if self.task and self.task.words and not hint:
+        if isinstance(self.task, CliTask) and self.task.words and not hint:
             values = " and ".join(f"one {flag.value}" for flag in self.task.words)
             return f"`{self.name}` takes {values}, and `{word}` is not a task; {ALL}"
         return f"unknown task `{word}`{hint}; {ALL}"
@@ -205,6 +276,8 @@ class Line:
         return False
 
     def _start_task(self, name: str, family: str = "") -> None:
+        self._check_options()
+        self.start = len(self.words)
         self.words.append(name)
         self.task, self.name, self.family, self.given = self.tasks[name], name, family, set()
 
@@ -239,7 +312,7 @@ def script(shell: str) -> str:
     return scripts[shell].read_text(encoding="utf-8")
 
 
-def candidates(words: Sequence[str], tasks: Mapping[str, CliTask], inventory: str) -> list[str]:
+def candidates(words: Sequence[str], tasks: Mapping[str, Task[Any]], inventory: str) -> list[str]:
     """Return the completions of the last word.
 
     Args:
@@ -268,6 +341,8 @@ def _next_words(line: Line, current: str) -> Iterable[str]:
 def _options(line: Line, current: str) -> Iterator[str]:
     if not line.task:
         yield from GLOBAL_OPTIONS
+    elif not isinstance(line.task, CliTask):
+        yield from context_of(line.task, line.name).flag_names()
     for flag in _unused_flags(line):
         yield flag.name
         if current.startswith(start := f"{flag.name}="):
@@ -276,8 +351,7 @@ def _options(line: Line, current: str) -> Iterator[str]:
 
 
 def _unused_flags(line: Line) -> list[Flag]:
-    flags = line.task.flags if line.task else ()
-    return [flag for flag in flags if flag.name not in line.given]
+    return [flag for flag in flags_of(line.task) if flag.name not in line.given]
 
 
 def _values(flag: Flag, inventory: str, current: str) -> list[str]:

@@ -7,24 +7,28 @@ import re
 import signal
 import sys
 import textwrap
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
+from pathlib import Path
 from typing import Any
 
 from invoke.collection import Collection
-from invoke.config import Config, merge_dicts
 from invoke.exceptions import Exit, ParseError, UnknownFileType
-from invoke.parser.context import ParserContext
 from invoke.parser.parser import Parser
 from invoke.program import Program
+from invoke.runners import normalize_hide
+from invoke.tasks import Task
+from invoke.util import enable_logging, helpline
 
 from redis_ha import roles, source_version
-from redis_ha.cli import parser
-from redis_ha.cli.options import COMMON
+from redis_ha.cli import parser, suggestions
+from redis_ha.cli.chain import Chain, Step
 from redis_ha.cli.output import error_text
-from redis_ha.cli.parser import ALL, HELP, Line
-from redis_ha.cli.task import CliTask, TaskGroup, errors_as_exit
+from redis_ha.cli.parser import ALL, HELP, TAKE_COMMANDS, Line
+from redis_ha.cli.settings import Settings, command_timeout
+from redis_ha.cli.streams import flush_output, prepare_streams
+from redis_ha.cli.task import CliTask, TaskGroup, errors_as_exit, flags_of
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD, IS_CHECKOUT, NAME, WORKSPACE
 from redis_ha.templates import PROJECT
@@ -44,26 +48,31 @@ def give_to_user() -> None:
             os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
 
 
-def by_name(tasks: Collection) -> dict[str, CliTask]:
-    """Return all tasks by all of their names.
-
-    Raises:
-        RedisHaError: a task of an external role does not use this project's decorators.
-    """
+def by_name(tasks: Collection) -> dict[str, Task[Any]]:
+    """Return all tasks by all of their names."""
     return {name: task for names, task in _with_names(tasks) for name in names}
 
 
-def shortest(tasks: Collection) -> dict[str, CliTask]:
+def shortest(tasks: Collection) -> dict[str, Task[Any]]:
     """Return all tasks by their shortest names: `report` instead of `report.make`."""
     return {min(names, key=len): task for names, task in _with_names(tasks)}
 
 
-def _with_names(tasks: Collection) -> Iterator[tuple[list[str], CliTask]]:
+def environment_tasks(tasks: Mapping[str, Task[Any]]) -> Iterator[str]:
+    """Yield the names of the tasks that take `--inventory`."""
+    for name, task in tasks.items():
+        if any(flag.name == parser.INVENTORY for flag in flags_of(task)):
+            yield name
+
+
+def _with_names(tasks: Collection) -> Iterator[tuple[list[str], Task[Any]]]:
     for name, aliases in tasks.task_names.items():
-        task = tasks[name]
-        if not isinstance(task, CliTask):
-            raise RedisHaError(f"task `{name}`: use the decorator `task` of redis_ha.cli.task")
-        yield [name, *aliases], task
+        yield [name, *aliases], tasks[name]
+
+
+def summary(task: Task[Any]) -> str:
+    """Return the first line of a task's docstring."""
+    return (helpline(task) or "").rstrip(".")
 
 
 WIDTH = 78
@@ -82,6 +91,8 @@ ROLE_FAMILIES = {
 }
 """The families with a task for each role; each takes one line."""
 OF_CHECKOUT = ("test", "ci")
+OWN_TASKS = "your tasks"
+"""The group of plain tasks of Invoke."""
 EVERY_TASK = "all"
 FOOTER = (
     f"`{CMD} help TASK` explains a task, `{CMD} help {EVERY_TASK}` lists every task.",
@@ -90,9 +101,9 @@ FOOTER = (
 GAP = "  "
 
 
-def list_lines(tasks: Mapping[str, CliTask]) -> Iterator[str]:
+def list_lines(tasks: Mapping[str, Task[Any]]) -> Iterator[str]:
     """Yield the task list, the everyday tasks first; takes the tasks by their shortest names."""
-    summaries = {name: task.summary for name, task in tasks.items()}
+    summaries = {name: summary(task) for name, task in tasks.items()}
     summaries |= {f"{family}.ROLE": text for family, text in ROLE_FAMILIES.items()}
     everyday = [name for names in EVERYDAY.values() for name in names if name in summaries]
     yield "Runs Redis with Sentinel, and tests that a failover loses no data."
@@ -110,18 +121,21 @@ def list_lines(tasks: Mapping[str, CliTask]) -> Iterator[str]:
     yield from FOOTER
 
 
-def full_list_lines(tasks: Mapping[str, CliTask]) -> Iterator[str]:
+def full_list_lines(tasks: Mapping[str, Task[Any]]) -> Iterator[str]:
     """Yield every task with its summary, in groups."""
     for group, names in _by_group(tasks).items():
         yield group.capitalize()
-        yield from _rows({name: tasks[name].summary for name in names}, max(map(len, tasks)))
+        yield from _rows({name: summary(tasks[name]) for name in names}, max(map(len, tasks)))
         yield ""
     yield f"`{CMD} help TASK` explains a task and its options."
 
 
-def _by_group(tasks: Mapping[str, CliTask]) -> dict[str, list[str]]:
+def _by_group(tasks: Mapping[str, Task[Any]]) -> dict[str, list[str]]:
     usable = [name for name in tasks if IS_CHECKOUT or name not in OF_CHECKOUT]
-    groups = {group: [name for name in usable if tasks[name].group is group] for group in TaskGroup}
+    groups = {
+        group: [name for name in usable if getattr(tasks[name], "group", OWN_TASKS) == group]
+        for group in (*TaskGroup, OWN_TASKS)
+    }
     return {str(group): names for group, names in groups.items() if names}
 
 
@@ -135,28 +149,7 @@ def _wrap(head: str, text: str) -> Iterator[str]:
     """Yield a text to the right of its head, in lines of `WIDTH`."""
     yield from textwrap.wrap(
         text, WIDTH, initial_indent=head, subsequent_indent=" " * len(head), break_on_hyphens=False
-    )
-
-
-def prepare_streams() -> None:
-    """Replace characters that the terminal cannot print by question marks."""
-    for stream in (sys.stdout, sys.stderr):
-        if hasattr(stream, "reconfigure"):  # tests replace the streams
-            stream.reconfigure(errors="replace")
-
-
-def flush_output() -> OSError | None:
-    """Write buffered output; return the error if that fails, except for a closed pipe."""
-    failure = None
-    for stream in (sys.stdout, sys.stderr):
-        try:
-            if stream:
-                stream.flush()
-        except OSError as error:
-            # Otherwise Python flushes again at exit and prints a second error.
-            os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
-            failure = failure or (None if isinstance(error, BrokenPipeError) else error)
-    return failure
+    ) or [head.rstrip()]
 
 
 def usage_lines(name: str, task: CliTask, inventory: str) -> Iterator[str]:
@@ -181,20 +174,35 @@ def usage_lines(name: str, task: CliTask, inventory: str) -> Iterator[str]:
 
 LIST_FORMATS = ("flat", "nested", "json")
 """The formats of Invoke's task lists."""
-
-
-class Settings(Config):
-    """Invoke's configuration, with the defaults of --provider and --inventory."""
-
-    @staticmethod
-    def global_defaults() -> dict[str, Any]:
-        """Return the defaults, which Invoke's files and variables override."""
-        defaults = {name: option.default for name, option in COMMON.items()}
-        return merge_dicts(Config.global_defaults(), defaults)
+WITHOUT_TASKS = (
+    "complete",
+    "list",
+    "list-depth",
+    "list-format",
+    "print-completion-script",
+    "version",
+)
+"""Invoke's options that print something instead of running tasks."""
 
 
 class CommandLine(Program):
     """Invoke's program. A wrong command line exits with status 2, not Invoke's 1."""
+
+    def create_config(self) -> None:
+        """Read the configuration of the system and the user."""
+        with _errors_in_one_line():
+            super().create_config()
+
+    def load_collection(self) -> None:
+        """Load our `tasks.py`, unless the line names another folder."""
+        root = self.args["search-root"]
+        root.value = str(Path(root.value or PROJECT).expanduser().absolute())
+        with _errors_in_one_line():
+            super().load_collection()
+            folder = Path(self.collection.loaded_from).resolve()
+            if folder != PROJECT and (folder / "inv").exists() and (folder / "redis_ha").exists():
+                problem = "--search-root names another checkout, which has its own environments"
+                raise RedisHaError(problem, fix=f"run {folder / 'inv'}")
 
     def parse_core(self, argv: list[str] | None) -> None:
         """Parse the options before the first task."""
@@ -208,6 +216,7 @@ class CommandLine(Program):
     def parse_core_args(self) -> None:
         """Parse Invoke's own options; print a completion script, which needs no task."""
         super().parse_core_args()
+        self._refuse_skipped_tasks()
         if shell := self.args["print-completion-script"].value:
             _print_lines(parser.script(shell).splitlines())
             raise Exit
@@ -218,14 +227,20 @@ class CommandLine(Program):
             self._print_requested_help()
             line = self._parse(self.core.unparsed)
             self.core.unparsed[:] = line.finish()
+            if line.explained:
+                self.print_task_help(line.explained[-1])
+                raise Exit
+            self._refuse_skipped_tasks()
             super().parse_tasks()
+        if self.args.debug.value:
+            enable_logging()
 
     def _make_parser(self) -> Parser:
         """Return a parser for the typed tasks. Invoke would prepare the options of all tasks."""
         contexts = [
-            ParserContext(name, aliases, task.get_arguments())
-            for (name, *aliases), task in _with_names(self.collection)
-            if {name, *aliases} & set(self.core.unparsed)
+            parser.context_of(task, *names)
+            for names, task in _with_names(self.collection)
+            if {*names} & {*self.core.unparsed}
         ]
         return Parser(contexts, self.initial_context)
 
@@ -240,13 +255,33 @@ class CommandLine(Program):
             super().parse_cleanup()
 
     def update_config(self, merge: bool = True) -> None:
-        """Read the configuration file given on the command line."""
+        """Apply Invoke's own options, and read the configuration file that they name."""
         with _errors_in_one_line():
-            super().update_config(merge)
+            try:
+                super().update_config(merge)
+            except EOFError:
+                raise RedisHaError("--prompt-for-sudo-password got no password") from None
+        if self.args["prompt-for-sudo-password"].value:
+            from redis_ha.providers import passwords
+
+            passwords.entered["sudo_password"] = self.config.sudo.password
+
+    def execute(self) -> None:
+        """Check the whole line, and then run its tasks."""
+        with _errors_in_one_line():
+            chain = Chain(self.collection, self.config, self.tasks)
+            self._check_command_options(chain.steps)
+            if any(step.selection for step in chain.steps):
+                from redis_ha.cli import selection  # slow to import
+
+                selection.check(chain.steps, self.config)
+        suggestions.register(environment_tasks(self.tasks_by_name))
+        chain.execute(*self.tasks)
 
     def no_tasks_given(self) -> None:
         """Print the task list."""
-        self.list_flat()
+        self._check_command_options(())
+        self.list_tasks()
         raise Exit
 
     def print_version(self) -> None:
@@ -258,12 +293,12 @@ class CommandLine(Program):
     def print_help(self) -> None:
         """Print the task list."""
         self.load_collection()
-        self.list_root = None
+        self.list_root = self.list_depth = None
         self.list_flat()
 
     def list_flat(self) -> None:
-        """Print the task list in groups; Invoke prints the list for a single family."""
-        if self.list_root:
+        """Print the task list in groups; Invoke prints a single family, or a limited depth."""
+        if self.list_root or self.list_depth:
             super().list_flat()
         else:
             _print_lines(list_lines(shortest(self.collection)))
@@ -271,11 +306,15 @@ class CommandLine(Program):
     def print_task_help(self, name: str) -> None:
         """Print the help of a task."""
         task = self.tasks_by_name[name]
+        if not isinstance(task, CliTask):
+            self.parser = Parser([parser.context_of(task, name)])
+            super().print_task_help(name)
+            return
         names = (other for other, same in self.tasks_by_name.items() if same is task)
         _print_lines(usage_lines(min(names, key=len), task, self.inventory))
 
     @cached_property
-    def tasks_by_name(self) -> dict[str, CliTask]:
+    def tasks_by_name(self) -> dict[str, Task[Any]]:
         """Return all tasks by all of their names."""
         return by_name(self.collection)
 
@@ -306,9 +345,34 @@ class CommandLine(Program):
         raise Exit
 
     def _parse(self, words: Iterable[str]) -> Line:
-        line = Line(self.tasks_by_name, frozenset(self.initial_context.flags))
+        line = Line(self.tasks_by_name, self.core[0])
         line.add(words)
         return line
+
+    def _refuse_skipped_tasks(self) -> None:
+        for name in WITHOUT_TASKS:
+            if self.args[name].got_value and self.core.unparsed:
+                first = self.core.unparsed[0]
+                raise RedisHaError(f"--{name} does not work with `{first}`", fix="omit one")
+
+    def _check_command_options(self, steps: Sequence[Step]) -> None:
+        """Refuse a command after `--`, or a timeout for one, that no task would use."""
+        normalize_hide(self.config.run.hide)  # both raise an error for a wrong value
+        command_timeout(self.config)
+        has_taker = any(
+            step.name in TAKE_COMMANDS and not step.values.get("form") for step in steps
+        )
+        if self.core.remainder and not has_taker:
+            raise RedisHaError(
+                "only `run`, `shell`, and `connect` without a form take arguments after `--`",
+                fix="a task's options follow it directly",
+            )
+        has_timeout = any(step.name == "run" or not step.is_ours for step in steps)
+        if self.args["command-timeout"].value and not has_timeout:
+            raise RedisHaError(
+                "--command-timeout (-T) only works with `run` and with tasks of your own",
+                fix=f"`timeout SECONDS {CMD} …` limits any task",
+            )
 
     def _check_list_options(self) -> None:
         family, name = self.args.list.value, self.args["list-format"].value
@@ -375,7 +439,7 @@ def main() -> None:
 def _run_tasks() -> int | str | None:
     """Run the tasks, and return the argument for `sys.exit`."""
     try:
-        CommandLine(name=NAME, binary="inv", config_class=Settings).run()
+        CommandLine(name=NAME, binary=CMD, config_class=Settings).run()
     except SystemExit as end:
         return end.code
     except RedisHaError as error:  # the tasks cannot be loaded

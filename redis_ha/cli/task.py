@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import inspect
-import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from copy import copy
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
-from functools import wraps
+from functools import partial, wraps
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, cast
 
+from invoke.config import Config
 from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.tasks import Task
 
 from redis_ha.cli import suggestions
+from redis_ha.cli.effects import for_dry_run, is_changing
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
-from redis_ha.cli.output import error_text, masked, note
+from redis_ha.cli.output import ERR, error_text, masked, note
+from redis_ha.cli.settings import is_inherited
 from redis_ha.errors import RedisHaError
 from redis_ha.places import IS_CHECKOUT, WORKSPACE
 from redis_ha.text import printable
@@ -64,9 +67,6 @@ def errors_as_exit() -> Iterator[None]:
         raise Exit(error_text(str(error)), code=error.exit_status) from None
     except KeyboardInterrupt:
         raise Exit("redis-ha: interrupted; repeat the command to continue", code=2) from None
-    except BrokenPipeError:
-        sys.stdout = None  # prevents a second error when Python flushes it at exit
-        raise Exit(code=0) from None
     except OSError as error:
         path = f"{error.filename}: " if error.filename else ""
         raise Exit(f"redis-ha: {printable(path)}{error.strerror or error}", code=2) from None
@@ -93,14 +93,28 @@ class CliTask(Task[Any]):
         by_parameter = {flag.parameter.name: flag for flag in flags}
         self.words = tuple(by_parameter[word] for word in words)
 
+    def __call__(self, context: Context, /, **given: Any) -> None:
+        """Run the task: from the command line, as a `pre` task, or from another task."""
+        values = {flag.parameter.name: flag.as_text().default for flag in self.flags} | given
+        with errors_as_exit():
+            if context.config.run.dry:
+                values = {**for_dry_run(self.name, self, values)}
+            super().__call__(context, **_convert(values, self.flags))
+
+    def __eq__(self, other: object) -> bool:
+        """Compare the functions. Invoke compares their code, which our wrappers share."""
+        return isinstance(other, CliTask) and self.body is other.body
+
+    __hash__ = Task.__hash__
+
     def __deepcopy__(self, memo: dict[int, Any]) -> CliTask:
         """Share the options, which never change: Invoke copies all tasks at each start."""
         return copy(self)
 
-    @property
-    def summary(self) -> str:
-        """Return the first line of the docstring."""
-        return inspect.getdoc(self).partition("\n")[0].rstrip(".")  # type: ignore[union-attr]
+
+def flags_of(task: Task[Any] | None) -> tuple[Flag, ...]:
+    """Return the options of one of our tasks. Those of a plain task are left to Invoke."""
+    return task.flags if isinstance(task, CliTask) else ()
 
 
 def task(
@@ -121,8 +135,7 @@ def task(
         @wraps(body)
         def run(context: Context, **values: Any) -> None:
             del context
-            with errors_as_exit():
-                body(**_convert(values, options))
+            body(**values)
 
         return _create_task(run, group, options, words)
 
@@ -131,10 +144,34 @@ def task(
 
 @dataclass(frozen=True)
 class EnvironmentOptions:
-    """The values of --inventory and --provider; the environment is not open yet."""
+    """The values of --inventory and --provider; the environment is not open yet.
+
+    Args:
+        typed: which of the two were given to the task.
+        config: Invoke's configuration.
+    """
 
     inventory: str
     provider: str
+    typed: tuple[str, ...] = field(default=(), compare=False)
+    config: Config = field(default_factory=partial(Config, lazy=True), compare=False, repr=False)
+
+    @classmethod
+    def of(cls, config: Config, inventory: str = "", provider: str = "") -> EnvironmentOptions:
+        """Return the options of a task, with the defaults from Invoke's configuration."""
+        given = {"inventory": inventory, "provider": provider}
+        typed = tuple(name for name, value in given.items() if value)
+        return cls(inventory or config.inventory, provider or config.provider, typed, config)
+
+    @property
+    def for_suggestions(self) -> dict[str, str]:
+        """Return the options that another command needs to select the same environment."""
+        values = {"inventory": self.inventory, "provider": self.provider}
+        return {
+            f"--{name}": value
+            for name, value in values.items()
+            if not is_inherited(self.config, name, value)
+        }
 
     @contextmanager
     def opened(self) -> Iterator[Environment]:
@@ -143,10 +180,15 @@ class EnvironmentOptions:
         Raises:
             RedisHaError: there is no such inventory or provider.
         """
+        from redis_ha.nodes import echo
         from redis_ha.nodes.environment import opened  # slow to import, and `--list` needs none
         from redis_ha.providers import ExistingMachines
 
-        with opened(self.inventory, self.provider) as environment, masked(environment):
+        with (
+            opened(self.inventory, self.provider) as environment,
+            masked(environment),
+            echo.to(partial(_echo, environment)) if self.config.run.echo else nullcontext(),
+        ):
             if Path.cwd() != WORKSPACE and not IS_CHECKOUT:
                 note(f"project: {WORKSPACE}")
             note(f"provider: {environment.choice.name} ({environment.choice.why})")
@@ -156,6 +198,31 @@ class EnvironmentOptions:
                 if isinstance(environment.provider, ExistingMachines):
                     for problem in environment.provider.problems.values():
                         note(problem)
+
+
+class ConflictingContext(Context):
+    """The context of a plain task whose command line names another environment than the default.
+
+    That is an error only if the task turns out to use the environment.
+    """
+
+    conflict = RedisHaError()
+
+
+def require_default_intended(context: Context) -> None:
+    """Refuse the default environment to a plain task if its command line names another one."""
+    if isinstance(context, ConflictingContext):
+        raise context.conflict
+
+
+def _echo(environment: Environment, node: str, argv: Sequence[str]) -> None:
+    from redis_ha import secrets
+
+    args = [*map(environment.masked, argv)]
+    with suppress(RedisHaError):  # a damaged file
+        # The task may not have read the passwords yet, or may have replaced them.
+        args = [*map(secrets.load(environment.folder).masked, args)]
+    ERR.print(f"{node}$ {printable(shlex.join(args))}", style="dim")
 
 
 def environment_task(
@@ -251,6 +318,7 @@ def _for_role(body: Body, role: str) -> Body:
     def for_role(environment: Environment, **values: Any) -> None:
         body(environment, role, **values)
 
+    vars(for_role).update(vars(body))  # as `wraps` does, for `read_only`
     environment, _, *options = inspect.signature(body).parameters.values()
     for_role.__signature__ = inspect.Signature([environment, *options])  # type: ignore[attr-defined]
     for_role.__name__, for_role.__doc__ = role, str(body.__doc__).replace("ROLE", role)
@@ -283,15 +351,11 @@ def lazy_environment_task(
 
         @wraps(body)
         def run(context: Context, provider: str, inventory: str, **values: Any) -> None:
-            config = context.config
-            chosen = EnvironmentOptions(inventory or config.inventory, provider or config.provider)
-            typed = {
-                f"--{name}": value
-                for name, value in asdict(chosen).items()
-                if value != config.get(name)
-            }
-            with suggestions.selecting(typed), errors_as_exit():
-                body(chosen, **_convert(values, options))
+            chosen = EnvironmentOptions.of(context.config, inventory, provider)
+            if is_changing(body, values) and not chosen.typed:
+                require_default_intended(context)
+            with suggestions.selecting(chosen.for_suggestions), errors_as_exit():
+                body(chosen, **values)
 
         return _create_task(run, group, options, words)
 
@@ -326,6 +390,8 @@ def _convert(values: dict[str, Any], options: tuple[Flag, ...]) -> dict[str, Any
     """Convert the text of numeric options to numbers, and empty text to None."""
     numeric = {flag.parameter.name: flag for flag in options if flag.option.number}
     return {
-        name: (numeric[name].read(value) if value else None) if name in numeric else value
+        name: (None if value in ("", None) else numeric[name].read(str(value)))
+        if name in numeric
+        else value
         for name, value in values.items()
     }

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cli.environment import _run_on_node
+from redis_ha.cli.commands import _run_on_node
 from redis_ha.errors import CheckFailed, Unreachable
 from redis_ha.nodes import audit
 from tests.unit.nodes.doubles import AWKWARD, SUDO

@@ -8,6 +8,6 @@ TASKS = program.by_name(namespace())
 
 def read(typed: str) -> str:
     """Return a line in the form for Invoke."""
-    line = Line(TASKS, core=frozenset({"--help", "--version"}))
+    line = Line(TASKS, core=program.CommandLine().initial_context)
     line.add(typed.split())
     return " ".join(line.finish())

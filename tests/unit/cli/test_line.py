@@ -3,7 +3,7 @@
 import pytest
 
 from redis_ha import roles
-from redis_ha.cli.parser import OTHER_TOOLS
+from redis_ha.cli.parser import GLOBAL_OPTIONS, OTHER_TOOLS
 from redis_ha.errors import RedisHaError
 from tests.unit.cli.lines import read
 
@@ -17,7 +17,7 @@ from tests.unit.cli.lines import read
         ("shell --provider local redis2", "shell --provider local --node redis2"),
         ("render redis2 --provider local", "render --node redis2 --provider local"),
         ("status", "status"),
-        ("status --help", "status --help"),
+        ("status --config up down", "status down"),
         ("failover hang", "failover --fault hang"),
         ("failover hang redis2 --rounds 2", "failover --fault hang --target redis2 --rounds 2"),
         ("failover --fault hang redis2", "failover --fault hang --target redis2"),
@@ -43,7 +43,7 @@ from tests.unit.cli.lines import read
         ("drill switchover", "drill --faults switchover"),
         ("switchover status", "switchover status"),
         ("provision --check sentinel", "provision --check sentinel"),
-        ("up -h", "up --help"),
+        ("failover -e switchover", "failover --fault switchover"),
         ("up -y", "up --yes"),
         ("logs.redis -f", "logs.redis --follow"),
         ("", ""),
@@ -77,7 +77,7 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
             "`up` has no option `--dry-run` (did you mean `provision --check`?); "
             "see `./inv help up`",
         ),
-        ("up -f", "`up` has no option `-f`; see `./inv help up`"),
+        ("up -f", "`-f` needs a value"),
         (
             "connect SET a b",
             "unknown task `a`; put a command after `--`: `./inv connect -- COMMAND`",
@@ -124,4 +124,4 @@ def test_wrong_line_is_refused_with_suggestion(typed: str, message: str) -> None
 
 @pytest.mark.parametrize("line", OTHER_TOOLS.values())
 def test_hint_for_a_word_of_another_tool_is_a_valid_line(line: str) -> None:
-    assert read(line.partition(" -- ")[0])
+    assert line in GLOBAL_OPTIONS or read(line.partition(" -- ")[0])

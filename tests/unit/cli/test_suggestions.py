@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.cli import namespace, suggestions
+from redis_ha.cli import namespace, program, suggestions
 
 SELECTION = {"--inventory": "my shop.toml", "--provider": "local"}
 ADDED = "--inventory 'my shop.toml' --provider local"
@@ -10,7 +10,7 @@ ADDED = "--inventory 'my shop.toml' --provider local"
 
 @pytest.fixture(autouse=True)
 def _tasks():
-    namespace()
+    suggestions.register(program.environment_tasks(program.by_name(namespace())))
 
 
 @pytest.mark.parametrize(

@@ -45,7 +45,7 @@ def test_no_line_is_wider_than_78_columns() -> None:
 @pytest.mark.parametrize("name", TASKS)
 def test_every_task_has_a_summary_of_one_line(name: str) -> None:
     (line,) = (line for line in LINES if line.startswith(f"  {name} "))
-    assert line.endswith(TASKS[name].summary)
+    assert line.endswith(program.summary(TASKS[name]))
 
 
 def test_a_long_summary_wraps_below_itself() -> None:
