@@ -1,33 +1,24 @@
-"""Tasks that start, stop, change and repair the environment, or run commands on its nodes."""
+"""Tasks that start, stop, change and repair the environment."""
 
 from __future__ import annotations
 
-import os
-import shutil
-import sys
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from redis_ha import proc, roles
-from redis_ha.cli import connect, hooks, options, output, parser, status, unfinished_undo
+from redis_ha import roles
+from redis_ha.cli import connect, hooks, options, output, status, unfinished_undo
 from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
 from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
 from redis_ha.cli.task import TaskGroup, environment_task, require_servers, task
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
-from redis_ha.text import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from redis_ha.cluster.state import Snapshot
-    from redis_ha.nodes import Node
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations.lifecycle import UpResult
-    from redis_ha.proc import Result
     from redis_ha.provision.machines import Down
 
 STATUS_JSON = "print the record of `status` instead of tables"
@@ -374,63 +365,3 @@ def hosts(environment: Environment, local: bool = False) -> None:
         say(line)
     for host in hosts_file.write(environment, local=local):
         OUT.print(f"written on {host}", style="dim")
-
-
-@environment_task(
-    TaskGroup.INSPECT,
-    help={"node": Option("the node", options.NODES, "the first one")},
-    words=("node",),
-)
-def shell(environment: Environment, node: str = "") -> None:
-    """Open a shell on a node."""
-    target = environment.node(node or environment.topology.nodes[0].name)
-    environment.require_up(target.name)
-    command = target.command_line()
-    try:
-        os.execvp(command[0], command)  # noqa: S606 - the shell replaces this process
-    except FileNotFoundError:
-        raise RedisHaError(f"`{command[0]}` is not installed here") from None
-
-
-NO_INPUT = ("sh", "-c", 'exec "$@" </dev/null', "sh")
-"""Runs a command without input; over SSH it would wait for some."""
-
-
-def _run_on_node(words: Sequence[str], has_input: bool, node: Node) -> Result:
-    sudo = words[0] == "sudo" and node.is_machine  # for root, sudo asks for no password
-    if has_input and sudo:
-        return node.feed(partial(shutil.copyfileobj, sys.stdin.buffer), *words, sudo=True)
-    if has_input:
-        return proc.run(*node.piped(*words), where=node.name, check=False, shares_input=True)
-    return node.run(*NO_INPUT, *words, sudo=sudo, check=False)
-
-
-@environment_task(
-    TaskGroup.INSPECT, help={"node": Option("only on this node", options.NODES, "on every one")}
-)
-def run(environment: Environment, node: str = "") -> None:
-    """Run a command on the nodes: `run -- uptime`.
-
-    With --node, standard input is passed to the command, except inside a shell
-    loop that reads it: `while read NAME; do … done`.
-    """
-    from redis_ha.concurrency import run_each
-
-    words = parser.remainder()
-    if not words:
-        raise RedisHaError("no command given; put it after `--`, for example: run -- uptime")
-    nodes = [environment.node(node)] if node else list(environment.nodes.values())
-    environment.require_up(*(target.name for target in nodes))
-    failed = []
-    has_input = bool(node) and sys.stdin is not None and not sys.stdin.isatty()
-    has_input = has_input and not proc.is_input_of_shell()
-    for name, result in run_each(nodes, partial(_run_on_node, words, has_input)).items():
-        if isinstance(result, RedisHaError):
-            raise result
-        for line in (result.stdout + result.stderr).splitlines():
-            OUT.print(f"{name:>8} │ ", style="bold", end="")
-            OUT.print(printable(line, allowed="\t"))
-        if not result.ok:
-            failed.append(f"{name} (status {result.status})")
-    if failed:
-        raise CheckFailed(f"`{' '.join(words)}` failed on {', '.join(failed)}")
