@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import SERVERS, Option
 from redis_ha.cli.output import note, say, short_path, verdict
 from redis_ha.cli.permission import is_production
@@ -96,6 +97,7 @@ def adopt(
         "yes": "do not ask for confirmation",
     },
 )
+@read_only(when="check")
 def leave(
     environment: Environment, *, check: bool = False, open_ports: bool = False, yes: bool = False
 ) -> None:

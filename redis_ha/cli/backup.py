@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output, status
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, print_json, progress, say, short_path, verdict
 from redis_ha.cli.permission import CONFIRM, is_production, require_permission, restore_confirmation
@@ -89,6 +90,7 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     },
     words=("file",),
 )
+@read_only(when="check")
 def restore(
     environment: Environment,
     file: str = "",
@@ -155,6 +157,7 @@ def _restore(environment: Environment, request: RestoreRequest, confirm: Confirm
 
 
 @environment_task(TaskGroup.RECOVER, help={"json": "print the periods and the deletions as JSON"})
+@read_only()
 def history(environment: Environment, json: bool = False) -> None:
     """List flushes and large deletions that can be undone.
 

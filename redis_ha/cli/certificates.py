@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.output import note, print_json, progress, show, table
 from redis_ha.cli.task import TaskGroup, environment_task, require_servers
 from redis_ha.errors import CheckFailed, NotApplicable
@@ -19,6 +20,7 @@ NO_TLS = (
 
 
 @environment_task(TaskGroup.INSPECT, help={"json": "print the certificates as JSON"})
+@read_only()
 def certificates(environment: Environment, json: bool = False) -> None:
     """Show each server's certificate and when it expires.
 

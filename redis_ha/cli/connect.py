@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from invoke.exceptions import Exit
 
 from redis_ha.cli import output
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Choices, Option
 from redis_ha.cli.parser import remainder
 from redis_ha.cli.task import TaskGroup, environment_task
@@ -45,6 +46,7 @@ LANGUAGES = {"python": "redis-py", "node": "ioredis", "javascript": "ioredis", "
     },
     words=("form",),
 )
+@read_only(when="form")
 def connect(environment: Environment, form: str = "", user: str = "") -> None:
     """Open redis-cli on the master, or print a client program.
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from rich.text import Text
 
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.output import coloured, print_json, show, table, verdict
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 
 @server_task(TaskGroup.ENVIRONMENT, help={"json": "print the findings as JSON"})
+@read_only()
 def doctor(environment: Environment, json: bool = False) -> None:
     """Find missing programs and risky settings.
 

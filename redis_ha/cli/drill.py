@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from redis_ha import report
 from redis_ha.cli import drill_tables, options, output, unfinished_undo
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import (
@@ -81,7 +82,7 @@ def _on_nodes_of_site(body: Body) -> Body:
 
         site = site.strip()
         host = SITE_HOST.required_of(WEB)(site) if site else None
-        names_nodes = chosen != EnvironmentOptions("default", "auto")
+        names_nodes = chosen.typed or chosen != EnvironmentOptions("default", "auto")
         if host and not names_nodes and (add_on := ADD_ON.required_of(TYPO3)(host)):
             output.note(f"provider: {add_on.choice.name} ({add_on.choice.why})")
             body(add_on, site=site, **values)
@@ -219,6 +220,7 @@ def failover(
     words=("faults",),
 )
 @_on_nodes_of_site
+@read_only(when="list_faults", unless=("json",))
 def drill(
     environment: Environment,
     *,
@@ -381,6 +383,7 @@ def write_and_read(environment: Environment, json: bool = False, confirm: str = 
 
 
 @environment_task(TaskGroup.TEST, help=JSON)
+@read_only()
 def sentinel(environment: Environment, json: bool = False) -> None:
     """Check that all Sentinels agree and have a quorum.
 

@@ -6,6 +6,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from redis_ha import proc
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.output import note, print_json, say
 from redis_ha.cli.task import TaskGroup, environment_task, task
 from redis_ha.errors import CommandFailed, RedisHaError
@@ -45,6 +46,7 @@ def stop_engine() -> None:
 
 
 @task(TaskGroup.DEVELOPMENT, help={"keys": "print a table of all keys as Markdown instead"})
+@read_only()
 def schema(keys: bool = False) -> None:
     """Print the JSON Schema of inventories, for editors."""
     from redis_ha.inventory import schema as inventory_schema
@@ -81,6 +83,7 @@ def box() -> None:
 @environment_task(
     TaskGroup.MACHINES, help={"prepare": "first start libvirt and build the box, where needed"}
 )
+@read_only(unless=("prepare",))
 def machines(environment: Environment, prepare: bool = False) -> None:
     """Print the machines as JSON, for vagrant/Vagrantfile."""
     from redis_ha.providers.vagrant import VagrantProvider

@@ -8,6 +8,7 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from redis_ha import roles
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import OUT, coloured, note, print_json, print_line, say, show, table
 from redis_ha.cli.streams import following
@@ -44,6 +45,7 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
         "json": "print every event as a record; with --follow one per line",
     },
 )
+@read_only()
 def events(
     environment: Environment,
     lines: int = 200,
@@ -124,6 +126,7 @@ STYLES = ("cyan", "magenta", "yellow", "green", "blue", "red")
 
 
 @role_tasks(roles.names(), TaskGroup.INSPECT, OPTIONS)
+@read_only(unless=("tmux",))
 def logs(
     environment: Environment, role: str, lines: int = 50, follow: bool = False, tmux: bool = False
 ) -> None:
@@ -172,6 +175,7 @@ def _report_missing(source: str, error: RedisHaError) -> None:
 
 
 @environment_task(TaskGroup.INSPECT, help={"json": "print the records instead"})
+@read_only()
 def audit(environment: Environment, json: bool = False) -> None:
     """Show who has changed production servers, and when.
 

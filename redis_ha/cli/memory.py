@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import report
 from redis_ha.cli import output
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, saved, say, show, table, verdict
 from redis_ha.cli.permission import CONFIRM, require_permission
@@ -51,6 +52,7 @@ KEY_LENGTH = 44
         "confirm": CONFIRM,
     },
 )
+@read_only(unless=("fill",))
 def memory(
     environment: Environment,
     *,

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from invoke.exceptions import Exit
 
 from redis_ha import places
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import CREDENTIALS, SERVERS, Option, whole
 from redis_ha.cli.output import note, say
 from redis_ha.cli.task import (
@@ -61,6 +62,7 @@ SOURCES = {
     },
     more=SOURCES,
 )
+@read_only(unless=("textfile",))
 def serve(
     options: EnvironmentOptions,
     listen: str = LOOPBACK,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import astuple
 from typing import TYPE_CHECKING
 
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.output import coloured, print_json, show, spinner, table
 from redis_ha.cli.task import TaskGroup, environment_task
 from redis_ha.errors import CheckFailed
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
         "json": "print the connections as JSON",
     },
 )
+@read_only(unless=("test",))
 def ports(environment: Environment, test: bool = False, json: bool = False) -> None:
     """List all network connections, for a firewall request.
 

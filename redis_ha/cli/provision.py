@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import roles
 from redis_ha.cli import options, output, unfinished_undo
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
 from redis_ha.cli.permission import CONFIRM_TLS
@@ -42,6 +43,7 @@ OPTIONS: Options = {
 
 
 @role_tasks((ALL, *roles.names()), TaskGroup.CHANGE, OPTIONS)
+@read_only(when="check", unless=("save", "json"), is_dry_run=True)
 def provision(
     environment: Environment,
     role: str,
@@ -188,6 +190,7 @@ def _writing(steps: output.Steps, json: str) -> Iterator[None]:
     },
     words=("node",),
 )
+@read_only(unless=("to",))
 def render(environment: Environment, node: str = "", to: str = "") -> None:
     """Print all generated files, with masked passwords."""
     if to:
@@ -218,6 +221,7 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
         "verbose": "show every file, and how it differs from the vendor's version",
     },
 )
+@read_only()
 def diff(environment: Environment, json: bool = False, verbose: bool = False) -> None:
     """Compare files and running servers with the inventory.
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
 
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import coloured, print_json, say, short_path, show, table, verdict
 from redis_ha.cli.task import TaskGroup, task
@@ -38,6 +39,7 @@ NAMED_DRILLS = 3
     },
     words=("folder",),
 )
+@read_only()
 def judge(folder: str = "", json: bool = False) -> None:
     """Check recorded drills again: `judge FOLDER`.
 
@@ -190,6 +192,7 @@ def draw_timeline(from_: str = "", round_: int | None = None, output: str = "") 
     },
     words=("before", "after"),
 )
+@read_only()
 def compare_reports(before: str = "", after: str = "", json: bool = False) -> None:
     """Compare recorded drills: `report.compare BEFORE AFTER`.
 

@@ -13,6 +13,7 @@ from rich.live import Live
 from rich.text import Text
 
 from redis_ha.cli import output
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.streams import following
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
@@ -40,6 +41,7 @@ LOST_MACHINE = "start each machine that does not answer, or replace it: docs/mac
         "watch": "repeat every second until Ctrl-C; the last ten changes stay below the tables",
     },
 )
+@read_only()
 def status(environment: Environment, json: bool = False, watch: bool = False) -> None:
     """Show the master, the replicas and the Sentinels.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import hooks, options, pages
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, say
 from redis_ha.cli.task import TaskGroup, environment_task, task
@@ -48,6 +49,7 @@ def package(audit: bool = False) -> None:
     },
     words=("node",),
 )
+@read_only()
 def open(environment: Environment, node: str = "", password: bool = False) -> None:  # noqa: A001 - the name of the task
     """Open the console in a browser.
 

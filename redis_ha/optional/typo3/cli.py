@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import hooks, options, pages
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import SEVERAL, Choices, Option, names_in, whole
 from redis_ha.cli.output import note, print_json, say, short_path, show, verdict
 from redis_ha.cli.task import (
@@ -63,6 +64,7 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
         "off": "print the steps that remove Redis from the site instead",
     },
 )
+@read_only()
 def settings(
     environment: Environment,
     *,
@@ -168,6 +170,7 @@ def _split(names: str) -> tuple[str, ...]:
     },
     words=("site",),
 )
+@read_only()
 def check(
     environment_options: EnvironmentOptions,
     site: str = "",
@@ -326,6 +329,7 @@ PARTS = ("code", "database", "files")
 
 
 @environment_task(TaskGroup.SITE, help={"password": "print only the password of `admin`"})
+@read_only()
 def open_site(environment: Environment, password: bool = False) -> None:
     """Open the TYPO3 site in a browser.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import hooks, options
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Option
 from redis_ha.cli.pages import PASSWORD_HELP, first_node, print_password, show_page
 from redis_ha.cli.task import TaskGroup, environment_task
@@ -25,6 +26,7 @@ NEXT = hooks.NEXT.offer((("web.open", "open the page that shows the current mast
     },
     words=("node",),
 )
+@read_only()
 def open(environment: Environment, node: str = "", password: bool = False) -> None:  # noqa: A001 - the name of the task
     """Open the page that shows the current master.
 
