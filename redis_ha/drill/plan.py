@@ -223,11 +223,14 @@ def series_plans(
     unknown = set(compared) - {plan.fault for plan in plans}
     if compare != ALL_FAULTS and unknown:
         raise RedisHaError(f"--compare: {', '.join(sorted(unknown))}: not among --faults")
-    return plans + [
+    comparisons = [
         replace(plan, min_replicas=UNSAFE)
         for plan, result in zip(plans, expected, strict=True)
         if result is Expected.FAILOVER and plan.fault in compared
     ]
+    if compare != ALL_FAULTS and compared and not comparisons:
+        raise RedisHaError("--compare: takes faults that cause a failover, such as `kill`")
+    return plans + comparisons
 
 
 def _fault_names(environment: Environment, names: str) -> list[str]:
