@@ -34,6 +34,8 @@ def package(audit: bool = False) -> None:
     try:
         advisories = commander_provision.audit_package()
     except RedisHaError as error:
+        if audit:
+            raise
         note(str(error))
         return
     for advisory in advisories:
