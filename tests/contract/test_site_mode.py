@@ -1,7 +1,6 @@
 """A TYPO3 site changes its connection to Redis. Small packages take TYPO3's place."""
 
 import json
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,14 +8,10 @@ import pytest
 
 from redis_ha.nodes.pages import get_text
 from redis_ha.optional.typo3 import extension
-from redis_ha.optional.typo3.provision import (
-    CORE_PACKAGE,
-    EXTENSIONS,
-    REPOSITORY_VARIABLE,
-    REQUIRED_PACKAGES,
-)
+from redis_ha.optional.typo3.provision import REPOSITORY_VARIABLE
 from tests.contract.conftest import SUBNET, one_node
 from tests.contract.inv import Inv
+from tests.contract.stand_in_packages import write_repository
 
 NETWORK = f"127.13.{SUBNET}"
 SITE = """
@@ -28,7 +23,6 @@ roles = ["proxy", "web", "typo3"]
 [typo3]
 mode = "{mode}"
 """
-STAND_IN = Path(__file__).parent / "stand_in"
 CHANGED = {"sentinel-password", "additional.php", "redis.php", "packages", "schema", "watch"}
 """Steps of the change from the proxy to the extension."""
 
@@ -36,19 +30,7 @@ CHANGED = {"sentinel-password", "additional.php", "redis.php", "packages", "sche
 @pytest.fixture
 def site(tmp_path: Path) -> Iterator[Inv]:
     """Return `./inv` for an environment with a site that uses the proxy."""
-    shutil.copytree(STAND_IN, tmp_path / "core")
-    core = json.loads((STAND_IN / "composer.json").read_text())
-    dist = {"type": "path", "url": str(tmp_path / "core")}
-    others = (*REQUIRED_PACKAGES, *(f"typo3/cms-{name}" for name in EXTENSIONS))
-    packages = {
-        CORE_PACKAGE: {"13.4.0": {**core, "version": "13.4.0", "dist": dist}},
-        **{
-            name: {"13.4.0": {"name": name, "version": "13.4.0", "type": "metapackage"}}
-            for name in others
-        },
-    }
-    (source := tmp_path / "packages").mkdir()
-    (source / "packages.json").write_text(json.dumps({"packages": packages}))
+    source = write_repository(tmp_path)
     inv = Inv(tmp_path / "site-mode.toml", variables={REPOSITORY_VARIABLE: str(source)})
     set_mode(inv, "proxy")
     try:
