@@ -75,7 +75,7 @@ def missing_root_process() -> str | None:
 NEEDS: dict[str, Callable[[], str | None]] = {
     "a root process": missing_root_process,
     "a site": cache(missing_site_programs),
-    "Docker": cache(sessions.PROVIDER_OBSTACLES["docker"]),
+    "Docker": cache(sessions.PROVIDER_BLOCKERS["docker"]),
     "MariaDB": cache(missing_mariadb),
     "PHP": cache(missing_php),
     "root": cache(missing_root),

@@ -81,7 +81,7 @@ def _inventory(run: Run) -> str:
 
 
 def _runnable(runs: Sequence[Run]) -> list[Run]:
-    reasons = {run.name: reason for run in runs if (reason := run.obstacle())}
+    reasons = {run.name: reason for run in runs if (reason := run.blocker())}
     for name, reason in reasons.items():
         note(f"skipped: {name} ({reason})")
     if reasons and os.environ.get("CI") == "true":

@@ -26,14 +26,14 @@ class Session:
 
     Args:
         subject: the job of GitHub Actions that runs it.
-        about: its description in `nox --list`.
+        about: its description in `nox --list`. Without one, `noxfile.py` defines the session.
         cases: its variants, as in `failover(docker)`. Most are providers: the first one runs in
             the tiers of the tests, and the others run weekly.
         unscheduled: cases that run only by name, because they are not known to pass.
         tiers: only where markers cannot decide: for the quick tier, for a program other than
             pytest, and for a session that repeats a suite with other options.
-        commands: what it runs; by default pytest with `tests/suites/test_NAME.py`, or the function
-            of its name in `noxfile.py`. `{case}` is the case; `{day}` and `{week}` are counters.
+        commands: what it runs; by default pytest with `tests/suites/test_NAME.py`. `{case}` is
+            the case; `{day}` and `{week}` are counters.
         provider: the provider of its nodes, unless the case names it.
         inventory: the name of its inventory in `tests/suites/inventories`; by default `default`.
         variables: more environment variables.
@@ -45,7 +45,7 @@ class Session:
 
     name: str
     subject: str
-    about: str
+    about: str = ""
     cases: Sequence[str] = ()
     unscheduled: Sequence[str] = ()
     tiers: Sequence[str] = ()
@@ -110,9 +110,15 @@ class Run:
             return (WEEKLY,)
         return self.session.tiers or marked_tiers(self.files)
 
-    def obstacle(self) -> str | None:
+    @property
+    def tags(self) -> list[str]:
+        """Return the tags for `nox -t`. `rest` is the released one for `./inv test --rest`."""
+        tiers = ("rest" if tier == PULL_REQUEST else tier for tier in self.tiers)
+        return [*tiers, *filter(None, (self.provider, self.session.shares))]
+
+    def blocker(self) -> str | None:
         """Return why it cannot run on this machine, None if it can."""
-        find = PROVIDER_OBSTACLES.get(self.provider)
+        find = PROVIDER_BLOCKERS.get(self.provider)
         return (find and find()) or next(missing(self.needs), None)
 
 
@@ -150,6 +156,12 @@ def table() -> dict[str, Session]:
 def aliases() -> dict[str, str]:
     """Return what each former name runs: a session, followed by options for pytest."""
     return dict(_document()["aliases"])
+
+
+def run_named(name: str) -> Run:
+    """Return the run that Nox knows by a present or former name, such as `failover(local)`."""
+    session, _, case = name.removesuffix(")").partition("(")
+    return Run(table()[aliases().get(session, session).split()[0]], case)
 
 
 def runs_of(*tiers: str) -> list[Run]:
@@ -190,14 +202,14 @@ def missing(needs: Sequence[str]) -> Iterator[str]:
             yield f"no {program.names[0]}: `sudo .ci/install` installs {' '.join(program.packages)}"
 
 
-def _docker_obstacle() -> str | None:
+def _docker_blocker() -> str | None:
     from redis_ha.providers import docker_engine  # slow to import
 
     engine = docker_engine.find_engine()
     return docker_engine.compose_problem() if engine.answers else engine.refusal
 
 
-def _vagrant_obstacle() -> str | None:
+def _vagrant_blocker() -> str | None:
     from redis_ha.providers import vagrant_host
 
     try:
@@ -207,4 +219,4 @@ def _vagrant_obstacle() -> str | None:
     return None
 
 
-PROVIDER_OBSTACLES = {"docker": _docker_obstacle, "vagrant": _vagrant_obstacle}
+PROVIDER_BLOCKERS = {"docker": _docker_blocker, "vagrant": _vagrant_blocker}

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 from functools import cache
+from unittest.mock import patch
 
 import nox.registry
 import pytest
@@ -42,7 +43,8 @@ def tasks() -> dict[str, set[str]]:
 @cache
 def sessions() -> set[str]:
     """Return every session of Nox, with and without its parameter."""
-    import noxfile
+    with patch("sys.argv", ["nox"]):
+        import noxfile
 
     del noxfile  # it has registered them
     known = set()

@@ -161,9 +161,9 @@ def test_vagrant_without_a_hypervisor_is_no_provider(machine, monkeypatch):
     monkeypatch.delenv("VAGRANT_DEFAULT_PROVIDER", raising=False)
     machine.add("vagrant")
     on_vagrant = Run(TABLE["faults"], "vagrant")
-    assert "is not installed" in on_vagrant.obstacle()
+    assert "is not installed" in on_vagrant.blocker()
     machine.add("virsh")
-    assert on_vagrant.obstacle() is None
+    assert on_vagrant.blocker() is None
 
 
 @pytest.mark.parametrize("status", [0, 3])

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 from collections import Counter
@@ -12,30 +13,31 @@ import pytest
 from redis_ha import inventory
 from redis_ha.inventory.networks import Docker
 from redis_ha.templates import PROJECT
-from tests.runner import sessions
+from tests.runner import nox_sessions, sessions
 from tests.runner.run import NOX
 from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Session, runs_of
 
 
-def listed(*words: str) -> set[str]:
-    command = (*NOX, "--list-sessions", "--json", *words)
+def listed(*args: str) -> dict[str, list[str]]:
+    """Return the tags of the sessions that Nox selects."""
+    command = (*NOX, "--list-sessions", "--json", *args)
     output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    return {entry["session"] for entry in json.loads(output)}
+    return {entry["session"]: entry["tags"] for entry in json.loads(output)}
 
 
 def test_plain_nox_runs_the_quick_tier() -> None:
-    assert listed() == {run.name for run in runs_of(QUICK)}
+    assert listed().keys() == {run.name for run in runs_of(QUICK)}
 
 
 def test_the_list_is_short_and_begins_with_the_main_suites() -> None:
     output = subprocess.run((*NOX, "-l"), capture_output=True, text=True, check=True).stdout
-    names = re.findall(r"^[*-] (\S+)", output, re.MULTILINE)
-    assert len(output.splitlines()) <= 90
+    names = re.findall(r"^[*-] (\w+)", output, re.MULTILINE)
+    assert len(output.splitlines()) <= 40
     assert {"benchmark", "sentinel", "failover"} <= {*names[:15]}
 
 
 @pytest.mark.parametrize(
-    ("words", "option"),
+    ("args", "option"),
     [
         (["-t", "nightly", "-k", "notification"], "--night"),
         (["--tags=weekly", "-k", "large_undo"], "--week"),
@@ -43,21 +45,46 @@ def test_the_list_is_short_and_begins_with_the_main_suites() -> None:
     ],
 )
 @pytest.mark.slow
-def test_a_tier_or_a_former_name_selects_the_marked_tests(words, option, tmp_path) -> None:
+def test_a_tier_or_a_former_name_selects_the_marked_tests(args, option, tmp_path) -> None:
     """A plugin ends pytest as soon as it has its options."""
     (tmp_path / "show.py").write_text(
         f"def pytest_cmdline_main(config): print('given:', config.getoption('{option}')); return 0"
     )
     variables = os.environ | {"PYTEST_ADDOPTS": "-p show", "PYTHONPATH": str(tmp_path)}
     result = subprocess.run(
-        (*NOX, *words), env=variables, capture_output=True, text=True, check=True
+        (*NOX, *args), env=variables, capture_output=True, text=True, check=True
     )
     assert result.stdout == "given: True\n"
 
 
+@pytest.mark.parametrize(
+    ("line", "options"),
+    [
+        ("-tnightly", ["--night"]),
+        ("-xt quick nightly", ["--night"]),
+        ("-k nightly", ["--night"]),
+        ("--keywords=weekly", ["--night", "--week"]),
+        ("-k 'not nightly'", []),
+        ("-s unit -- -t nightly", []),
+    ],
+)
+def test_every_spelling_of_a_tier_selects_its_tests(line, options, monkeypatch) -> None:
+    monkeypatch.setattr("sys.argv", ["nox", *shlex.split(line)])
+    monkeypatch.setattr("nox.registry._REGISTRY", {})
+    monkeypatch.setenv("PYTEST_ADDOPTS", "")
+    nox_sessions.register_table()
+    assert os.environ["PYTEST_ADDOPTS"].split() == options
+
+
+def test_nox_has_each_row_with_its_tags() -> None:
+    tags = listed("--keywords", "not nothing")
+    runs = [run for row in sessions.table().values() for run in row.runs()]
+    assert [run.name for run in runs if tags.get(run.name) != run.tags] == []
+
+
 def test_released_names_stay() -> None:
     released = (PROJECT / "tests/released-sessions.txt").read_text().split()
-    assert {*released} - listed("--keywords", "not nothing") == set()
+    assert {*released} - listed("--keywords", "not nothing").keys() == set()
 
 
 @pytest.mark.parametrize("row", sessions.table().values(), ids=lambda row: row.name)
@@ -68,7 +95,7 @@ def test_a_row_names_what_exists(row: Session) -> None:
     paths = re.findall(r"tests/[\w/.]+(?![\w{])", " ".join(row.commands))
     if row.inventory and "{" not in row.inventory:
         paths.append(f"tests/suites/inventories/{row.inventory}.toml")
-    if not row.commands and f"def {row.name}(" not in (PROJECT / "noxfile.py").read_text():
+    if row.about and not row.commands:
         paths.append(f"tests/suites/test_{row.name}.py")
     assert [path for path in paths if not (PROJECT / path).exists()] == []
 

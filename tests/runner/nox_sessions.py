@@ -1,0 +1,128 @@
+"""Turn the rows of `tests/sessions.toml` into Nox sessions, and run pytest in a session."""
+
+import os
+import re
+import shlex
+import sys
+from collections.abc import Callable, Sequence
+from datetime import UTC, datetime
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+import nox
+from filelock import FileLock
+from nox import _options
+
+from redis_ha.templates import PROJECT
+from tests.runner.sessions import NIGHTLY, WEEKLY, Run, Session, aliases, run_named, table
+
+PYTHON = sys.executable
+REPORTS = Path("reports")
+LOCKED = ("--require-hashes", "--no-deps", "--no-compile")
+"""Options of pip for a lock file. Python compiles the few modules that are used."""
+TIER_OPTIONS = {NIGHTLY: "--night", WEEKLY: "--night --week"}
+
+
+def cases(name: str) -> list[nox.param]:
+    """Return the parameters of a session, each tagged with its tiers."""
+    return [nox.param(run.case, id=run.case, tags=run.tags) for run in table()[name].runs()]
+
+
+def require_programs(session: nox.Session) -> None:
+    """Skip a session that cannot run here. In CI that is an error if the command names it."""
+    if reason := run_named(session.name).blocker():
+        is_named = session.name in (_nox_options().sessions or ())
+        (session.error if is_named and os.environ.get("CI") == "true" else session.skip)(reason)
+
+
+def run_pytest(session: nox.Session, *args: str) -> None:
+    """Run pytest with a JUnit report, and with the arguments after `--`."""
+    name = "-".join(re.findall(r"[\w.]+", run_named(session.name).name))
+    report = REPORTS / f"junit-{name}.xml"
+    session.run(PYTHON, "-m", "pytest", *args, f"--junitxml={report}", *session.posargs)
+
+
+def select_tests_of(tiers: Sequence[str]) -> None:
+    """Let every run of pytest include the tests that are marked for these tiers."""
+    if options := [TIER_OPTIONS[tier] for tier in tiers if tier in TIER_OPTIONS]:
+        others = os.environ.get("PYTEST_ADDOPTS", "")
+        os.environ["PYTEST_ADDOPTS"] = " ".join((others, *options))
+
+
+def register_table() -> None:
+    """Add the sessions that have no function, and the former names of sessions."""
+    options = _nox_options()
+    if options.list_sessions and not (options.sessions or options.tags or options.keywords):
+        return  # Nox cannot hide a session, and they would bury the main ones
+    select_tests_of([*(options.tags or ()), (options.keywords or "").strip()])
+    for row in table().values():
+        if row.about:
+            _register(row, row.name, row.about)
+    for alias, command in aliases().items():
+        name, *args = command.split()
+        _register(table()[name], alias, f"A former name for `{command}`.", args)
+
+
+def _nox_options() -> _options.NoxConfig:
+    """Return Nox's command line, as its own parser reads it. Nox has no public way to it."""
+    return _options.options.expand(_options.options.parser().parse_args())
+
+
+def _register(row: Session, name: str, about: str, args: Sequence[str] = ()) -> None:
+    """Add a row to Nox under a name. A former name has no tags, so no session runs twice."""
+    runs = {run.case: run for run in row.runs()}
+    tags = {case: run.tags if name == row.name else [] for case, run in runs.items()}
+
+    def start(session: nox.Session, case: str = "") -> None:
+        session.posargs[:0] = args
+        _start(session, runs[case])
+
+    start.__doc__ = about
+    function: Callable[..., Any] = start
+    if "" not in runs:
+        parameters = [nox.param(case, id=case, tags=tags[case]) for case in runs]
+        function = nox.parametrize("case", parameters)(start)
+    nox.session(name=name, tags=tags.get(""))(function)
+
+
+def _start(session: nox.Session, run: Run) -> None:
+    """Run the commands of a row. The arguments after `--` go to pytest, or else to Python."""
+    require_programs(session)
+    if "browser" in run.needs:
+        _install_browser_packages(session)
+    session.env.update({name: _fill(value, run) for name, value in run.session.variables.items()})
+    has_pytest = any(command.startswith("pytest ") for command in run.commands)
+    for command in run.commands:
+        program, *args = shlex.split(_fill(command, run))
+        if program == "pytest":
+            run_pytest(session, *args, *_environment_options(run))
+        elif program == "python":
+            session.run(PYTHON, *args, *(() if has_pytest else session.posargs))
+        else:
+            session.run(program, *args, external=True)
+
+
+def _fill(template: str, run: Run) -> str:
+    """Fill in the placeholders of a row."""
+    day = datetime.now(UTC).toordinal()
+    return template.format(case=run.case, day=day, week=day // 7)
+
+
+def _environment_options(run: Run) -> list[str]:
+    options = [f"--provider={run.provider}"] if run.provider else []
+    if inventory := _fill(run.session.inventory, run):
+        options.append(f"--inventory=tests/suites/inventories/{inventory}.toml")
+    return options
+
+
+def _install_browser_packages(session: nox.Session) -> None:
+    """Install the packages that control Chromium in a folder of their own, once for each lock."""
+    lock = Path("requirements/browser.txt")
+    folder = PROJECT / ".nox" / f"browser-{sha256(lock.read_bytes()).hexdigest()[:12]}"
+    folder.parent.mkdir(exist_ok=True)
+    with FileLock(f"{folder}.lock"):
+        if not folder.exists():
+            args = ("--quiet", *LOCKED, f"--requirement={lock}", f"--target={folder}")
+            session.run(PYTHON, "-m", "pip", "install", *args, silent=True)
+    session.env["PYTHONPATH"] = str(folder)
