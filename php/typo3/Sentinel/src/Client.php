@@ -82,7 +82,7 @@ final class Client
     ): array {
         $start = $now = microtime(true);
         $deadline = $waitS instanceof Deadline ? $waitS : new Deadline($waitS);
-        $mayWait = static fn (): bool => $deadline->allowsWaiting($start, isWrite: $replicas > 0);
+        $mayWait = fn (): bool => $deadline->allowsWaiting($start, $replicas > 0, $this->sentinels->isDownFor(...));
         $isWaiting = false;
         for ($try = 1; ; $try++) {
             $connection = $this->connection;
@@ -107,6 +107,7 @@ final class Client
                 };
                 if ($replicas > 0 || $batch !== []) {
                     $deadline->succeeded(isWrite: $replicas > 0);
+                    $this->deadline->succeeded(isWrite: false); // Any reply ends the outage of reads.
                 }
 
                 return $replies;
@@ -126,6 +127,7 @@ final class Client
                     $this->probe($silent);
                 }
                 if ($isFinal || !($wasIdle || $isWaiting || ($try < 3 && $this->hasNewMaster(byMajority: false)))) {
+                    $this->deadline->failed();
                     throw $failure;
                 }
                 if ($isWaiting && !$wasIdle && !$failure->isSilent) {

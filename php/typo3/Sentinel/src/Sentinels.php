@@ -60,21 +60,62 @@ final class Sentinels
      */
     public function askOne(Address $sentinel): Address
     {
+        [$reply] = $this->query($sentinel, ['get-master-addr-by-name']);
+        [$host, $port] = is_array($reply) ? $reply + [null, null] : [null, null];
+        if (!is_string($host) || !is_numeric($port)) {
+            throw new Unavailable("{$sentinel} knows no master `{$this->settings->master}`");
+        }
+
+        return new Address($host, (int) $port);
+    }
+
+    /**
+     * Return true if every Sentinel that answers has seen the master, or most replicas, down for at least this long.
+     *
+     * That includes the case that none answers: no failover can happen then.
+     */
+    public function isDownFor(float $seconds): bool
+    {
+        foreach ($this->settings->sentinels as $sentinel) {
+            try {
+                if (!$this->breaker->isOpen($sentinel) && !$this->reportsDownFor($sentinel, $seconds)) {
+                    return false;
+                }
+            } catch (Unavailable | CommandFailed $failure) {
+                if ($failure instanceof CommandFailed || $failure->isRefusal) {
+                    return false; // It runs, but does not tell this user.
+                }
+            }
+        }
+
+        return true;
+    }
+
+    private function reportsDownFor(Address $sentinel, float $seconds): bool
+    {
+        /** @var array{list<string>, list<list<string>>} $replies */
+        $replies = $this->query($sentinel, ['master', 'replicas']);
+        [$master, $replicas] = $replies;
+        $isDown = static fn (array $fields): bool => (array_column(array_chunk($fields, 2), 1, 0)['s-down-time'] ?? -1) >= 1000 * $seconds;
+
+        return $isDown($master) || 2 * count(array_filter($replicas, $isDown)) > count($replicas);
+    }
+
+    /**
+     * @param list<string> $subcommands those of SENTINEL that take the master's name
+     * @return list<mixed>
+     */
+    private function query(Address $sentinel, array $subcommands): array
+    {
         $settings = $this->settings;
         $timeoutS = $settings->connectTimeoutS;
         $tls = $settings->tlsOptions();
         $connection = new Connection($sentinel, $settings->sentinelLogin, $tls, $timeoutS, $timeoutS);
         try {
-            [$reply] = $connection->run([['SENTINEL', 'get-master-addr-by-name', $settings->master]]);
+            return $connection->run(array_map(static fn (string $name): array => ['SENTINEL', $name, $settings->master], $subcommands));
         } finally {
             $connection->close();
         }
-        [$host, $port] = is_array($reply) ? $reply + [null, null] : [null, null];
-        if (!is_string($host) || !is_numeric($port)) {
-            throw new Unavailable("{$sentinel} knows no master `{$settings->master}`");
-        }
-
-        return new Address($host, (int) $port);
     }
 
     /** @param Known|null $known */
