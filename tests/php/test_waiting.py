@@ -199,3 +199,16 @@ def test_a_proxy_that_has_stopped_waiting_gives_503_at_once(site: Site) -> None:
         response, took_s = timed(partial(site.get, "counter", "a" * 32))
     assert is_unavailable(response)
     assert took_s < TIMEOUT_S
+
+
+def test_the_error_page_tells_a_locked_session_from_an_outage(site: Site, pair: Pair) -> None:
+    cookie = visitor(site)
+    with running_request(site, cookie) as finish:
+        site.configure(lock_wait_s=0)
+        locked = site.get("counter", cookie)
+        finish()
+    site.configure(read_timeout_s=0.1)
+    with stopped(pair.master):
+        unreachable = site.get("counter", cookie)
+    assert all(map(is_unavailable, (locked, unreachable)))
+    assert ("locked" in locked.body, "locked" in unreachable.body) == (True, False)

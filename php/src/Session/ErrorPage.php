@@ -12,6 +12,7 @@ final class ErrorPage
 {
     private const RETRY_AFTER_S = 2;
     private const BODY = "This site cannot reach its sessions at the moment. Please try again in a few seconds.\n";
+    private const LOCKED_BODY = "Another request has locked your session, perhaps in another tab. Please try again when it has finished.\n";
 
     public static function log(string $problem, Unavailable $failure): void
     {
@@ -35,7 +36,7 @@ final class ErrorPage
     }
 
     /** End the request with 503. The application cannot catch this. */
-    public static function send(): never
+    public static function send(?Unavailable $failure = null): never
     {
         if (!headers_sent()) {
             while (ob_get_level() > 0 && @ob_end_clean()) {
@@ -47,7 +48,7 @@ final class ErrorPage
             header('Content-Type: text/plain; charset=utf-8');
             header_remove('Content-Length');
             header_remove('Location');
-            echo self::BODY;
+            echo $failure?->isLockConflict ? self::LOCKED_BODY : self::BODY;
         }
         exit;
     }

@@ -7,6 +7,7 @@ namespace RedisHa\Session;
 use RedisHa\Connection;
 use RedisHa\Unavailable;
 use SessionHandlerInterface;
+use SessionIdInterface;
 use SessionUpdateTimestampHandlerInterface;
 
 /**
@@ -18,9 +19,10 @@ use SessionUpdateTimestampHandlerInterface;
  * If a parallel request ends a session that this one has seen, this one continues with an empty session. It saves
  * nothing and sends no cookie, which would replace the one from a login.
  */
-final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHandlerInterface
+final class Handler implements SessionHandlerInterface, SessionIdInterface, SessionUpdateTimestampHandlerInterface
 {
     private const ID_FORMAT = '/^[a-zA-Z0-9,-]{1,256}$/D';
+    private const ID_CHARACTERS = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ,-';
     /** About 68 years. Much larger values overflow in milliseconds. */
     private const LONGEST_LIFETIME_S = 2 ** 31 - 1;
 
@@ -61,6 +63,16 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         }
 
         return true;
+    }
+
+    /** Return a new ID in PHP's format. session_create_id() would call this handler again while a session is open. */
+    public function create_sid(): string
+    {
+        $length = (int) ini_get('session.sid_length') ?: 32;
+        $choices = 1 << ((int) ini_get('session.sid_bits_per_character') ?: 4);
+        $character = static fn (string $byte): string => self::ID_CHARACTERS[ord($byte) % $choices];
+
+        return implode('', array_map($character, str_split(random_bytes($length))));
     }
 
     /** Return whether a session exists. If Redis is unavailable this is true: otherwise PHP would set a new cookie. */
@@ -222,7 +234,7 @@ final class Handler implements SessionHandlerInterface, SessionUpdateTimestampHa
         if (!$this->hasDestroyed) { // Otherwise the old cookie leads to no session.
             ErrorPage::dropSessionCookie();
         }
-        ErrorPage::send();
+        ErrorPage::send($failure);
     }
 
     private function store(): Store

@@ -111,7 +111,7 @@ final class Store
     {
         $reply = $this->runConfirmed(self::WRITE, $session, [$lifetimeMs, $session->digest, $data]);
         if ($reply !== 1) {
-            throw new Unavailable('the lock expired, and another request has written the session');
+            throw new Unavailable('the lock expired, and another request has written the session', isLockConflict: true);
         }
     }
 
@@ -166,7 +166,7 @@ final class Store
                 $pause = self::FIRST_PAUSE_S; // Asking APCu costs Redis nothing.
             }
             if (microtime(true) >= $end) {
-                throw new Unavailable("another request has kept the lock for {$this->settings->lockWait} s");
+                throw new Unavailable("another request has kept the lock for {$this->settings->lockWait} s", isLockConflict: true);
             }
             System::sleep($pause * random_int(50, 100) / 100);
         }
