@@ -79,16 +79,11 @@ def _with_more_rights(users: dict[str, list[str]], ignored: Sequence[str] = ()) 
     """Return the users who may write something that `default` may not, even with more rules."""
     if DEFAULT not in users:
         return []
-    default = Writes.of([*_selectors(users[DEFAULT])[0], *ignored])
+    default = Writes.of([*acl_rules.permission_sets(users[DEFAULT])[0], *ignored])
     return [
         name
         for name, rules in sorted(users.items())
         if name != DEFAULT
         and "on" in rules
-        and not all(default.covers(Writes.of(part)) for part in _selectors(rules))
+        and not all(default.covers(Writes.of(part)) for part in acl_rules.permission_sets(rules))
     ]
-
-
-def _selectors(rules: Sequence[str]) -> list[list[str]]:
-    """Return the rules of a user, followed by the rules of each selector."""
-    return [part.removesuffix(")").split() for part in " ".join(rules).split(" (")]

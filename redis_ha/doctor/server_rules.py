@@ -10,6 +10,7 @@ from typing import Any
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import redis_replies
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
+from redis_ha.doctor import hello_channel
 from redis_ha.doctor.eviction import policy_findings
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.finding import Finding, Severity
@@ -191,13 +192,14 @@ EVICTABLE = 0.1
 
 
 def check_running(snapshot: Snapshot) -> list[Finding]:
-    """Return the findings about the limits and buffers of the servers that answer."""
+    """Return the findings about the limits, buffers and users of the servers that answer."""
     findings = [
         replace(finding, node=node.name)
         for node in snapshot.nodes
         for rule in (memory_use, replication_buffers)
         for finding in rule(node)
     ]
+    findings += hello_channel.publishers(snapshot)
     return [*findings, *map(_many_clients, health.crowded_servers(snapshot))]
 
 

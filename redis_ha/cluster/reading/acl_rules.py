@@ -6,7 +6,8 @@ rules from the start. Then its file, its users and the inventory compare equal.
 """
 
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
 from functools import cache
 
 from redis_ha.templates import read_source
@@ -21,6 +22,33 @@ CATEGORIES = "access/redis-7.0-categories.toml"
 Commands = frozenset[str]
 
 
+def split_rules(args: Iterable[str]) -> list[str]:
+    """Return the rules in the arguments of a `user` line. A selector is one rule."""
+    rules: list[str] = []
+    for arg in args:
+        if rules and is_selector(rules[-1]) and not rules[-1].endswith(")"):
+            rules[-1] += f" {arg}"
+        else:
+            rules.append(arg)
+    return rules
+
+
+def is_selector(rule: str) -> bool:
+    return rule.startswith("(")
+
+
+def selector_rules(selector: str) -> list[str]:
+    """Return the rules between the parentheses of a selector."""
+    return selector.removeprefix("(").removesuffix(")").split()
+
+
+def permission_sets(args: Iterable[str]) -> list[list[str]]:
+    """Return the root permissions of a user, followed by the rules of each selector."""
+    rules = split_rules(args)
+    root = [rule for rule in rules if not is_selector(rule)]
+    return [root, *map(selector_rules, filter(is_selector, rules))]
+
+
 def for_server(line: str, role: str, version: Version | None) -> str:
     """Return the line of a user for a Redis or a Sentinel; an unknown version counts as new.
 
@@ -29,18 +57,33 @@ def for_server(line: str, role: str, version: Version | None) -> str:
     """
     if version is None or version.numbers >= KEEPS_RULES:
         return line
-    keyword, name, *rules = (word for word in line.split() if word not in NEWER_RULES)
+    keyword, name, *rules = (rule for rule in split_rules(line.split()) if rule not in NEWER_RULES)
     known = [rule for rule in rules if rule[0] in "+-" and _commands(role, rule[1:])]
     other = [rule for rule in rules if rule not in known]
-    unknown = [rule for rule in other if rule[0] in "+-"]
-    login = [rule for rule in other if rule not in unknown]
-    return " ".join([keyword, name, *login, *_derived_rules(role, known), *unknown])
+    verbatim = [rule for rule in other if rule[0] in "+-" or is_selector(rule)]
+    login = [rule for rule in other if rule not in verbatim]
+    return " ".join([keyword, name, *login, *_derived_rules(role, known), *verbatim])
 
 
 def permitted_writes(rules: Sequence[str]) -> Commands:
     """Return the commands of Redis 7.0 with which a user with these rules may write."""
-    permitted = _permitted("redis", [rule for rule in rules if rule[0] in "+-"])
-    return permitted & _commands("redis", "@write")
+    return permitted_commands(rules) & _commands("redis", "@write")
+
+
+def permitted_commands(rules: Sequence[str]) -> Commands:
+    """Return the commands of Redis 7.0 that these rules permit, not counting selectors."""
+    return _permitted("redis", [rule for rule in split_rules(rules) if rule[0] in "+-"])
+
+
+def may_publish(args: Iterable[str], channel: str) -> bool:
+    """Return True if a user with this line of ACL LIST may publish on a channel."""
+    return any(
+        fnmatchcase(channel, rule[1:].replace("[^", "[!"))
+        for rules in permission_sets(args)
+        if "publish" in permitted_commands(rules)
+        for rule in rules
+        if rule.startswith("&")
+    )
 
 
 def _derived_rules(role: str, rules: Sequence[str]) -> Iterator[str]:

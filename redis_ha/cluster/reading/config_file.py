@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache, reduce
 from itertools import chain
 
+from redis_ha.cluster.reading.acl_rules import is_selector, selector_rules, split_rules
 from redis_ha.guard.view import BLOCKED_USER
 from redis_ha.nodes.accounts import hashed
 from redis_ha.secrets import MASK
@@ -333,12 +334,14 @@ def as_config_set(settings: Iterable[tuple[Key, Values]]) -> dict[str, str]:
     return by_name
 
 
-def user_rules(words: Iterable[str]) -> frozenset[str]:
+def user_rules(args: Iterable[str]) -> frozenset[str]:
     """Return the rules of an ACL user in the form of ACL LIST, without the default rules."""
-    return frozenset(map(_normalize_rule, words)) - NO_RULES
+    return frozenset(map(_normalize_rule, split_rules(args))) - NO_RULES
 
 
 def _normalize_rule(rule: str) -> str:
+    if is_selector(rule):
+        return f"({' '.join(sorted(user_rules(selector_rules(rule))))})"
     return hashed(rule[1:]) if rule.startswith(">") else SAME_RULES.get(rule, rule)
 
 

@@ -17,7 +17,7 @@ from shlex import split
 
 import redis
 
-from redis_ha.cluster.reading import acl, config_file, query
+from redis_ha.cluster.reading import acl, acl_rules, config_file, query
 from redis_ha.cluster.reading.client import (
     Server,
     redis_client,
@@ -230,7 +230,7 @@ def _wanted(planned: Environment, server: RunningServer, master: str) -> dict[st
         return {users.DEFAULT: (*config_file.ALL_RIGHTS, *accounts.rule(server.role).split())}
     context = provision_files.context_for(planned, server.node, master).for_version(server.version)
     lines = map(split, provision_files.user_lines(context, server.role))
-    return {name: tuple(rules) for _, name, *rules in lines}
+    return {name: tuple(acl_rules.split_rules(rules)) for _, name, *rules in lines}
 
 
 def _commands(

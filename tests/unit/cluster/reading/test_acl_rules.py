@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.cluster.reading.acl_rules import for_server
+from redis_ha.cluster.reading.acl_rules import for_server, permitted_writes
 from redis_ha.cluster.reading.config_file import user_rules
 from redis_ha.version import Version
 
@@ -50,3 +50,11 @@ def test_newer_servers_get_the_rules_unchanged(version: Version | None) -> None:
 
 def test_rule_that_valkey_9_1_0_adds_is_no_difference() -> None:
     assert user_rules(["on", "~*", "alldbs", "+@all"]) == user_rules(["on", "~*", "+@all"])
+
+
+def test_selector_is_one_rule() -> None:
+    line = f"{LOGIN} +@all -publish (resetchannels &a -@all +publish)"
+    assert for_server(line, "redis", OLDEST) == line
+    assert "set" in permitted_writes(line.split())
+    assert user_rules(["(alldbs", "&a", "-@all", "+get)"]) == user_rules(["(&a +get)"])
+    assert user_rules(["&a", "(~*", "&b", "+get)"]) != user_rules(["&b", "(~*", "&a", "+get)"])

@@ -1,4 +1,4 @@
-"""The ACL users of a fake server. Rights to keys and channels are kept, and not checked."""
+"""The ACL users of a fake server. Keys, channels and selectors are kept, and not checked."""
 # ruff: noqa: C901 - one branch for each rule
 
 from dataclasses import dataclass, field
@@ -35,7 +35,10 @@ class User:
 
     def apply(self, rule):
         sign, rest = rule[0], rule[1:]
-        if rule == "reset":
+        last = "".join(self.rights[-1:])
+        if last.startswith("(") and not last.endswith(")"):  # within a selector
+            self.rights = (*self.rights[:-1], f"{last} {rule}")
+        elif rule == "reset":
             self.is_on, self.is_open, self.hashes, self.rights = False, False, [], ()
         elif rule in ("on", "off"):
             self.is_on = rule == "on"
@@ -50,7 +53,7 @@ class User:
             self.hashes.remove(rest)
         elif rule in ("+@all", "-@all"):
             self.rights = (*(right for right in self.rights if right[0] not in "+-"), rule)
-        elif sign in "+-~&" or rule == "resetchannels":
+        elif sign in "+-~&(" or rule == "resetchannels":
             self.rights = (*(right for right in self.rights if right != rule), rule)
         else:
             raise Unknown(f"ACL rule {rule}")
