@@ -28,7 +28,9 @@ KEY_OPTIONS = {
     "key": Option(
         "the file with the private key of an encrypted backup", default="none", value="FILE"
     ),
-    "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
+    "key_command": Option(
+        "a command that prints this key", default="none", value="COMMAND", excludes=("--key",)
+    ),
 }
 DELETION_COLUMNS = ("=id", "=time", "=ended", "command", ">database", ">keys", "prefix")
 PARTS_SHOWN = 3

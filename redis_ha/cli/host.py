@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import proc
 from redis_ha.cli.effects import read_only
+from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, print_json, say
 from redis_ha.cli.task import TaskGroup, environment_task, task
 from redis_ha.errors import CommandFailed, RedisHaError
@@ -99,7 +100,7 @@ def machines(environment: Environment, prepare: bool = False) -> None:
     TaskGroup.DEVELOPMENT,
     help={
         "all": "run everything that a pull request needs; some of it needs Docker",
-        "rest": "run only what --all adds",
+        "rest": Option("run only what --all adds", excludes=("--all",)),
     },
 )
 def test(all: bool = False, rest: bool = False) -> None:  # noqa: A002 - the name of the option

@@ -27,6 +27,10 @@ NAMED_DRILLS = 3
 """How many drills an error message lists."""
 
 
+def _path(value: str) -> Path:
+    return Path(value).expanduser()  # a shell leaves the tilde in `--output=~/reports`
+
+
 @task(
     TaskGroup.TEST,
     help={
@@ -49,7 +53,7 @@ def judge(folder: str = "", json: bool = False) -> None:
 
     if not folder:
         raise RedisHaError(f"specify a directory: `{CMD} judge reports`")
-    series = compare.read_series(Path(folder))
+    series = compare.read_series(_path(folder))
     result = _series_result(series)
     if json:
         print_json([_as_record(recheck) for recheck in series.rechecks])
@@ -158,9 +162,9 @@ def write_report(from_: str = "", output: str = "") -> None:
     from redis_ha import report
     from redis_ha.report import load
 
-    source = Path(from_) if from_ else load.newest_series(report.REPORTS)
+    source = _path(from_) if from_ else load.newest_series(report.REPORTS)
     folder = source.parent if source.is_file() else source
-    for path in report.write_report(load.record_files(source), Path(output) if output else folder):
+    for path in report.write_report(load.record_files(source), _path(output) if output else folder):
         say(str(short_path(path)))
 
 
@@ -178,9 +182,9 @@ def draw_timeline(from_: str = "", round_: int | None = None, output: str = "") 
     from redis_ha import report
     from redis_ha.report import load
 
-    source = Path(from_) if from_ else load.newest_series(report.REPORTS)
+    source = _path(from_) if from_ else load.newest_series(report.REPORTS)
     files = load.record_files(source)
-    say(str(short_path(report.write_picture(files, round_, Path(output) if output else None))))
+    say(str(short_path(report.write_picture(files, round_, _path(output) if output else None))))
 
 
 @task(
@@ -204,7 +208,9 @@ def compare_reports(before: str = "", after: str = "", json: bool = False) -> No
         raise RedisHaError(
             f"specify two directories or records: `{CMD} report.compare BEFORE AFTER`"
         )
-    comparison = compare.compare_runs(load.read_drills(Path(before)), load.read_drills(Path(after)))
+    comparison = compare.compare_runs(
+        load.read_drills(_path(before)), load.read_drills(_path(after))
+    )
     if not comparison.pairs:
         raise RedisHaError(f"{before} and {after} have no drill in common")
     if comparison.reasons:

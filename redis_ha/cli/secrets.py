@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
+from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, progress, say
 from redis_ha.cli.task import TaskGroup, environment_task, require_servers
@@ -103,7 +104,7 @@ def export(environment: Environment, file: str = "", recipient: str = "") -> Non
             "a file written by `secrets.export`", default="none, name one", value="FILE"
         ),
         "key": Option("the file with your private key", default="none", value="FILE"),
-        "key_command": Option("a command that prints this key", default="none", value="COMMAND"),
+        "key_command": KEY_OPTIONS["key_command"],
     },
     words=("file",),
 )
