@@ -18,13 +18,13 @@ from redis_ha.text import shorten
 BOM = b"\xef\xbb\xbf"
 HEAD_SIZE = 4096
 ZIP = b"PK\x03\x04"
-OTHER_KINDS = (
+UNSUPPORTED = (
     (rb"PGDMP|(?s:.*)PostgreSQL database", "a PostgreSQL dump"),
     (rb"SQLite format 3\0|PRAGMA foreign_keys", "an SQLite database"),
     (rb"\xff\xfe|\xfe\xff", "in UTF-16, as PowerShell's `>` saves it"),
     (rb"(?s:.{257})ustar", "a tar archive: unpack it"),
 )
-"""How other files begin. They cannot be loaded."""
+"""Signatures of unsupported formats."""
 WANTED = "expected a MySQL or MariaDB dump, as written by `mysqldump --result-file=dump.sql`"
 TABLE = re.compile(
     rb"CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?(?:`?\w+`?\.)?`?(\w+)", re.IGNORECASE
@@ -37,12 +37,10 @@ class StatementKind(Enum):
     """What a statement does."""
 
     DATA = auto()
-    """It inserts rows. Their text may look like anything, and is not changed."""
+    """It inserts rows. Their strings may look like anything, and are not changed."""
     DEFINITION = auto()
     SKIPPED = auto()
     """It selects a database or changes the server."""
-    NOISE = auto()
-    """A line that is not a statement, and that MariaDB refuses."""
 
 
 START = r"(?:/\*!\d*\s*)?"
@@ -54,10 +52,20 @@ KINDS = {
         (rf"{START}(?:CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\b", StatementKind.SKIPPED),
         (r"USE\b", StatementKind.SKIPPED),
         (r"SET\s+(?:@@)?(?:GLOBAL\b|SESSION\.SQL_LOG_BIN)", StatementKind.SKIPPED),
-        (r"/\*M!999999", StatementKind.NOISE),
-        (r"mysqldump: ", StatementKind.NOISE),
     )
 }
+NOISE = (b"/*M!999999", b"mysqldump: ")
+"""Lines that are not statements, and that MariaDB refuses."""
+COMMENT_START = b"/*"
+NOT_CODE = re.compile(
+    rb"""(?=['"`/\#-])(?:
+        '[^'\\]*(?:\\.[^'\\]*)*' | "[^"\\]*(?:\\.[^"\\]*)*" | `[^`]*`
+        | /\*(?!M?!).*?\*/ | (?:\#|--\s).*
+        | (['"`]|/\*(?!M?!)).*
+    )""",
+    re.VERBOSE | re.DOTALL,
+)
+"""A string, quoted name or comment. The group is its delimiter if it continues in the next line."""
 DATABASE = re.compile(rb"USE\s+`?([^`;\s]+)", re.IGNORECASE)
 DEFINER = re.compile(
     rb"\bDEFINER\s*=\s*(?:`[^`]*`|'[^']*'|[\w.%-]+)(?:@(?:`[^`]*`|'[^']*'|[\w.%-]+))?",
@@ -88,47 +96,57 @@ class Conversion:
     is_complete: bool = True
     _kind: StatementKind | None = None
     """The kind of the present statement; None between two."""
-    _is_in_text: bool = False
+    _unclosed: bytes = b""
+    """The delimiter of a string, quoted name or comment that an earlier line has opened."""
 
     def convert(self, lines: Iterable[bytes]) -> Iterator[bytes]:
-        """Yield the lines for MariaDB."""
-        for line in lines:
-            text = line.strip()
-            if self._kind is None and (not text or text.startswith((b"--", b"#"))):
-                self._read_comment(text)
+        """Yield the lines for MariaDB.
+
+        Raises:
+            RedisHaError: statements would be lost.
+        """
+        for number, line in enumerate(lines, 1):
+            is_between_statements = self._kind is None and not self._unclosed
+            if is_between_statements and line.lstrip().startswith(NOISE):
+                yield b"\n"
+            elif is_between_statements and line.lstrip().startswith(b"--"):
+                self._read_comment(line.lstrip())
                 yield line
-                continue
-            kind = self._kind = self._kind or self._kind_of(text)
-            is_definition = kind is StatementKind.DEFINITION and not self._is_in_text
-            yield (
-                self._definition(line)
-                if is_definition
-                else line
-                if kind is StatementKind.DATA
-                else b"\n"
-            )
-            self._follow(text)
+            else:
+                yield self._converted(line, number)
+        if self._unclosed:
+            raise RedisHaError(f"incomplete: a {self._unclosed.decode()} is never closed")
 
-    def _read_comment(self, text: bytes) -> None:
-        if text.startswith(TOOL_HEADS):
-            self.is_complete = False
-        elif text.startswith(LAST_LINE):
-            self.is_complete = True
-
-    def _kind_of(self, text: bytes) -> StatementKind:
-        if database := DATABASE.match(text):
+    def _converted(self, line: bytes, number: int) -> bytes:
+        was_unclosed = self._unclosed
+        code = self._code(line)
+        kind = self._kind or _kind_of(code)
+        is_use = self._kind is None and code.upper().split()[:1] == [b"USE"]
+        if is_use and (database := DATABASE.search(line)):
             self.databases.add(database[1].decode(errors="replace"))
-        return next(
-            (kind for start, kind in KINDS.items() if start.match(text)), StatementKind.DEFINITION
-        )
+        # The client accepts USE without a semicolon.
+        self._kind = None if code.endswith(b";") or (is_use and b";" not in code) else kind
+        if kind is not StatementKind.SKIPPED:
+            return self._definition(line) if kind is StatementKind.DEFINITION else line
+        others = {_kind_of(statement.strip()) for statement in code.split(b";")[1:]}
+        if others - {kind, None} or COMMENT_START in (was_unclosed, self._unclosed):
+            raise RedisHaError(
+                f"line {number} selects a database or changes the server, and has other content "
+                "too: give that statement a line of its own"
+            )
+        return b"\n"
 
-    def _follow(self, text: bytes) -> None:
-        """Find out whether the statement, and a text in it, ends in this line."""
-        if not text.startswith(b"--") or self._is_in_text:
-            quotes = text.replace(rb"\\", b"").replace(rb"\'", b"").count(b"'")
-            self._is_in_text ^= quotes % 2 == 1
-        if self._kind is StatementKind.NOISE or (text.endswith(b";") and not self._is_in_text):
-            self._kind = None
+    def _code(self, line: bytes) -> bytes:
+        """Return a line without its strings, quoted names and comments."""
+        parts = NOT_CODE.split(self._unclosed + b" " + line)
+        self._unclosed = (parts[-2] or b"") if len(parts) > 1 else b""
+        return b" ".join(parts[::2]).strip()
+
+    def _read_comment(self, line: bytes) -> None:
+        if line.startswith(TOOL_HEADS):
+            self.is_complete = False
+        elif line.startswith(LAST_LINE):
+            self.is_complete = True
 
     def _definition(self, line: bytes) -> bytes:
         if table := TABLE.search(line):
@@ -138,6 +156,12 @@ class Conversion:
     def _known_collation(self, name: re.Match[bytes]) -> bytes:
         self.collations.add(name[0].decode())
         return INSENSITIVE if name[0].endswith(b"_ci") else SENSITIVE
+
+
+def _kind_of(code: bytes) -> StatementKind | None:
+    """Return the kind of the statement that begins with this code; None if there is no code."""
+    kinds = (kind for start, kind in KINDS.items() if start.match(code))
+    return next(kinds, StatementKind.DEFINITION) if code else None
 
 
 def convert_dump(path: Path, target: BinaryIO | GzipFile) -> tuple[str, ...]:
@@ -171,7 +195,7 @@ def _require_mysql(source: Any) -> None:
         RedisHaError: the file is not a MySQL dump.
     """
     head = source.peek(HEAD_SIZE)[:HEAD_SIZE]
-    for pattern, name in OTHER_KINDS:
+    for pattern, name in UNSUPPORTED:
         if re.match(pattern, head):
             raise RedisHaError(f"this is {name}; {WANTED}")
     if head.startswith(BOM):

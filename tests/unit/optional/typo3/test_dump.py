@@ -66,6 +66,25 @@ def test_dump_of_mysql_8_loads_anywhere_and_its_rows_stay(tmp_path: Path) -> Non
     assert collations == ("utf8mb4_0900_ai_ci", "utf8mb4_0900_as_cs")
 
 
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE TABLE t (\n id int /* editor's id */\n);",
+        "CREATE TABLE t (\n id int /* the\nUSE of the editor's;\n! id */\n);",
+        "CREATE TABLE t (\n id int, -- editor's id\n pid int # page's \"id\n);",
+        "CREATE TABLE t (`editor's id\\` int);",
+        'CREATE TABLE t (id int COMMENT "editor\'s \\" id");',
+        "CREATE TABLE t (id int COMMENT 'three;\nUSE lines\n-- /* of text');",
+        "CREATE TABLE t (id int DEFAULT (1--1)); -- editor's",
+        "/* the editor's\nrows */",
+        "INSERT INTO t VALUES (\"it's\", '\\\\', 'a\\\nb'); /* it's */",
+    ],
+)
+def test_quotes_and_comments_hide_no_later_statement(statement: str, tmp_path: Path) -> None:
+    kept = SMALL + f"{statement}\nINSERT INTO pages VALUES ('utf8mb4_0900_ai_ci');\n".encode()
+    assert converted(tmp_path, kept + b"USE live;\n") == (kept + b"\n", ())
+
+
 def zipped(content: bytes, *others: str) -> bytes:
     with ZipFile(buffer := BytesIO(), "w") as archive:
         for name in ("dump.sql", *others):
@@ -83,6 +102,9 @@ FORMS = {
     "zip of macOS": zipped(SMALL, "__MACOSX/._dump.sql"),
     "with the warning of mysqldump": b"mysqldump: [Warning] Using a password on the command line\n"
     + SMALL,
+    "with an apostrophe in a warning": b"mysqldump: Couldn't read keys\n" + SMALL,
+    "with a comment after USE": b"USE live; -- the site\n" + SMALL,
+    "without a semicolon after USE": b"USE `live`\n" + SMALL,
     "of MariaDB": b"/*M!999999\\- enable the sandbox mode */ \n" + SMALL,
 }
 
@@ -102,6 +124,9 @@ REFUSED = {
     "truncated": (b"-- MySQL dump 10\n" + SMALL, "incomplete"),
     "truncated gzip": (gzip.compress(SMALL * 9)[:-9], "damaged"),
     "several databases": (b"USE `a`;\nUSE `b`;\n" + SMALL, "several databases (a, b)"),
+    "unclosed comment": (SMALL + b"/* the rows\n", "never closed"),
+    "rows after USE": (SMALL + b"USE a; INSERT INTO pages VALUES (1);\n", "line 2"),
+    "USE after a long comment": (SMALL + b"/* the\nsite */ USE a;\n", "line 3"),
     "other tables": (b"CREATE TABLE `orders` (id int);\n", "no table `pages`"),
     "no dump": (b"<html>", "no table `pages`"),
     "empty": (b"", "no table `pages`"),
