@@ -31,6 +31,18 @@ if TYPE_CHECKING:
 VERSION_NAMES = Choices(names_in("optional.typo3.versions", "VERSIONS"))
 CACHES = Choices(names_in("optional.typo3.versions", "LIFETIMES"), SEVERAL)
 EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), SEVERAL)
+SITE_OPTIONS = ("--caches", "--with", "--env", "--more", "--persistent")
+"""The options that affect only `redis.php`."""
+REDIS_OPTIONS = (
+    "--user",
+    "--tls",
+    "--host",
+    "--socket",
+    "--folder",
+    "--prefix",
+    "--first-database",
+)
+"""The options that say how to reach the site's keys."""
 
 
 @environment_task(
@@ -43,8 +55,14 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
         "user": Option("the Redis user", None, "app, if the environment has ACL users"),
         "tls": "use TLS for the connection",
         "host": Option("the address of another Redis", None, "the environment's"),
-        "port": Option("the port of that Redis", number=whole(1, 65535)),
-        "socket": Option("the Unix socket of Redis, instead of an address", None, "none", "PATH"),
+        "port": Option("the port of that Redis", number=whole(1, 65535), needs=("--host",)),
+        "socket": Option(
+            "the Unix socket of Redis, instead of an address",
+            None,
+            "none",
+            "PATH",
+            excludes=("--host",),
+        ),
         "env": "read the address and password from PHP's environment variables REDIS_HOST, "
         "REDIS_PORT and REDIS_PASSWORD",
         "folder": Option(
@@ -59,9 +77,15 @@ EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), S
             "the lowest database to use, if several sites share a Redis", number=whole(0, 100_000)
         ),
         "persistent": "use persistent connections for caches",
-        "watch": "print a script instead: it installs a service that flushes stale pages "
-        "after a failover",
-        "off": "print the steps that remove Redis from the site instead",
+        "watch": Option(
+            "print a script instead: it installs a service that flushes stale pages "
+            "after a failover",
+            excludes=SITE_OPTIONS,
+        ),
+        "off": Option(
+            "print the steps that remove Redis from the site instead",
+            excludes=("--watch", "--mode", *SITE_OPTIONS, *REDIS_OPTIONS),
+        ),
     },
 )
 @read_only()
@@ -127,7 +151,7 @@ def extension(to: str = "dist") -> None:
     """
     from redis_ha.optional.typo3.extension import build
 
-    say(str(build(Path(to))))
+    say(str(build(Path(to).expanduser())))
 
 
 @task(TaskGroup.SITE, help={"to": Option("the folder of the add-on", value="FOLDER")})
@@ -145,7 +169,7 @@ def ddev(to: str = "dist/ddev-redis-ha") -> None:
 
 
 def _split(names: str) -> tuple[str, ...]:
-    return tuple(name for name in names.split(",") if name)
+    return tuple(names.replace(",", " ").split())
 
 
 @lazy_environment_task(
@@ -226,7 +250,7 @@ def find_php(command: str, variables: str) -> Php:
     if variables.startswith(environment.CONTAINER_SCHEME):
         values = environment_of(environment.read_container(variables))
     elif variables:
-        path = Path(variables)
+        path = Path(variables).expanduser()
         values = environment.read_variables(path / environment.DDEV if path.is_dir() else path)
     return Php(command or Php.command, values)
 
@@ -250,7 +274,7 @@ def read_site(environment_options: EnvironmentOptions, place: str, php: Php) -> 
         return php_in_container(environment.read_container(place), php)
     if "://" in place:
         return php_over_ssh(read_location(place), php)
-    return _read_folder(Path(place), php)
+    return _read_folder(Path(place).expanduser(), php)
 
 
 def _read_folder(folder: Path, php: Php) -> Site:

@@ -388,6 +388,7 @@ def watch_script(environment: Environment, request: SettingsRequest) -> str:
         RedisHaError: this version does not support the prefix, or a user or TLS is set.
     """
     _check_names(request)
+    _check_choices("--mode", (request.mode,), MODES, {})
     if request.mode == SENTINEL:
         raise RedisHaError(f"--watch: `--mode {SENTINEL}` needs no service: it never loses a flush")
     if request.user not in ("", DEFAULT):

@@ -259,6 +259,8 @@ def test_watch_service_supports_only_the_default_user() -> None:
     )
     with pytest.raises(RedisHaError, match="default user"):
         typo3_settings.watch_script(environment(), SettingsRequest(V13, "proxy", user="typo3"))
+    with pytest.raises(RedisHaError, match="--mode"):
+        typo3_settings.watch_script(environment(), SettingsRequest(V13, "porxy"))
 
 
 @pytest.mark.parametrize("mode", ["proxy", "sentinel"])
