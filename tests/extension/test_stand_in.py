@@ -14,6 +14,7 @@ import pytest
 import redis
 
 from redis_ha.nodes.pages import responds
+from redis_ha.optional.typo3 import extension
 from redis_ha.wait import wait_until
 from tests.extension.web_site import running
 from tests.php.servers import ADDRESS, TIMEOUT_S, Server, free_port
@@ -178,6 +179,60 @@ def test_the_local_file_has_the_settings_that_must_survive_a_new_print(site: Sit
     local = "<?php return ['oneWebServer' => false, 'cachePrefix' => 'r2_'];"
     (site.folder / "redis.local.php").write_text(local)
     assert site.command(code).stdout == f"false database 5, prefix `{SITE_PREFIX}r2_`"
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+@pytest.mark.parametrize(
+    ("old", "databases", "advice"),
+    [
+        ((0, 1), "'sessions' => 0, 'frontendSessions' => 1", None),
+        ((7, 7), "'sessions' => 7, 'frontendSessions' => 7", None),
+        ((0, 1), "'sessions' => 0", "'frontendSessions' => 1"),
+        ((3, 3), "'sessions' => 3", "'locks' => 2"),
+        ((2, 5), "'frontendSessions' => 5", "'pages' => 4"),
+    ],
+)
+def test_the_preview_names_the_setting_that_keeps_all_logins(
+    site: Site, old: tuple[int, int], databases: str, advice: str | None
+) -> None:
+    def problems(databases: str) -> list[str]:
+        local = f"<?php return ['databases' => [{databases}]];"
+        (site.folder / "redis.local.php").write_text(local)
+        code = r"echo json_encode(RedisHa\Typo3Sentinel\Status\Preview::lines('new.php'));"
+        lines = json.loads(site.command(code).stdout)
+        return [line["remark"] for line in lines if not line["isGood"]]
+
+    (settings := site.folder / "redis.php").rename(site.folder / "new.php")
+    settings.write_text(f"""<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['session'] = array_map(
+        fn ($number) => ['backend' => 'RedisSessionBackend', 'options' => ['database' => $number]],
+        ['BE' => {old[0]}, 'FE' => {old[1]}],
+    );""")
+    if advice:
+        (problem,) = problems(databases)
+        assert advice in problem
+        databases += f", {advice}"
+    assert problems(databases) == []
+
+
+@EACH_MODE
+def test_frontend_sessions_can_have_their_own_database(site: Site) -> None:
+    local = "<?php return ['databases' => ['frontendSessions' => 0]];"
+    (site.folder / "redis.local.php").write_text(local)
+    system = json.loads(site.command("echo json_encode($TYPO3_CONF_VARS['SYS']);").stdout)
+    assert [system["session"][kind]["options"]["database"] for kind in ("BE", "FE")] == [2, 0]
+    assert list(system["caching"]["cacheConfigurations"]) == ["pages"]
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_the_manuals_recipe_for_releases_works_behind_a_symbolic_link(site: Site) -> None:
+    manual = (extension.SOURCE / "Documentation/Index.rst").read_text()
+    (recipe,) = (block for block in manual.split("\n\n") if "REVISION is missing" in block)
+    shared = Path(mkdtemp(dir=site.folder)) / "redis.local.php"
+    shared.write_text(f"<?php {recipe}")
+    (site.folder / shared.name).symlink_to(shared)
+    (site.folder / "REVISION").write_text("0123456789abcdef\n")
+    place = site.command(r"echo RedisHa\Typo3Sentinel\Setup::places()['pages'];").stdout
+    assert f"{SITE_PREFIX}0123456789ab_" in place
 
 
 def own_prefix(prefix: str) -> dict[str, object]:

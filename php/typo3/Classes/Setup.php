@@ -31,7 +31,7 @@ final class Setup
         'ratelimiter' => 'a lost entry would allow more password guesses',
     ];
 
-    private const NOT_CACHES = ['sessions' => true, 'locks' => true];
+    private const NOT_CACHES = ['sessions' => true, 'frontendSessions' => true, 'locks' => true];
     private const DATABASES = ['sessions' => 2, 'locks' => 3, 'hash' => 4, 'pages' => 5, 'rootline' => 6];
     private const DATABASES_OF_12 = self::DATABASES + ['imagesizes' => 7];
 
@@ -53,7 +53,8 @@ final class Setup
      * @param ServerSettings $servers `sentinels` and `master`, or `server` for a single Redis; `user`, `password`,
      *     `tls` and the other settings of RedisHa\Sentinel\Settings
      * @param array<string, int>|null $databases what moves to these servers, each with its database: `sessions`,
-     *     `locks` and names of caches; null for everything that is worth it
+     *     `locks` and names of caches; null for everything that is worth it. `frontendSessions` gives those of the
+     *     frontend another database than `sessions`
      * @param bool $oneWebServer lets all locks work as files while Redis is away
      * @param string $prefix what keys of caches and sessions begin with, if several sites share the databases. It keeps
      *     their locks apart too
@@ -87,7 +88,8 @@ final class Setup
         }
         if (isset($databases['sessions'])) {
             $confirmation = $minReplicas === null ? [] : ['minReplicas' => $minReplicas];
-            self::moveSessions(self::options($databases['sessions'], $prefix) + $confirmation);
+            self::moveSessions('BE', self::options($databases['sessions'], $prefix) + $confirmation);
+            self::moveSessions('FE', self::options($databases['frontendSessions'] ?? $databases['sessions'], $prefix) + $confirmation);
         }
         if ($locks->database !== null || self::lockDatabase() === null) {
             self::$locks = $locks;
@@ -176,14 +178,12 @@ final class Setup
     }
 
     /** @param array<string, int|string> $options */
-    private static function moveSessions(array $options): void
+    private static function moveSessions(string $kind, array $options): void
     {
         /** @var array{SYS: array{session: array<string, array<string, mixed>>, Objects: array<string, mixed>}} $variables */
         $variables = &$GLOBALS['TYPO3_CONF_VARS'];
-        foreach (['BE', 'FE'] as $kind) {
-            $variables['SYS']['session'][$kind]['backend'] = RedisSentinelSessions::class;
-            $variables['SYS']['session'][$kind]['options'] = $options;
-        }
+        $variables['SYS']['session'][$kind]['backend'] = RedisSentinelSessions::class;
+        $variables['SYS']['session'][$kind]['options'] = $options;
         $variables['SYS']['Objects'][SessionManager::class] ??= ['className' => FrugalSessionManager::class];
     }
 
@@ -194,6 +194,9 @@ final class Setup
      */
     private static function reserve(Settings $settings, array $databases): void
     {
+        if (isset($databases['frontendSessions']) && !isset($databases['sessions'])) {
+            throw new InvalidArgumentException('databases: `frontendSessions` needs `sessions` in the same call');
+        }
         $all = array_map(static fn (array $parts): array => array_diff_key($parts, $databases), self::$databases);
         $id = $settings->id();
         $all[$id] = ($all[$id] ?? []) + $databases;
@@ -212,10 +215,17 @@ final class Setup
                 throw new InvalidArgumentException("databases: write 'NAME' => NUMBER, such as 'pages' => 5");
             }
         }
-        foreach (array_count_values($databases) as $database => $count) {
-            if ($count > 1) {
-                $names = implode('` and `', array_keys($databases, $database, true));
-                throw new InvalidArgumentException("`{$names}` need databases of their own");
+        foreach ($databases as $database) {
+            $names = array_keys($databases, $database, true);
+            $movable = array_diff($names, ['sessions', 'frontendSessions']);
+            if (count($names) > 1 && $movable !== []) {
+                throw new InvalidArgumentException(sprintf(
+                    "`%s` need databases of their own, but share %d: choose another in `databases`, such as '%s' => %d",
+                    implode('` and `', $names),
+                    $database,
+                    end($movable),
+                    current(array_diff(range(2, count($databases) + 2), $databases)), // Other programs often use 0 and 1.
+                ));
             }
         }
     }

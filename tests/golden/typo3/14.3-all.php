@@ -51,7 +51,7 @@ $cachesInRedis = (static function (): array {
     $defaults = ['prefix' => '', 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
     $local = is_array($local) ? array_replace($defaults, $local) : [];
-    $parts = ['sessions', 'locks', ...$names];
+    $parts = ['sessions', 'frontendSessions', 'locks', ...$names];
     // A misspelled name would leave this installation with the keys of another one.
     if (
         array_map('gettype', $local) !== array_map('gettype', $defaults)
@@ -105,10 +105,10 @@ $cachesInRedis = (static function (): array {
         $configurations[$name]['options'] = $own + ['connectionTimeout' => 1] + $server;
     }
 
-    foreach (['BE', 'FE'] as $kind) {
+    foreach (['BE' => 'sessions', 'FE' => 'frontendSessions'] as $kind => $part) {
         $session = &$GLOBALS['TYPO3_CONF_VARS']['SYS']['session'][$kind];
         $session['backend'] = \TYPO3\CMS\Core\Session\Backend\RedisSessionBackend::class;
-        $session['options'] = ['database' => $local['databases']['sessions'] ?? 2] + $server;
+        $session['options'] = ['database' => $local['databases'][$part] ?? $local['databases']['sessions'] ?? 2] + $server;
         unset($session);
     }
 

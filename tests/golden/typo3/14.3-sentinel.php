@@ -35,7 +35,7 @@ $cachesInRedis = (static function (): array {
     $defaults = ['prefix' => 'shop_', 'cachePrefix' => '', 'oneWebServer' => true, 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
     $local = is_array($local) ? array_replace($defaults, $local) : [];
-    $parts = array_keys($databases);
+    $parts = [...array_keys($databases), 'frontendSessions'];
     // A misspelled name would leave this installation with the keys of another one.
     if (
         array_map('gettype', $local) !== array_map('gettype', $defaults)
