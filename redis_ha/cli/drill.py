@@ -69,6 +69,7 @@ LOAD_OPTIONS = {
         "50 of php-session, 20 of a TYPO3 site",
         "N",
         options.whole(1, 1000),
+        needs=("--clients", "--site", "--mode"),
     ),
 }
 
@@ -93,12 +94,15 @@ def _on_nodes_of_site(body: Body) -> Body:
     return with_environment
 
 
-def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
+def _client_kinds(clients: str, mode: str, site: str, requests: int | None) -> tuple[str, ...]:
     """Return the additional clients. Only the users of the site notice its mode."""
     from redis_ha.drill.plan import split_names
-    from redis_ha.drill.web_history import EDITOR, PAGE, VISITOR
+    from redis_ha.drill.web_history import EDITOR, PAGE, VISIT_KINDS, VISITOR
 
-    return tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
+    kinds = tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
+    if requests and not (site or {*kinds} & {*VISIT_KINDS}):
+        raise RedisHaError(f"--requests only works with --site, or with {', '.join(VISIT_KINDS)}")
+    return kinds
 
 
 @contextmanager
@@ -175,7 +179,7 @@ def failover(
         raise RedisHaError(f"`failover` takes a fault, and `{fault}` is a node", fix=fix)
     require_permission(environment, "failover", confirm)
     environment.require_up()
-    kinds = _client_kinds(clients, mode)
+    kinds = _client_kinds(clients, mode, site, requests)
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
     plan = replace(plan, site=_explore(environment, site, requests), handover=not no_handover)
     with (
@@ -256,7 +260,7 @@ def drill(
         folder,
         compare=compare,
         load=load,
-        clients=_client_kinds(clients, mode),
+        clients=_client_kinds(clients, mode, site, requests),
         requests_per_s=requests,
     )
     visited = _explore(environment, site, requests)

@@ -88,7 +88,7 @@ def read_passwords(path: str) -> list[dict[str, str]]:
     """
     if not path:
         return [{role: os.environ.get(f"REDIS_HA_{role.upper()}_PASSWORD", "") for role in ROLES}]
-    lines = f"{input_files.read_text(Path(path), input_files.PASSWORDS)}\n".split("\n")
+    lines = f"{input_files.read_text(Path(path).expanduser(), input_files.PASSWORDS)}\n".split("\n")
     pairs = product(*map(input_files.spellings, lines[: len(ROLES)]))
     return [dict(zip(ROLES, pair, strict=True)) for pair in pairs]
 
@@ -107,7 +107,9 @@ def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
         if cert or key:
             raise RedisHaError("--cert and --key: only with --tls or --ca")
         return None
-    trusted, *own = (input_files.read_pem(Path(name)) if name else "" for name in (ca, cert, key))
+    trusted, *own = (
+        input_files.read_pem(Path(name).expanduser()) if name else "" for name in (ca, cert, key)
+    )
     try:
         context = ssl.create_default_context(cadata=trusted or None)
         context.check_hostname = not ca

@@ -58,6 +58,7 @@ SOURCES = {
             "write the metrics once, for node_exporter; - prints them",
             default="none",
             value="FILE",
+            excludes=("--listen",),
         ),
     },
     more=SOURCES,

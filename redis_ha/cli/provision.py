@@ -186,6 +186,7 @@ def _writing(steps: output.Steps, json: str) -> Iterator[None]:
             "a manual installation; no machine is contacted",
             default="none",
             value="FOLDER",
+            excludes=("--node",),
         ),
     },
     words=("node",),
