@@ -10,7 +10,7 @@ from redis_ha.cluster.changing import handover
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.doctor import firewall, hooks, host, loading, rules, server_rules
+from redis_ha.doctor import firewall, hooks, host, loading, local_clients, rules, server_rules
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.finding import Finding, Requirement, Severity
@@ -205,6 +205,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
             *_undrilled_versions(environment, snapshot),
             *server_rules.check_running(snapshot),
             *loading.skipped_commands(snapshot),
+            *local_clients.findings(environment, snapshot),
             *_role_findings(environment),
             *_automatic_restarts(environment),
             *_small_machines(environment),
