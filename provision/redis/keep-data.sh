@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Set aside the data of a stopped Redis before a full sync replaces them, by adding the date to
 # their names.
-# usage: keep-data.sh --name NAME... [--without-room fail] [OPTION of place.sh]...
+# usage: keep-data.sh --name NAME... [--without-room fail] [--copy yes] [OPTION of place.sh]...
 #   --name NAME  an entry of this Redis in the data directory; others may belong to another instance
+#   --copy yes   leave the data in place too, because Redis will load them
 # Prints where the data are, or why they are not saved.
 set -euo pipefail
 
@@ -10,6 +11,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/place.sh"
 
 WITHOUT_ROOM=
+COPY=
 NAMES=()
 
 parse() {
@@ -17,6 +19,7 @@ parse() {
 		case $1 in
 		--name) NAMES+=("${2:?}") ;;
 		--without-room) WITHOUT_ROOM=${2:?} ;;
+		--copy) COPY=${2:?} ;;
 		*) parse_place "$@" ;;
 		esac
 		shift 2
@@ -39,14 +42,16 @@ unused_name() {
 }
 
 main() {
-	local file size name files=() aliases=() saved=()
+	local file size name files=() aliases=() saved=() keep=(mv -T)
 	parse "$@"
+	[ -z "$COPY" ] || keep=(cp -aT)
 	cd "$ROOT$DATA"
 	while read -r file; do
 		if is_alias "$file"; then aliases+=("./$file"); else files+=("./$file"); fi
 	done < <(entries_named . "${NAMES[@]}")
 	[ ${#files[@]} -gt 0 ] || return 0
 	size=$(du -ck "${files[@]}" | tail -n 1 | cut -f 1)
+	[ -z "$COPY" ] || size=$((2 * size))
 	if ! has_room "$size"; then
 		[ "$WITHOUT_ROOM" != fail ] || die "$ROOT$DATA has no room to keep the present data"
 		echo "its old data are not saved: $ROOT$DATA has no room for $((size / 1024 + 1)) MiB more"
@@ -54,10 +59,10 @@ main() {
 	fi
 	for file in "${files[@]}"; do
 		name=$(unused_name "${file#./}")
-		writing "$ROOT$DATA/$name" mv -T "$file" "$name"
+		writing "$ROOT$DATA/$name" "${keep[@]}" "$file" "$name"
 		saved+=("$ROOT$DATA/$name")
 	done
-	rm -f "${aliases[@]}"
+	[ -n "$COPY" ] || rm -f "${aliases[@]}"
 	printf 'its old data are saved: %s\n' "${saved[*]}"
 }
 

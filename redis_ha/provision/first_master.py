@@ -17,10 +17,12 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
+from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, other_instances, stored_data
 from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
 from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import poll
 
 UNCLEAR = "cannot determine which node has the newest data"
@@ -216,7 +218,10 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
 
     If another master is running, all servers are stopped first, including the Sentinels.
     """
-    if run.is_check or not choice.is_selected:
+    if run.is_check:
+        return snapshot
+    saved = _save_earlier_data(run, snapshot, choice)
+    if not choice.is_selected:
         return snapshot
     environment = run.environment
     if choice.stops_all(snapshot):
@@ -226,10 +231,35 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     for name, file in choice.snapshots:
         if name == choice.master:
             stored_data.load_snapshot(run, environment.node(name), file)
-        else:  # its first full sync would overwrite the file
+        elif name not in saved:  # its first full sync would overwrite the file
             stored_data.save_data(run, environment.node(name))
     select(run, environment.node(choice.master))
     return snapshot
+
+
+def _save_earlier_data(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> list[str]:
+    """Save the files of a Redis that ran on a machine before ours; return the names of its nodes.
+
+    Our Redis uses the same file names, so a full sync or a rewrite would replace them.
+    """
+    environment = run.environment
+    is_decided = choice.is_selected or snapshot.master
+    if not (run.has_servers and is_decided and isinstance(environment.provider, ExistingMachines)):
+        return []
+    down = {server.name for server in snapshot.nodes if server.is_down}
+    nodes = [
+        node for node in run.nodes if node.name in down and _has_earlier_data(environment, node)
+    ]
+    for node in nodes:
+        is_master = node.name == choice.master
+        stored_data.save_data(run, node, is_required=not is_master, as_copy=is_master)
+    return [node.name for node in nodes]
+
+
+def _has_earlier_data(environment: Environment, node: Node) -> bool:
+    # A node is already selected if it was given a backup, or if its data were saved before.
+    is_new = REDIS in other_instances.not_installed(node) and node.read(CHOSEN)[CHOSEN] is None
+    return is_new and read_stored(environment, node).exists
 
 
 def select(run: ScriptRun, node: Node) -> None:

@@ -2,7 +2,7 @@
 
 import re
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Literal
 
@@ -24,6 +24,7 @@ from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import other_instances, plan, stored_data
 from redis_ha.provision.access import firewall
+from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -70,8 +71,7 @@ def check_machines(
     nodes = [node for node in environment.nodes.values() if node.name not in problems]
     results = run_each(nodes, partial(_examine, environment))
     problems |= {name: str(result) for name, result in results.items() if result}
-    if found := [result for result in results.values() if isinstance(result, WrongMachine)]:
-        raise RedisHaError("; ".join(map(str, found)))
+    _refuse_wrong_machines(results.values())
     if not problems.keys() & {node.name for node in environment.server_nodes}:
         return problems
     usable = frozenset(environment.nodes.keys() - problems.keys())
@@ -81,6 +81,20 @@ def check_machines(
         names = ", ".join(sorted(usable))
         log(f"{names}: only packages are installed, until all machines can be used")
     raise CheckFailed(f"{'; '.join(problems.values())}; then repeat `{CMD} up`")
+
+
+def require_no_other_redis(environment: Environment) -> None:
+    """Refuse existing machines on which another Redis is in the way, as `check_machines` does."""
+    if isinstance(environment.provider, ExistingMachines):
+        running = environment.provider.running()
+        nodes = [node for node in environment.server_nodes if node.name in running]
+        _refuse_wrong_machines(run_each(nodes, partial(_examine, environment)).values())
+
+
+def _refuse_wrong_machines(results: Iterable[RedisHaError | None]) -> None:
+    if found := [result for result in results if isinstance(result, WrongMachine)]:
+        problems = "; ".join(str(item) for error in found for item in error.diagnoses)
+        raise RedisHaError(problems, details=[line for error in found for line in error.details])
 
 
 def require_checked(environment: Environment) -> None:
@@ -135,7 +149,7 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
         return CheckFailed(text, node=node.name)
     found = [(fact[1], f"{fact[2]} {fact[3]}") for fact in facts if fact[0] == "server"]
     if found and not servers.adopted:
-        return WrongMachine(_other_redis_text(node, found))
+        return _other_redis_error(node, found)
     conflicts = [*other_instances.conflicts(environment, node)]
     return WrongMachine(*conflicts) if conflicts else None
 
@@ -199,38 +213,52 @@ def _clock_text(ahead_s: float) -> str:
     return f"its clock is {minutes:.0f} minutes {direction} this machine's: correct it"
 
 
-def _other_redis_text(node: Node, found: list[tuple[str, str]]) -> str:
+def _other_redis_error(node: Node, found: list[tuple[str, str]]) -> WrongMachine:
     """Describe the Redis that already runs on a machine, and the operator's options."""
     servers = ", ".join(f"{server} ({unit})" for unit, server in found)
+    problem = f"redis-ha did not install the Redis that runs there: {servers}; nothing was changed"
     own_units = {unit for process in node.servers for unit in process.units}
     port = "" if own_units & {unit for unit, _ in found} else "set another port in the inventory, "
     configs = node.read(*(process.config for process in node.servers)).values()
-    keep = f"adopt it (`{CMD} adopt --sentinels {node.address} --write FILE`)"
     uses_tls = any(has_tls(text) for text in configs if text)
+    keep, routes = f"adopt it (`{CMD} adopt --sentinels {node.address} --write FILE`)", []
     if not any(_is_sentinel(node, *entry) for entry in found):
-        keep = _lone_redis_advice(node, found[0][1], uses_tls=uses_tls)
+        keep = "bring its data along as follows (docs/moving.md)"
+        routes = [*_lone_redis_routes(node, found[0][1], uses_tls=uses_tls)]
     elif uses_tls:
         keep = (
             f"move its data to other machines (`{CMD} backup --sentinels {node.address}`, then "
             f"`{CMD} up --from`; a set with TLS cannot be adopted)"
         )
-    return (
-        f"{node.name}: redis-ha did not install the Redis that runs there: {servers}; nothing was "
-        f"changed. To continue, {keep}, {port}use another machine, or remove that Redis"
-    )
+    message = f"{problem}. To continue, {port}use another machine, or {keep}"
+    return WrongMachine(message, node=node.name, details=routes)
 
 
 def _is_sentinel(node: Node, unit: str, server: str) -> bool:
     return SENTINEL in unit + server or server.endswith(tuple(f":{p}" for p in node.spec.sentinels))
 
 
-def _lone_redis_advice(node: Node, server: str, *, uses_tls: bool) -> str:
-    """Return advice on keeping the data of a Redis that has no Sentinel on its machine."""
+def _lone_redis_routes(node: Node, server: str, *, uses_tls: bool) -> Iterator[str]:
+    """Yield the ways to keep the data of a Redis that has no Sentinel on its machine."""
     port = server.rpartition(":")[2] if ":" in server else "PORT"
     url = f"{'rediss' if uses_tls else 'redis'}://{endpoint(node.address, port)}"
-    move = f"move it to a set on other machines (`{CMD} up --from {url}`)"
-    adopt = f"adopt it if it has Sentinels (`{CMD} adopt --sentinels ADDRESS --write FILE`)"
-    return move if uses_tls else f"{move}, {adopt}"
+    if node.processes.of(REDIS):
+        yield (
+            f"With an outage during the installation: have it save its data in {DATA}, stop and "
+            f"disable it, and run `{CMD} up --data-from {node.name}`."
+        )
+    yield (
+        f"With a short pause: take {node.name} out of the inventory, and run "
+        f"`{CMD} up --from {url}`. Then stop and disable the old Redis, add {node.name} again, and "
+        f"run `{CMD} up`. Until then, two servers cannot fail over."
+    )
+    if not uses_tls:
+        yield f"If it has Sentinels, adopt it: `{CMD} adopt --sentinels ADDRESS --write FILE`."
+    yield "Its files stay on disk. Do not purge its package, which would delete them."
+    yield (
+        f"Afterwards, applications on {node.name} must connect through the Sentinels or a proxy: "
+        "the Redis at 127.0.0.1 is not always the master."
+    )
 
 
 def automatic_restarts(environment: Environment) -> dict[tuple[str, str], list[str]]:

@@ -172,17 +172,21 @@ def name_flags(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(word for name in names for word in ("--name", name))
 
 
-def save_data(run: ScriptRun, node: Node, *, is_required: bool = False) -> None:
+def save_data(
+    run: ScriptRun, node: Node, *, is_required: bool = False, as_copy: bool = False
+) -> None:
     """Set a stopped Redis's data files aside, by adding the date to their names.
 
     Args:
         is_required: fail if the disk has no room for both them and a full sync. By default they are
             then left in place.
+        as_copy: also leave them where Redis loads them.
     """
     names = name_flags(own_names(run.environment, node))
     flags = (*names, *(("--without-room", "fail") if is_required else ()), *place_flags(node))
     with uploaded(node, KEEP_SCRIPT) as script:
-        result = script.run(*flags)
+        copy = ("--copy", "yes") if as_copy else ()
+        result = script.run(*flags, *copy, timeout_s=provision_scripts.SCRIPT_TIMEOUT_S)
     run.log(f"{node.name}: {result.stdout.strip()}")
     run.has_changed = True
 

@@ -31,6 +31,14 @@ keep_data() { script keep-data --name "${FOLDER:-appendonlydir}" --name dump.rdb
 	[[ $output == "its old data are saved: "*"$data/appendonlydir.replaced-$today"* ]]
 }
 
+@test "a copy leaves the data where Redis loads them" {
+	keep_data --copy yes
+	[ "$status" -eq 0 ]
+	echo later >"$data/dump.rdb"
+	[ "$(cat "$data/dump.rdb.replaced-$today")" = keys ]
+	diff -r "$data/appendonlydir" "$data/appendonlydir.replaced-$today"
+}
+
 @test "data that were saved on the same day are not overwritten" {
 	mkdir "$data/appendonlydir.replaced-$today"
 	keep_data

@@ -119,6 +119,7 @@ def test_redis_of_another_tool_stops_with_the_choices(
         "redis1: redis-ha did not install the Redis that runs there: redis-ser"
     )
     assert "up --from redis://192.0.2.11:6379`" in message
+    assert "up --data-from redis1`" in message
     assert "adopt --sentinels 192.0.2.11" not in message
     assert ("set another port" in message) is port_helps
     assert (caught.value.exit_status, prepared) == (2, [])
