@@ -113,14 +113,16 @@ def up(
     from redis_ha.cluster.changing import wait
     from redis_ha.encryption import Key
     from redis_ha.nodes.release import downgrading
-    from redis_ha.operations import lifecycle
+    from redis_ha.operations import lifecycle, move_in
     from redis_ha.provision.plan import required_roles
     from redis_ha.provision.request import ProvisionRequest
     from redis_ha.provision.scripts import ScriptRun
 
-    is_move = "://" in from_
+    is_move = move.is_server(from_)
     if (password_file or ca) and not is_move:
         raise RedisHaError("--password-file and --ca are only for `--from redis://HOST:PORT`")
+    if (key or key_command) and (is_move or not from_):
+        raise RedisHaError("--key and --key-command are only for `--from BACKUP`")
     request = ProvisionRequest(
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,
@@ -129,18 +131,24 @@ def up(
         confirm_tls=lambda _: confirm == environment.topology.name,
     )
     backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ and not is_move else None
-    steps, next_steps = output.Steps(), []
+    steps, summary = output.Steps(), None
     run = ScriptRun(environment, required_roles(), steps.add, progress, request)
-    with downgrading(is_wanted=downgrade), unfinished_undo.confirming(environment, yes=yes):
+    with (
+        move.explaining_exit(environment),
+        downgrading(is_wanted=downgrade),
+        unfinished_undo.confirming(environment, yes=yes),
+    ):
+        move_in.forget_unstarted(environment)
         if is_move:
-            next_steps = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)
+            summary = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)
         elif data_from and not backup:
             move.keep_copy(run, steps)
         result = lifecycle.up(
             environment, steps.add, progress, request, backup=backup, display=steps
         )
-    if is_move:  # the master may fail as soon as this command exits
-        wait.wait_settled(environment)
+        if is_move:  # the master may fail as soon as this command exits
+            wait.wait_settled(environment)
+        next_steps = summary() if summary else []
     note(steps.summary)
     _show_result(environment, result, json=json, verbose=verbose)
     for line in next_steps:
@@ -242,7 +250,7 @@ def down(
     result = "is down" if how == "stop" else "is deleted"
     if not lifecycle.exists(environment):
         result = "does not exist, so nothing was changed"
-    move.before_down(environment)
+    move.before_down(environment, is_purge=how != "stop")
     lifecycle.down(environment, how, progress, display=output.spinner("stopping the nodes"))
     say(f"{environment.topology.name} {result} ({environment.choice.name})")
 

@@ -1,94 +1,94 @@
-"""The parts of `up` and `down` for a move from a running server: login, question and result."""
+"""What `up`, `down` and `status` ask and say about a move from a running server."""
 
 import os
+import re
 import select
 import sys
-from collections.abc import Callable
+import termios
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from redis_ha.cli import existing, output
+from redis_ha.cli import output, streams
 from redis_ha.cli.output import ERR, note, progress
-from redis_ha.errors import RedisHaError, Unreachable, WrongPassword
-from redis_ha.move import checks, replication
-from redis_ha.move.source import NAME as SOURCE
+from redis_ha.cli.source_login import VARIABLE, log_in, password_input
+from redis_ha.errors import RedisHaError, Unreachable
+from redis_ha.move import switch
+from redis_ha.move.settings import Comparison
 from redis_ha.move.source import Source, SourceAddress
 from redis_ha.nodes import unfinished_move
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.unfinished_move import MoveRecord, Phase
+from redis_ha.nodes.unfinished_move import PURGE, MoveRecord, Phase
 from redis_ha.operations import move_in
 from redis_ha.operations.lifecycle import Display
 from redis_ha.places import CMD
+from redis_ha.provision import machines
 from redis_ha.provision.scripts import ScriptRun
 
-VARIABLE = "REDIS_HA_REDIS_PASSWORD"
 ANSWER_POLL_S = 0.2
+WITHOUT_SCHEME = re.compile(r"[^/]+:\d+(/\d*)?|([^/]*@)?(\d+(\.\d+){3}|localhost)")
+Summary = Callable[[], list[str]]
+"""Checks the source once more, and returns the last lines of `up`."""
+
+
+def is_server(origin: str) -> bool:
+    """Return True if the value of `--from` names a running server, and not a backup."""
+    if WITHOUT_SCHEME.fullmatch(origin.strip()) and not Path(origin).exists():
+        raise RedisHaError("--from: the address of a server begins with redis:// or rediss://")
+    return "://" in origin
 
 
 def move(
     run: ScriptRun, url: str, display: Display, *, password_file: str, ca: str, yes: bool
-) -> list[str]:
-    """Move in from a server, unless that is already done; return the operator's next steps."""
+) -> Summary:
+    """Move in from a server. If that is already done, check that it has stayed closed."""
     environment, address = run.environment, SourceAddress.parse(url)
-    if run.request.data_from:
-        raise RedisHaError("use only one of `--from` and `--data-from`")
     if ca and not address.has_tls:
         raise RedisHaError(
             "--ca is only for a source with TLS, whose address begins with rediss://"
         )
-    wanted = MoveRecord(str(address), _absolute(password_file), _absolute(ca))
     # The variable would otherwise also become the set's own password, and so reach its files.
     variable = "" if password_file else os.environ.pop(VARIABLE, "")
-    record = unfinished_move.read(environment.folder) or wanted
-    if record.is_promoted and record.url != wanted.url:
-        raise RedisHaError(f"`--from` is for new nodes, and these have the data of {record.url}")
+    record = unfinished_move.read(environment.folder) or MoveRecord(str(address))
+    _require_possible(run, record, address, yes=yes)
+    if record.phase is Phase.DONE and move_in.has_replaced_source(environment, record):
+        return lambda: [f"\nNothing was copied: {address.endpoint} now belongs to the set."]
+    wanted = replace(
+        record, url=str(address), password_file=_absolute(password_file), ca=_absolute(ca)
+    )
+    source = log_in(environment, wanted, variable)
+    wanted = replace(wanted, password_input=password_input(source, wanted.password_file))
+    move_in.move_in(run, source, wanted, partial(_ask, yes=yes), display)
+    repeated = (
+        ["Nothing was copied: the switch had already happened."] if record.is_promoted else []
+    )
+    return lambda: ["", *repeated, *_next_steps(environment, source, has_variable=bool(variable))]
+
+
+def _require_possible(
+    run: ScriptRun, record: MoveRecord, address: SourceAddress, *, yes: bool
+) -> None:
+    """Run the checks that need no login to the source."""
+    if run.request.data_from:
+        raise RedisHaError("use only one of `--from` and `--data-from`")
+    if record.phase is not Phase.COPYING and record.url != str(address):
+        raise RedisHaError(
+            f"`--from` is for new nodes, and these have the data of {record.url}",
+            fix=f"use that address, or first remove the set with {PURGE}",
+        )
+    if not record.inventory:
+        machines.require_no_other_redis(run.environment)
     if not (yes or record.is_promoted or sys.stdin.isatty()):
         raise RedisHaError(
             "a move must ask before it stops writes on the source, but there is no terminal",
             fix="add `--yes` to switch as soon as the nodes have the data",
         )
-    if record.phase is not Phase.DONE:
-        source = _log_in(environment, wanted, variable, may_be_down=record.is_promoted)
-        move_in.move_in(run, source, wanted, partial(_ask, yes=yes), display)
-    return _next_steps(unfinished_move.read(environment.folder) or record, bool(variable))
 
 
 def _absolute(path: str) -> str:
     return str(Path(path).expanduser().absolute()) if path else ""
-
-
-def _log_in(
-    environment: Environment, record: MoveRecord, variable: str, *, may_be_down: bool = False
-) -> Source:
-    """Return the source with the password that it accepts; ask for one if there is none."""
-    from redis_ha.providers.hosts import HostsProvider  # slow to import
-
-    address = SourceAddress.parse(record.url)
-    tls = existing.tls_context({"tls": address.has_tls, "ca": record.ca, "cert": "", "key": ""})
-    checks.require_node_address(environment, address)
-    if isinstance(environment.provider, HostsProvider):
-        environment.provider.log_in()
-        environment.provider.reach_through(replication.first_node(environment).name, address.host)
-    file = record.password_file
-    passwords = [pair["redis"] for pair in existing.read_passwords(file)] if file else [variable]
-    try:
-        return _with_password([Source(address, password, tls) for password in passwords])
-    except Unreachable:
-        if may_be_down:
-            return Source(address, passwords[0], tls)
-        raise
-
-
-def _with_password(candidates: list[Source]) -> Source:
-    for source in candidates:
-        if source.accepts_login():
-            return source
-    address, tls = source.address, source.tls
-    if not source.password:
-        source = Source(address, existing.ask_password(SOURCE, address.user, VARIABLE), tls)
-        if source.accepts_login():
-            return source
-    raise WrongPassword(f"{SOURCE} rejects the password of the user {address.user or 'default'}")
 
 
 def _ask(facts: str, keep_up: Callable[[], object], *, yes: bool) -> bool:
@@ -97,26 +97,36 @@ def _ask(facts: str, keep_up: Callable[[], object], *, yes: bool) -> bool:
     if yes:
         return True
     note(f"To prepare them, run `{CMD} connect env` or `{CMD} typo3.settings` in another shell.")
-    ERR.print("Switch now? [y/N] ", end="")
+    with suppress(termios.error):  # keys that were pressed during the installation are no answer
+        termios.tcflush(sys.stdin, termios.TCIFLUSH)
+    if not streams.show_question("Switch now? [y/N] "):
+        return False
     while not select.select([sys.stdin], [], [], ANSWER_POLL_S)[0]:
         keep_up()
     return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
-def _next_steps(record: MoveRecord, has_variable: bool) -> list[str]:
-    address = SourceAddress.parse(record.url)
+def _next_steps(environment: Environment, source: Source, *, has_variable: bool) -> list[str]:
+    record = unfinished_move.read(environment.folder) or MoveRecord(str(source.address))
+    if not switch.check_source(source, record):
+        return [
+            f"The source at {source.address.endpoint} does not answer, so it was not checked. "
+            "The set has none of the writes that it may have taken since the switch."
+        ]
     steps = [
         "Switch the applications to the set. The source rejects their writes.",
-        f"Stop and disable the old server at {address.endpoint}: after a restart, it would take "
-        "writes again.",
+        f"Stop and disable the old server at {source.address.endpoint}: after a restart, it would "
+        "take writes again.",
     ]
     if has_variable:
         steps.append(f"Unset {VARIABLE}: other commands would use it as the set's password.")
     return [
-        "\nTo finish the move:",
+        *Comparison.read(environment.topology, source).eviction_warnings(),
+        *switch.replica_warnings(environment, source.info()),
+        "To finish the move:",
         *(f"{number}. {step}" for number, step in enumerate(steps, 1)),
         "Going back loses all writes since the switch. This command opens the old server again:",
-        f"  `{address.reopen_command(record.min_replicas)}`",
+        f"  `{record.reopen_command}`",
     ]
 
 
@@ -126,12 +136,53 @@ def keep_copy(run: ScriptRun, display: Display) -> None:
         move_in.keep_copy(run, record, display)
 
 
-def before_down(environment: Environment) -> None:
-    """Leave the source of an unfinished move as it was, or say how to do that."""
-    if not (record := unfinished_move.find(environment.folder)):
+@contextmanager
+def explaining_exit(environment: Environment) -> Iterator[None]:
+    """If the block fails while neither the source nor the set takes writes, say so."""
+    try:
+        yield
+    except BaseException as error:
+        if isinstance(error, RedisHaError):
+            error.revise(partial(unfinished_move.with_permission, environment.folder))
+        with suppress(RedisHaError):
+            record = unfinished_move.read(environment.folder)
+            is_said = not record or record.reopen_command in str(error)
+            if not (is_said or move_in.takes_writes(environment)):
+                _report_closed_source(environment)
+        raise
+
+
+def _report_closed_source(environment: Environment, *, is_purge: bool = False) -> None:
+    """Say how to reopen a source that a move has closed. Call it if the set takes no writes.
+
+    The source of a finished move is usually gone, so its silence is reported only before a purge,
+    which deletes the record.
+    """
+    record = unfinished_move.read(environment.folder)
+    if not record or record.phase is Phase.COPYING:
         return
-    variable = os.environ.get(VARIABLE, "")
-    move_in.interrupt(environment, partial(_log_in, environment, record, variable), progress)
-    if record.is_promoted:
-        command = SourceAddress.parse(record.url).reopen_command(record.min_replicas)
-        note(f"the source stays closed, because the set may have newer data; `{command}` opens it")
+    if move_in.has_replaced_source(environment, record):
+        return
+    # The file may be gone by now, or have been a pipe.
+    login = record if Path(record.password_file).is_file() else replace(record, password_file="")
+    try:
+        if log_in(environment, login, may_ask=False).is_closed:
+            note(f"the source stays closed, and rejects writes; {record.reopen_advice}")
+    except RedisHaError as error:
+        if is_purge or record.phase is not Phase.DONE or not isinstance(error, Unreachable):
+            note(f"the source rejects writes, unless it was reopened; {record.reopen_advice}")
+
+
+def after_status(environment: Environment) -> None:
+    """Report the source of a set that takes no writes. The verdict covers an unfinished move."""
+    if not unfinished_move.find(environment.folder):
+        _report_closed_source(environment)
+
+
+def before_down(environment: Environment, *, is_purge: bool) -> None:
+    """Leave the source of a move as it was, or say how to do that."""
+    if record := unfinished_move.find(environment.folder):
+        variable = os.environ.get(VARIABLE, "")
+        move_in.interrupt(environment, partial(log_in, environment, record, variable), progress)
+    if not record or record.is_promoted:
+        _report_closed_source(environment, is_purge=is_purge)

@@ -1,13 +1,14 @@
 """Reasons to refuse a move. No check changes the source."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from ipaddress import ip_address
 
 from redis_ha import ports, version
-from redis_ha.cluster.reading.redis_replies import memory_counted
-from redis_ha.errors import NotApplicable
+from redis_ha.errors import NotApplicable, ServerRefused, Unreachable
 from redis_ha.inventory.access import Access
+from redis_ha.kinds import Kind
 from redis_ha.move.source import (
     CLOSED,
     MAX_LAG,
@@ -16,10 +17,12 @@ from redis_ha.move.source import (
     Info,
     Source,
     SourceAddress,
+    data_bytes,
     error_reply,
 )
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.unfinished_move import PURGE, MoveRecord
 from redis_ha.places import CMD
 from redis_ha.providers import local
 from redis_ha.provision import capacity
@@ -27,8 +30,19 @@ from redis_ha.text import MIB
 
 OLDEST = (6, 2, 7)
 """In older versions, scripts ignore `min-replicas-to-write`."""
-WITH_DUMP = f"move in with a dump: `{CMD} up`, then stop the source and `{CMD} restore` its dump"
-ABANDON_WITH_DUMP = f"run `{CMD} down --purge`, and {WITH_DUMP}"
+WITH_DUMP = (
+    f"move in with a dump: run `{CMD} up`, test a dump with `{CMD} restore FILE --check`, then "
+    f"stop the source and load its last dump with `{CMD} restore FILE`"
+)
+ABANDON_WITH_DUMP = f"run {PURGE}, and {WITH_DUMP}"
+BUNDLED_MODULES = {
+    "ReJSON": ("json.",),
+    "bf": ("bf.", "cf.", "cms.", "topk.", "tdigest."),
+    "search": ("ft.", "_ft."),
+    "timeseries": ("ts.",),
+    "vectorset": ("vadd", "vsim"),
+}
+"""The modules that Redis's official image always loads, with the prefixes of their commands."""
 PROBES = {
     "+info": ("INFO", "server"),
     "+ping": ("PING",),
@@ -41,7 +55,9 @@ PROBES = {
 it rejects the invalid arguments."""
 
 
-def require_suitable(environment: Environment, source: Source, *, may_evict: bool) -> Info:
+def require_suitable(
+    environment: Environment, source: Source, record: MoveRecord, *, may_evict: bool
+) -> Info:
     """Check what the source and the inventory show; return the source's INFO.
 
     Raises:
@@ -53,10 +69,10 @@ def require_suitable(environment: Environment, source: Source, *, may_evict: boo
             fix=f"set `access.tls = true`, use a plain port of the source, or {WITH_DUMP}",
         )
     _require_permissions(source, "+info")
-    info = source.info()
+    info = source.info("all")
     _refuse(_kind_problems(info))
     _require_permissions(source, *PROBES)
-    _refuse(_setting_problems(source))
+    _refuse(_setting_problems(source, record))
     if environment.choice.name == local.LocalProvider.name:
         _require_loadable("this machine", local.find_server()[1], version.of_info(info))
     require_room(environment, {NAME: info}, may_evict=may_evict)
@@ -99,7 +115,7 @@ def _kind_problems(info: Info) -> Iterator[tuple[str, str]]:
         yield f"runs {found}, and a move needs 6.2.7 or newer", f"upgrade it, or {WITH_DUMP}"
 
 
-def _setting_problems(source: Source) -> Iterator[tuple[str, str]]:
+def _setting_problems(source: Source, record: MoveRecord) -> Iterator[tuple[str, str]]:
     if source.setting(MAX_LAG) == "0":
         yield (
             f"has `{MAX_LAG} 0`, so its writes cannot be stopped for the switch",
@@ -108,7 +124,7 @@ def _setting_problems(source: Source) -> Iterator[tuple[str, str]]:
     if source.setting(MIN_REPLICAS) == str(CLOSED):
         yield (
             "is still closed by an earlier move, and that set may have newer data",
-            f"to copy it anyway, first run `{source.address.reopen_command(0)}`",
+            f"to copy it anyway, first run `{record.reopen_command}`",
         )
     # A replica always presents its certificate, and the source does not know the set's CA.
     if source.address.has_tls and source.setting("tls-auth-clients") != "no":
@@ -131,26 +147,52 @@ def require_room(environment: Environment, infos: Mapping[str, Info], *, may_evi
                 server=name,
                 fix=f"set `redis.databases` to at least {max(highest) + 1}",
             )
-        backlog = min(info.get("mem_replication_backlog", 0), info.get("repl_backlog_size", 0))
-        needed = memory_counted(info) - backlog + settings.backlog_bytes
-        if 0 < settings.maxmemory_bytes < needed and not may_evict:
+        needed = data_bytes(info) + settings.backlog_bytes
+        if not 0 < settings.maxmemory_bytes < needed:
+            continue
+        evictable = _evictable_share(info, settings.maxmemory_policy)
+        if not (may_evict and evictable):
+            evict = ", or accept evictions with `--evict`" if evictable == 1 else ""
+            refusal = f"; with {settings.maxmemory_policy} the set could refuse all writes"
             raise NotApplicable(
                 f"the data need {needed / MIB:,.0f} MiB with the replication backlog, and "
-                f"`redis.maxmemory` is {settings.maxmemory}",
-                fix="raise it and repeat the command, or accept evictions with `--evict`",
+                f"`redis.maxmemory` is {settings.maxmemory}{'' if evict else refusal}",
+                fix=f"raise it and repeat the command{evict}",
             )
+
+
+def _evictable_share(info: Info, policy: str) -> float:
+    """Return the share of the keys that a policy may evict."""
+    if not policy.startswith("volatile"):
+        return float(policy.startswith("allkeys"))
+    keys = capacity.databases_in_use(info)
+    return sum(int(info[f"db{n}"]["expires"]) for n in keys) / max(1, sum(keys.values()))
 
 
 def require_compatible(source: Info, nodes: Mapping[str, Info]) -> None:
     """Check that each node can load the source's snapshot."""
     for name, info in nodes.items():
         _require_loadable(name, version.of_info(info), version.of_info(source))
-        if missing := ", ".join(sorted(_modules(source) - _modules(info))):
-            raise NotApplicable(
-                f"is missing modules that the source has loaded: {missing}",
-                server=name,
-                fix=f"load them on all nodes and repeat the command, or {ABANDON_WITH_DUMP}",
-            )
+        require_modules(name, info, source, ignored=_idle_modules(source))
+
+
+def require_modules(name: str, node: Info, source: Info, ignored: Iterable[str] = ()) -> None:
+    """Check that a node has the source's modules."""
+    if missing := ", ".join(sorted(_modules(source) - _modules(node) - {*ignored})):
+        raise NotApplicable(
+            f"is missing modules that the source has loaded: {missing}",
+            server=name,
+            fix=f"load them on all nodes and repeat the command; if no application needs them, "
+            f"run {PURGE}, delete their keys, restart the source without them, and move again",
+        )
+
+
+def _idle_modules(info: Info) -> Iterator[str]:
+    """Yield the bundled modules that no client has called. If one has keys, the sync fails."""
+    called = [key.lower().removeprefix("cmdstat_") for key in info if key.startswith("cmdstat_")]
+    for module, prefixes in BUNDLED_MODULES.items():
+        if called and not any(command.startswith(prefixes) for command in called):
+            yield module
 
 
 def _require_loadable(name: str, reader: version.Version, writer: version.Version) -> None:
@@ -158,7 +200,7 @@ def _require_loadable(name: str, reader: version.Version, writer: version.Versio
         raise NotApplicable(
             f"has {reader}, which cannot load the data of the source's {writer}",
             server=name,
-            fix=f"use nodes with {writer} or newer; `{CMD} down --purge` removes the current ones",
+            fix=f"use nodes with {writer} or newer; {PURGE} removes the current ones",
         )
 
 
@@ -179,6 +221,24 @@ def require_node_address(environment: Environment, address: SourceAddress) -> No
             fix="use an address of this machine that the nodes can reach, and add it to the "
             "source's `bind`",
         )
+
+
+def require_scheme(address: SourceAddress) -> None:
+    """Refuse `rediss://` for a port that answers without TLS. No password is sent to it."""
+    if not address.has_tls:
+        return
+    try:
+        Source(replace(address, user="", has_tls=False)).accepts_login()
+    except Unreachable:
+        return
+    except ServerRefused as error:
+        if error.diagnosis.kind is Kind.TLS:
+            return
+    raise NotApplicable(
+        f"does not use TLS on port {address.port}",
+        server=NAME,
+        fix="begin its address with redis://, or name its TLS port",
+    )
 
 
 def require_route(first: Node, source: Source) -> None:

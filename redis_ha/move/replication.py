@@ -24,19 +24,24 @@ from redis_ha.errors import (
     WrongPassword,
 )
 from redis_ha.guard.view import BLOCKED_USER, NO_MASTER
+from redis_ha.kinds import Kind
+from redis_ha.move import checks
+from redis_ha.move.source import FIXES, Info, Source
 from redis_ha.move.source import NAME as SOURCE
-from redis_ha.move.source import Info, Source
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_FOLDER
+from redis_ha.nodes.unfinished_move import PURGE
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.text import MIB
-from redis_ha.wait import now_s, ticks
+from redis_ha.wait import now_s, poll, ticks
 
 INTERVAL_S = 0.1
 REPORT_S = 5
 """The shortest time between two progress lines."""
+START_S = 60
+"""How long a Redis may take to listen after its start."""
 HANDSHAKE_S = 20
 """How long the first link to the source may take to appear."""
 OUTAGE_S = 600
@@ -121,6 +126,18 @@ def read_nodes(environment: Environment) -> dict[str, Info]:
     return for_each(environment.redis_nodes, read)
 
 
+def wait_for_nodes(environment: Environment) -> dict[str, Info]:
+    """Return the INFO of each Redis. A local one may not listen yet when its start returns."""
+
+    def read() -> dict[str, Info]:
+        try:
+            return read_nodes(environment)
+        except (Unreachable, SeveralFailed):
+            return {}
+
+    return poll(read, timeout_s=START_S) or read_nodes(environment)
+
+
 def hold(environment: Environment, node: Node) -> None:
     """Give a node the settings with which it starts. A link that is up continues."""
     _configure(environment, node, {**_own_login(environment, node), "masteruser": BLOCKED_USER})
@@ -147,7 +164,7 @@ def _own_login(environment: Environment, node: Node) -> Settings:
 
 def _configure(environment: Environment, node: Node, settings: Settings) -> None:
     with redis_client(patient(environment), node) as client:
-        send(client, "CONFIG", "SET", *(word for pair in settings.items() for word in pair))
+        send(client, "CONFIG", "SET", *(arg for pair in settings.items() for arg in pair))
 
 
 class Replication:
@@ -167,6 +184,7 @@ class Replication:
         """The run ID of each server that is released for a handshake, by node."""
         self._syncs: Counter[str] = Counter()
         """The links that each node has begun since it was last in sync."""
+        self._earlier_syncs: int = source.info()["sync_full"]
         self._counters: object = None
         self._advanced_s = now_s()
         self._report, self._reported_s = "", -float(REPORT_S)
@@ -183,9 +201,9 @@ class Replication:
             raise CheckFailed(
                 f"has {change} since the copy began, so the nodes keep their copy",
                 server=SOURCE,
-                fix=f"if the source has all data, run `{CMD} down --purge` and move again; if it "
-                f"has lost them, `{CMD} up --data-from {self._first.name}` starts the set with "
-                "the copy",
+                fix=f"if the source has all data, run {PURGE} and move again; if it has lost "
+                f"them, stop it first, and then `{CMD} up --data-from {self._first.name}` starts "
+                "the set with the copy",
             )
         return CopyState(source, read_nodes(self._environment))
 
@@ -245,11 +263,30 @@ class Replication:
                 self._syncs[name] = 0
                 self._repeat_failed_rewrite(node, info)
             return
+        if node is self._first:
+            self._require_snapshot(state.source)
         is_released = self._released.get(name) == info["run_id"]
         # The others keep their copy until the first node has the source's data again.
         has_master = node is self._first or state.has_reached(self._first.name, 0)
         if has_master and not (is_released or info["loading"]):
+            self._syncs[name] += name in self._released  # it has crashed since its release
+            if self._syncs[name] >= MAX_SYNCS:
+                checks.require_modules(name, info, state.source)
+                raise _failed_syncs(node, is_first=node is self._first)
             self._release(node, info["run_id"])
+
+    def _require_snapshot(self, source: Info) -> None:
+        """Abort if a full sync has failed because the source could not write its snapshot."""
+        has_tried = source["sync_full"] > self._earlier_syncs
+        has_failed = (
+            source["rdb_last_bgsave_status"] != "ok" and not source["rdb_bgsave_in_progress"]
+        )
+        if has_tried and has_failed and self._source.setting("repl-diskless-sync") == "no":
+            raise CheckFailed(
+                "cannot save the snapshot for the full sync, most often because its disk is full",
+                server=SOURCE,
+                fix=FIXES[Kind.DISK],
+            )
 
     def _repeat_failed_rewrite(self, node: Node, info: Info) -> None:
         if info["aof_last_bgrewrite_status"] != "ok":
@@ -263,8 +300,6 @@ class Replication:
         else:
             master = self._first.address, environment.topology.redis.port
             login = _own_login(environment, node)
-        if self._syncs[node.name] >= MAX_SYNCS:
-            raise _failed_syncs(node, is_first=node is self._first)
         self._released[node.name] = run_id
         with redis_client(patient(environment), node) as client:
             # Only a change of master ends a pending attempt. The replication history stays.

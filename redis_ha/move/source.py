@@ -1,7 +1,6 @@
 """The running server that a new set copies: its address, its state, and stopping its writes."""
 
 import re
-import shlex
 import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -13,6 +12,7 @@ from urllib.parse import quote, unquote, urlsplit
 import redis
 
 from redis_ha.cluster.reading.client import PATIENT_S, connection, send, server_reply
+from redis_ha.cluster.reading.redis_replies import memory_counted
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, Unreachable, WrongPassword
 from redis_ha.kinds import Kind
 from redis_ha.text import endpoint
@@ -31,6 +31,7 @@ FIXES = {
     Kind.TLS: "begin its address with rediss://",
     Kind.UNTRUSTED: "pass its CA with `--ca`; it must not ask for a client certificate",
     Kind.LOADING: "repeat the command when it has loaded them",
+    Kind.DISK: "free space on its disk, run `BGSAVE` there, and repeat the command",
 }
 """Fixes for errors of the source. The default fixes apply only to the servers of a set."""
 Info = Mapping[str, Any]
@@ -77,13 +78,6 @@ class SourceAddress:
         user = f"{quote(self.user, safe='')}@" if self.user else ""
         return f"{'rediss' if self.has_tls else 'redis'}://{user}{self.endpoint}"
 
-    def reopen_command(self, min_replicas: int) -> str:
-        """Return the command with which an operator lets the source take writes again."""
-        options = ["-h", self.host, "-p", str(self.port)]
-        options += ["--user", self.user] if self.user else []
-        options += ["--tls"] if self.has_tls else []
-        return f"redis-cli {shlex.join(options)} CONFIG SET {MIN_REPLICAS} {min_replicas}"
-
 
 @dataclass(frozen=True)
 class Source:
@@ -127,15 +121,38 @@ class Source:
                 raise
         return True
 
-    def info(self) -> Info:
+    def info(self, section: str = "default") -> Info:
         """Return the reply to INFO."""
         with self.connect() as client:
-            return dict(client.info())
+            return dict(client.info(section))
+
+    def settings(self, pattern: str) -> dict[str, str]:
+        """Return the running settings whose names match a pattern."""
+        with self.connect() as client:
+            return {name: value or "" for name, value in client.config_get(pattern).items()}
 
     def setting(self, name: str) -> str:
         """Return a running setting; it is empty if this server does not have it."""
+        return self.settings(name).get(name, "")
+
+    def count_sentinels(self) -> int:
+        """Return how many Sentinels listen on it, or 0 if this login may not ask."""
         with self.connect() as client:
-            return str(client.config_get(name).get(name, ""))
+            try:
+                return int(client.pubsub_numsub("__sentinel__:hello")[0][1])
+            except redis.ResponseError:
+                return 0
+
+    def seal(self) -> str:
+        """Return a value that changes if it is reopened for a while and takes writes.
+
+        The replication offset cannot show that: expiry and pings move it too.
+        """
+        info = self.info("all")
+        if config_set := info.get("cmdstat_config|set"):
+            return str(config_set["calls"] - config_set["failed_calls"])
+        # Redis 6.2 does not count subcommands. Here a mere save breaks the seal too.
+        return f"{info['rdb_last_save_time']}+{info['rdb_changes_since_last_save']}"
 
     @property
     def is_closed(self) -> bool:
@@ -161,10 +178,16 @@ class Source:
                 send(client, "CONFIG", "SET", MIN_REPLICAS, str(min_replicas))
 
 
-def error_reply(client: redis.Redis, *words: str) -> str:
-    """Send a command and return the server's error, or an empty text if there is none."""
+def error_reply(client: redis.Redis, *args: str) -> str:
+    """Send a command and return the server's error, or an empty string if there is none."""
     try:
-        send(client, *words)
+        send(client, *args)
     except redis.ResponseError as error:
         return server_reply(error) or ""
     return ""
+
+
+def data_bytes(info: Info) -> int:
+    """Return the memory that counts for `maxmemory`, without the replication backlog."""
+    backlog = min(info.get("mem_replication_backlog", 0), info.get("repl_backlog_size", 0))
+    return memory_counted(info) - int(backlog)

@@ -1,21 +1,25 @@
 """Switch the writes from the source to the set, so that the two never take writes together."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 
 from redis_ha.cluster.reading.client import patient, redis_client, send
+from redis_ha.cluster.reading.redis_replies import replica_entries
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError, Unreachable
+from redis_ha.kinds import Kind
 from redis_ha.move import replication
 from redis_ha.move.replication import Replication
-from redis_ha.move.source import MIN_REPLICAS, Source, SourceAddress
+from redis_ha.move.source import MIN_REPLICAS, Info, Source
 from redis_ha.move.source import NAME as SOURCE
 from redis_ha.nodes import Node, unfinished_move
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.unfinished_move import GATE, MoveRecord, Phase
+from redis_ha.nodes.unfinished_move import GATE, PURGE, MoveRecord, Phase
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.sentinel import NAME as SENTINEL
+from redis_ha.text import endpoint
 from redis_ha.wait import poll, wait_until
 
 CATCH_UP_S = 10
@@ -23,6 +27,38 @@ CATCH_UP_S = 10
 JOIN_S = 10
 """How long the Sentinels wait for the replicas to join the new master."""
 POLL_S = 0.01
+
+
+def _other_replicas(environment: Environment, source: Info) -> str:
+    """Return the addresses of the source's replicas, except the first node."""
+    first = replication.first_node(environment).address
+    own_ports = (0, environment.topology.redis.port)  # a node with TLS has no plain port
+    return ", ".join(
+        endpoint(entry["ip"], entry["port"])
+        for entry in replica_entries(source)
+        if not (entry["ip"] == first and entry["port"] in own_ports)
+    )
+
+
+def replica_warnings(environment: Environment, source: Info) -> Iterator[str]:
+    """Yield a warning if the source has replicas. Not every login can see their Sentinels."""
+    if replicas := _other_replicas(environment, source):
+        yield (
+            f"The source has other replicas: {replicas}. Stop their Sentinels first, "
+            "or they may promote one of them."
+        )
+
+
+def require_no_failover(environment: Environment, source: Source, record: MoveRecord) -> None:
+    """Refuse the switch while Sentinels could promote a replica, which would take writes."""
+    replicas = _other_replicas(environment, source.info())
+    if replicas and (count := source.count_sentinels()):
+        raise NotApplicable(
+            f"has running Sentinels ({count}) that could promote {replicas}, so the switch did "
+            "not happen",
+            server=SOURCE,
+            fix=f"stop and disable them; then `{record.command}` continues",
+        )
 
 
 def close_source(
@@ -35,6 +71,7 @@ def close_source(
     min_replicas = int(source.setting(MIN_REPLICAS))
     record = record.save(environment.folder, phase=Phase.CLOSED, min_replicas=min_replicas)
     source.close()
+    record = replace(record, seal=source.seal())
     # Expiry, eviction, PUBLISH and pings keep moving the offset, so it is read only once.
     offset = copy.read().source["master_repl_offset"]
     wait_until(
@@ -61,28 +98,49 @@ def reopen_source(environment: Environment, log_in: Callable[[], Source], log: L
     try:
         log_in().reopen(record.min_replicas)
     except RedisHaError as error:
-        command = SourceAddress.parse(record.url).reopen_command(record.min_replicas)
         raise RedisHaError(
             f"the source may still reject writes: {error.diagnosis.statement}",
-            fix=f"`{command}` lets it take writes again",
+            fix=record.reopen_advice,
         ) from None
     record.save(environment.folder, phase=Phase.COPYING)
     log("the switch did not happen, and the source takes writes again")
 
 
-def require_source_closed(source: Source) -> None:
-    """Check that the source has not opened again since the promotion. It may be stopped."""
+def check_source(source: Source, record: MoveRecord) -> bool:
+    """Check that the source has taken no write since the switch; return False if it is down.
+
+    Raises:
+        CheckFailed: it may have taken some.
+    """
     try:
-        is_closed = source.is_closed
-    except Unreachable:
-        return
-    if not is_closed:
+        change = _change_since_switch(source, record)
+    except Unreachable as error:
+        if error.diagnosis.kind is not Kind.DOWN:
+            raise
+        return False
+    if change:
+        finish = f"{CMD} up" if record.phase is Phase.DONE else record.command
         raise CheckFailed(
-            "takes writes again, and the set may have taken writes too",
+            f"{change}, and the set may have other data by now; nothing was copied",
             server=SOURCE,
-            fix=f"to keep the set's data, stop the source and repeat the command; to keep the "
-            f"source's, run `{CMD} down --purge` and move again",
+            fix=f"to keep the set's data and lose the source's writes since the switch, stop the "
+            f"source and run `{finish}`. To keep the source's data and lose the set's writes and "
+            f"passwords, run {PURGE}, and then `{record.command}`",
         )
+    return True
+
+
+def _change_since_switch(source: Source, record: MoveRecord) -> str:
+    info = source.info()
+    if info["role"] != "master":
+        return "has become a replica of a master that may take writes"
+    if not source.is_closed:
+        return "takes writes again"
+    if info["run_id"] != record.run_id:
+        return "has restarted since the switch, so it may have taken writes"
+    if record.seal and record.seal != source.seal():
+        return "was changed since the switch, so it may have taken writes"
+    return ""
 
 
 def promote(environment: Environment) -> None:

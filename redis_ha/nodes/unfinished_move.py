@@ -5,7 +5,8 @@ import shlex
 from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
-from typing import Any, Self
+from typing import Any, Literal, Self
+from urllib.parse import unquote, urlsplit
 
 from redis_ha import state
 from redis_ha.errors import Diagnosis, RedisHaError
@@ -16,6 +17,8 @@ FILE = "move.json"
 GATE = "/var/lib/redis-ha/moving"
 """While this file exists on a node, its guard and its Sentinels do not start. Its Redis then stays
 a replica, also after a reboot. The file contains the address of the source."""
+PURGE = f"`{CMD} down --purge`"
+PasswordInput = Literal["none", "prompt", "file"]
 
 
 class Phase(StrEnum):
@@ -39,6 +42,8 @@ class MoveRecord:
         inventory: a digest of the inventory that is installed on the nodes.
         run_id: the source process that the nodes copy; empty before the copy.
         min_replicas: the source's `min-replicas-to-write` before the switch.
+        password_input: how redis-cli gets the source's password.
+        seal: `Source.seal` at the switch; empty in the records of 0.7.0.
     """
 
     url: str
@@ -48,6 +53,8 @@ class MoveRecord:
     inventory: str = ""
     run_id: str = ""
     min_replicas: int = 0
+    password_input: PasswordInput = "prompt"  # noqa: S105 - not a password
+    seal: str = ""
 
     @property
     def is_promoted(self) -> bool:
@@ -57,8 +64,30 @@ class MoveRecord:
     def command(self) -> str:
         """Return the command that continues the move."""
         files = {"--password-file": self.password_file, "--ca": self.ca}
-        options = (word for option in files.items() if option[1] for word in option)
+        options = (arg for option in files.items() if option[1] for arg in option)
         return f"{CMD} up --from {shlex.join([self.url, *options])}"
+
+    @property
+    def reopen_command(self) -> str:
+        """Return the shell command with which an operator lets the source take writes again."""
+        url = urlsplit(self.url)
+        user = unquote(url.username or "")
+        args = ["redis-cli", "-h", str(url.hostname), "-p", str(url.port)]
+        args += ["--tls"] if url.scheme == "rediss" else []
+        args += ["--cacert", self.ca] if self.ca else []
+        # Without a password redis-cli ignores the user. A user who has none accepts any.
+        login = shlex.join(["--user", user or "default"])
+        options = {
+            "none": f" {login} --pass none --no-auth-warning" if user else "",
+            "prompt": f" {login} --askpass",
+            "file": f" {login} --askpass <{shlex.quote(self.password_file)}",
+        }[self.password_input]
+        return f"{shlex.join(args)}{options} CONFIG SET min-replicas-to-write {self.min_replicas}"
+
+    @property
+    def reopen_advice(self) -> str:
+        loss = ", without those that the set has taken" if self.is_promoted else ""
+        return f"`{self.reopen_command}` lets it take writes again{loss}"
 
     @property
     def diagnosis(self) -> Diagnosis:
@@ -66,8 +95,15 @@ class MoveRecord:
         problem, fix = f"the move from {self.url} is unfinished", f"`{self.command}` finishes it"
         if not self.is_promoted:
             problem += ", so the set does not accept writes yet"
-            fix += f", and `{CMD} down --purge` abandons it"
+            fix += f", and {PURGE} abandons it"
+        if self.phase is not Phase.COPYING:
+            fix += f". The source rejects writes, unless it was reopened; {self.reopen_advice}"
         return Diagnosis(problem, fix=fix, kind=Kind.MOVE)
+
+    def with_login_of(self, other: "MoveRecord") -> Self:
+        """Return this progress with the address and the login of another record."""
+        login = ("url", "password_file", "ca", "password_input")
+        return replace(self, **{name: getattr(other, name) for name in login})
 
     def save(self, folder: Path, **changes: Any) -> Self:
         """Write the record with these changes so that it survives a power cut, and return it."""
@@ -103,4 +139,15 @@ def find(folder: Path) -> MoveRecord | None:
 def require_none(folder: Path) -> None:
     """Refuse to change a set during a move: it could accept writes while the source still does."""
     if record := find(folder):
-        raise RedisHaError(record.diagnosis)
+        raise RedisHaError(with_permission(folder, record.diagnosis))
+
+
+def with_permission(folder: Path, diagnosis: Diagnosis) -> Diagnosis:
+    """Add what existing machines require to the advice of a purge."""
+    name, provider = folder.parts[-2:]
+    purge = f"`{CMD} down --purge --confirm {shlex.quote(name)}` (list it in `hosts.allow`)"
+    return (
+        replace(diagnosis, fix=diagnosis.fix.replace(PURGE, purge))
+        if provider == "hosts"
+        else diagnosis
+    )

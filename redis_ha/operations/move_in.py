@@ -10,24 +10,25 @@ from pathlib import Path
 
 from redis_ha import input_files
 from redis_ha.backup import new_set
-from redis_ha.cluster.reading.redis_replies import replica_entries
+from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, RedisHaError, Unreachable
 from redis_ha.move import checks, replication, switch
 from redis_ha.move.replication import CopyState, Replication
-from redis_ha.move.source import Info, Source
+from redis_ha.move.settings import Comparison
+from redis_ha.move.source import Info, Source, SourceAddress
 from redis_ha.nodes import read_from_all, unfinished_move, write_file
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.unfinished_move import GATE, MoveRecord, Phase
+from redis_ha.nodes.unfinished_move import GATE, PURGE, MoveRecord, Phase
 from redis_ha.operations import lifecycle
 from redis_ha.operations.lifecycle import Display
 from redis_ha.places import CMD
-from redis_ha.providers import Log
+from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import apply, plan
 from redis_ha.provision.records.keys import tables_of
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.text import endpoint
+from redis_ha.wait import poll
 
 Ask = Callable[[str, Callable[[], object]], bool]
 """Asks whether to switch, and calls the callback several times a second while it waits."""
@@ -37,19 +38,18 @@ def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, displa
     """Start or resume a move, until the set accepts writes. `lifecycle.up` does the rest.
 
     Args:
-        wanted: the record for a new move.
+        wanted: the address and the login that this command names.
 
     Raises:
         NotApplicable: this source cannot be copied to this set.
         ConfirmationNeeded: the operator declined the switch; the nodes keep replicating.
+        CheckFailed: the switch is over, and the source may have taken writes since.
     """
     environment = run.environment
     with environment.changing(during_move=True):
         record = unfinished_move.read(environment.folder)
         if record and record.is_promoted:
-            switch.require_source_closed(source)
-            with display:
-                _start_with_copy(run, record)
+            _repeat(run, source, record, wanted, display)
             return
         switch.reopen_source(environment, lambda: source, run.log)
         with display:
@@ -57,25 +57,44 @@ def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, displa
         _copy_and_switch(run, source, record, info, ask)
 
 
+def _repeat(
+    run: ScriptRun, source: Source, record: MoveRecord, wanted: MoveRecord, display: Display
+) -> None:
+    """Continue a move after its promotion. It never copies again: the set may have new writes."""
+    current = record.with_login_of(wanted)
+    if switch.check_source(source, current):
+        record = current.save(run.environment.folder)
+    if record.phase is not Phase.DONE:
+        with display:
+            _start_with_copy(run, record)
+
+
 def _install(run: ScriptRun, source: Source, wanted: MoveRecord) -> tuple[MoveRecord, Info]:
     """Check the source, and install the set without starting its guards and Sentinels."""
-    info = checks.require_suitable(run.environment, source, may_evict=run.request.may_evict)
+    info = checks.require_suitable(run.environment, source, wanted, may_evict=run.request.may_evict)
     _require_new(run.environment)
-    folder = run.environment.folder
-    earlier = unfinished_move.read(folder) or wanted
-    record = wanted.save(folder, inventory=earlier.inventory, run_id=earlier.run_id)
     run.log(checks.sync_cost(source, info))
+    _log_differences(run, source)
     lifecycle.start_nodes(run)
-    environment = run.environment
+    environment, folder = run.environment, run.environment.folder
     _require_new(environment)  # stopped nodes could not be checked earlier
     checks.require_route(replication.first_node(environment), source)
+    earlier = unfinished_move.read(folder) or MoveRecord(wanted.url)
+    record = earlier.with_login_of(wanted).save(folder)
     for_each(environment.server_nodes, lambda node: write_file(node, GATE, f"{record.url}\n"))
     digest = hashlib.sha256(json.dumps(tables_of(environment.topology)).encode()).hexdigest()
     if record.inventory != digest or not _all_running(environment):
         _provision(run)
         record = record.save(folder, inventory=digest)
-    checks.require_compatible(info, replication.read_nodes(environment))
+    checks.require_compatible(info, replication.wait_for_nodes(environment))
     return record, info
+
+
+def _log_differences(run: ScriptRun, source: Source) -> None:
+    if lines := [*Comparison.read(run.environment.topology, source).differences()]:
+        run.log("applications may notice these differences; the lines for [redis] remove them:")
+        for line in lines:
+            run.log(f"  {line}")
 
 
 def _require_new(environment: Environment) -> None:
@@ -88,7 +107,7 @@ def _require_new(environment: Environment) -> None:
         raise RedisHaError(
             f"`--from` is for new nodes, and there are data on {others}",
             fix=f"they were not changed: `{CMD} up` starts the set with them, and "
-            f"`{CMD} down --purge` removes them",
+            f"{PURGE} removes them",
         )
 
 
@@ -117,12 +136,13 @@ def _copy_and_switch(
     copy = Replication(environment, source, record.run_id, run.log, has_begun=has_begun)
     try:
         state = _require_exact_copy(run, copy.wait_ready())
-        if not ask(_question(environment, state), lambda: copy.step(is_quiet=True)):
+        if not ask(_question(environment, source, state), lambda: copy.step(is_quiet=True)):
             raise ConfirmationNeeded(
                 "the source still takes the writes, and the nodes keep replicating from it",
                 fix=f"`{record.command}` asks again",
             )
         _require_exact_copy(run, copy.wait_ready())
+        switch.require_no_failover(environment, source, record)
         record = switch.close_source(environment, record, source, copy)
         _require_exact_copy(run, copy.read())  # also checks that the source has not restarted
         record = record.save(folder, phase=Phase.PROMOTED)
@@ -134,7 +154,8 @@ def _copy_and_switch(
     switch.promote(environment)
     switch.start_services(environment)
     record.save(folder, phase=Phase.DONE)
-    run.log("the source rejects writes, and the set takes them")
+    if poll(lambda: takes_writes(environment), timeout_s=switch.JOIN_S):
+        run.log("the source rejects writes, and the set takes them")
 
 
 def _prepare_link(run: ScriptRun, source: Source, record: MoveRecord) -> None:
@@ -156,24 +177,14 @@ def _require_exact_copy(run: ScriptRun, state: CopyState) -> CopyState:
     return state
 
 
-def _question(environment: Environment, state: CopyState) -> str:
+def _question(environment: Environment, source: Source, state: CopyState) -> str:
     """Return what the operator has to know before the switch."""
-    first = replication.first_node(environment).address
-    own_ports = (0, environment.topology.redis.port)  # a node with TLS has no plain port
-    replicas = [
-        endpoint(entry["ip"], entry["port"])
-        for entry in replica_entries(state.source)
-        if not (entry["ip"] == first and entry["port"] in own_ports)
-    ]
     lines = [
         "All nodes have caught up with the source, and have the data on disk.",
+        *Comparison.read(environment.topology, source).eviction_warnings(),
+        *switch.replica_warnings(environment, state.source),
         "The switch makes the source reject writes. Applications must then use the set.",
     ]
-    if replicas:
-        lines.append(
-            f"The source has other replicas: {', '.join(replicas)}. Stop their Sentinels first, "
-            "or they may promote one of them."
-        )
     return "\n".join(lines)
 
 
@@ -211,3 +222,33 @@ def interrupt(environment: Environment, log_in: Callable[[], Source], log: Log) 
             log(f"warning: {error}")
         with suppress(RedisHaError):
             replication.detach(environment)  # `down` saves the running settings to the file
+
+
+def forget_unstarted(environment: Environment) -> None:
+    """Delete the record of a move that has changed no machine. 0.7.0 left one at a refusal."""
+    record = unfinished_move.find(environment.folder)
+    if not record or record.inventory or not isinstance(environment.provider, ExistingMachines):
+        return
+    environment.provider.log_in()
+    with environment.changing(only_here=True):
+        gates = read_from_all(environment.server_nodes, GATE)
+        if all(gates.get(node.name) == "" for node in environment.server_nodes):
+            (environment.folder / unfinished_move.FILE).unlink()
+
+
+def has_replaced_source(environment: Environment, record: MoveRecord) -> bool:
+    """Return True if the source's address and port now belong to a Redis of the set."""
+    address = SourceAddress.parse(record.url)
+    topology = environment.topology
+    hosts = {str(node.address) for node in topology.nodes if REDIS in node.roles}
+    return address.host in hosts and address.port == topology.redis.port
+
+
+def takes_writes(environment: Environment) -> bool:
+    """Return True if the set has a master that accepts writes."""
+    try:
+        running = environment.provider.running()
+        snapshot = query.read_snapshot(environment, running, requires_password=False)
+    except RedisHaError:
+        return False
+    return any(not master.has_error for master in snapshot.masters)

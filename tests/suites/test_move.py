@@ -69,9 +69,13 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
         (password_file := tmp_path / "password").write_text(f"{PASSWORD}\r\n")
         password_file.chmod(0o600)
         options = ("--password-file", str(password_file))
-        with writing(source) as writes, nodes.asking(source.url, *options) as question:
+        with (
+            writing(source) as writes,
+            nodes.asking(source.url, *options, typed_ahead="\n") as question,
+        ):
             assert "its password and data are not encrypted" in question.text
             assert "during the full sync, the source needs up to" in question.text
+            assert "evicts keys that the source keeps" in question.text
             assert "other replicas" not in question.text
             assert source.settings() == settings
             assert nodes.writable_nodes() == []
@@ -98,6 +102,13 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
         assert succeeded(inv("connect", "env")).out == prepared
         assert nodes.files_with(PASSWORD) == []
         assert PASSWORD not in question.text + result.out + result.err
+        assert "evicts keys that the source keeps" in result.out
+
+        move.reopen(source, result.out, typed=PASSWORD)
+        source("SET", "after going back", 1)
+        again = inv("up", "--from", source.url, *options, "--yes")
+        assert (again.status, "down --purge" in again.error) == (1, True)
+        assert not nodes.has(state.master, "after going back")
 
 
 REFUSALS = {
@@ -157,13 +168,16 @@ def test_nodes_keep_their_copy_if_the_source_restarts_empty(source, nodes):
         assert "the source has restarted since the copy began" in question.result().err
     pause_until(now_s() + 2.5)  # a replica reconnects every second
     assert key_counts(nodes) == [KEYS] * 3
-    assert "has restarted" in nodes.inv("up", "--from", source.url, "--yes").error
+    advice = nodes.inv("up", "--from", source.url, "--yes").error
+    assert "has restarted" in advice
+    assert "stop it first" in advice
     assert "is unfinished" in nodes.inv("up").error
     assert source.takes_writes()
     assert nodes.writable_nodes() == []
 
     assert "stop the source first" in nodes.inv("up", "--data-from", "redis1").error
-    succeeded(nodes.inv("up", "--data-from", "redis1", "--yes"))
+    source.stop()
+    nodes.follow(advice, "up --data-from *")
     assert key_counts(nodes) == [KEYS] * 3
     assert nodes.writable_nodes() == ["redis1"]
 
@@ -175,12 +189,13 @@ def test_move_continues_after_a_crash_of_the_first_node_a_no_and_down(source, no
             environment.node("redis1").units.crash("redis")
             wait_for_key(nodes, source, "after the crash")
             assert nodes.writable_nodes() == []
-            assert "the nodes keep replicating" in question.answer("").err
+            advice = question.answer("").err
+            assert "the nodes keep replicating" in advice
         wait_for_key(nodes, source, "after the answer")
         succeeded(nodes.inv("down"))
         assert not [path for path in nodes.files_with(HOST) if path.suffix == ".conf"]
         assert source.takes_writes()
-        succeeded(nodes.inv("up", "--from", source.url, "--yes"))
+        nodes.follow(advice, "up --from *")
     assert nodes.missing(writes) == 0
 
 
@@ -214,7 +229,12 @@ def test_write_that_a_node_cannot_apply_stops_the_switch(tmp_path, source):
         with nodes.asking(source.url) as question:
             with source.client(database=9) as client:
                 client.set("elsewhere", 1)
-            assert "could not apply a write of the source" in question.answer("y").err
+            advice = question.answer("y").err
+        assert "could not apply a write of the source" in advice
+        with nodes.inv.start(*move.advised(advice, "* logs.redis*").split()[1:2]) as logs:
+            assert any("DB index is out of range" in line for line in logs.stdout)
+            logs.terminate()
+        nodes.follow(advice, "down --purge")
         assert source.takes_writes()
 
 
@@ -250,7 +270,8 @@ def test_three_failed_full_syncs_name_the_output_buffer(source, nodes):
 
 @pytest.mark.night
 def test_source_with_a_replica_and_a_sentinel(tmp_path, source, nodes):
-    """The question warns of them. A Sentinel that the operator forgets cannot harm the new set."""
+    """A Sentinel that the login cannot see gets a warning, and cannot harm the new set."""
+    source("ACL", "SETUSER", "default", "-pubsub")
     address = f"{move.network(NETWORK)}.98"
     options = ("--replicaof", HOST, str(move.PORT), "--replica-announce-ip", address)
     with (
@@ -356,7 +377,7 @@ def test_purge_prints_the_command_if_it_cannot_log_in(tmp_path, nodes):
         words = ("up", "--from", source.url, "--yes")
         nodes.killed("move.source:Source.close:after", *words, **LOGIN)
         result = succeeded(nodes.inv("down", "--purge"))
-    assert "CONFIG SET min-replicas-to-write 0` lets it take writes again" in result.err
+        move.reopen(source, result.err, typed=PASSWORD)
 
 
 @pytest.mark.night
@@ -366,7 +387,11 @@ def test_after_the_promotion_the_source_has_to_stay_closed(source, nodes):
     assert "the source stays closed" in succeeded(nodes.inv("down")).err
     assert not source.takes_writes()
     source.restart_empty()
-    assert "the source takes writes again, and the set may have" in nodes.inv(*words).error
+    advice = nodes.inv(*words).error
+    assert "the source takes writes again, and the set may have" in advice
+    source.stop()
+    assert "not checked" in nodes.follow(advice, "up --from *").out
+    assert key_counts(nodes) == [KEYS] * 3
 
 
 @pytest.mark.night
@@ -378,8 +403,11 @@ def test_old_record_never_copies_over_a_set_that_has_taken_writes(source, nodes)
     record = nodes.inv.folder / unfinished_move.FILE
     record.write_text(json.dumps(json.loads(record.read_text()) | {"phase": "copying"}))
     source("CONFIG", "SET", "min-replicas-to-write", 0)
-    assert "`--from` is for new nodes" in nodes.inv(*words).error
+    advice = nodes.inv(*words).error
+    assert "`--from` is for new nodes" in advice
+    nodes.follow(advice, "up")
     assert key_counts(nodes) == [KEYS + 1] * 3
+    nodes.follow(advice, "down --purge")
 
 
 @pytest.mark.night
@@ -399,11 +427,14 @@ def test_source_with_tls_and_a_user_who_may_only_replicate(tmp_path):
     ):
         words = ("up", "--from", source.url.replace("//", "//mover@"), "--yes")
         assert "pass its CA with `--ca`" in nodes.inv(*words, **LOGIN).error
+        source("CONFIG", "SET", "tls-ca-cert-file", certificate, "tls-auth-clients", "optional")
+        source(move.advised(nodes.inv(*words, "--ca", certificate, **LOGIN).error, "CONFIG *"))
         with writing(source) as writes:
-            succeeded(nodes.inv(*words, "--ca", certificate, **LOGIN))
+            result = succeeded(nodes.inv(*words, "--ca", certificate, **LOGIN))
         assert nodes.missing(writes) == 0
         assert not source.takes_writes()
         assert succeeded(nodes.inv("status", "--json")).record["changed"] == []
+        move.reopen(source, result.out, typed=PASSWORD)
 
 
 REDIS_6 = servers.Server(
@@ -470,12 +501,9 @@ def test_newer_source_moves_only_to_its_own_kind(tmp_path, server):
         move.new_set(tmp_path / "move.toml", NETWORK) as nodes,
     ):
         words, settings = ("up", "--from", source.url, "--yes"), source.settings()
-        assert (
-            "cannot load the data"
-            in nodes.inv(
-                *words,
-            ).error
-        )
+        advice = nodes.inv(*words).error
+        assert "cannot load the data" in advice
+        nodes.follow(advice, "down --purge")
         assert source.settings() == settings
         with writing(source) as writes:
             succeeded(nodes.inv(*words, **server.variables))

@@ -1,8 +1,11 @@
 """A source server with writers, and a new set of local nodes that moves in from it."""
 
+import fnmatch
 import itertools
 import os
 import pty
+import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -10,7 +13,7 @@ import threading
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import redis
@@ -24,11 +27,12 @@ from tests import servers
 from tests.contract import inv as inv_module
 from tests.contract.inv import Inv
 from tests.suites.support.bare_sets import provided
-from tests.suites.support.local_set import NODES
+from tests.suites.support.local_set import NODES, succeeded
 
 PASSWORD = "source-password-0123456789"
 PORT, SENTINEL_PORT = 6399, 26399
 MASTER_NAME = "old"
+MODULE = Path(__file__).with_name("files") / "json-module.c"
 REDIS_7, REDIS_8, VALKEY_9 = servers.SERVERS
 KILLER = """
 import os, signal
@@ -239,21 +243,57 @@ class NewSet:
         assert result.status == -signal.SIGKILL, result.err
 
     @contextmanager
-    def asking(self, *words: str) -> Iterator["Question"]:
-        """Start a move in a terminal, and wait for its question."""
+    def in_terminal(self, *args: str, typed_ahead: str = "") -> Iterator["Question"]:
+        """Start a command in a terminal, and wait for its question or its end."""
         keyboard, terminal = pty.openpty()
-        with self.inv.start("up", "--from", *words, stdin=terminal) as process:
+        os.write(keyboard, typed_ahead.encode())
+        with self.inv.start(*args, stdin=terminal) as process:
             try:
                 question = Question(process, keyboard)
-                while not question.text.endswith("[y/N] "):
-                    character = process.stderr.read(1)
-                    assert character, question.text
+                while not question.is_open and (character := process.stderr.read(1)):
                     question.text += character
                 yield question
             finally:
                 process.kill()
                 os.close(keyboard)
                 os.close(terminal)
+
+    @contextmanager
+    def asking(self, *args: str, typed_ahead: str = "") -> Iterator["Question"]:
+        """Start a move in a terminal, and wait for its question."""
+        with self.in_terminal("up", "--from", *args, typed_ahead=typed_ahead) as question:
+            assert question.is_open, question.text
+            yield question
+
+    def follow(self, message: str, pattern: str) -> inv_module.Result:
+        """Run the task that a message advises, and answer yes. It has to succeed."""
+        message = re.sub(r" --(inventory|provider) [^ `]+", "", message)  # `inv` adds them
+        with self.in_terminal(*shlex.split(advised(message, f"./inv {pattern}"))[1:]) as question:
+            result = question.answer("y")
+        return succeeded(replace(result, err=question.text + result.err))
+
+
+def advised(message: str, pattern: str) -> str:
+    """Return the first command in backticks that matches a pattern with wildcards."""
+    commands = fnmatch.filter(re.findall("`([^`]+)`", message), pattern)
+    assert commands, message
+    return commands[0]
+
+
+def reopen(source: SourceServer, message: str, typed: str = "") -> None:
+    """Run the `redis-cli` command of a message in a shell. It has to reopen the source."""
+    assert not source.takes_writes()
+    command = ["sh", "-c", advised(message, "redis-cli *")]
+    variables = {**os.environ, **provided(source.server)}
+    subprocess.run(command, input=f"{typed}\n", text=True, env=variables, check=True, timeout=60)
+    assert source.takes_writes()
+
+
+def password_options(folder: Path) -> tuple[str, str]:
+    """Write the source's password to a private file."""
+    (path := folder / "source password").write_text(f"{PASSWORD}\n")
+    path.chmod(0o600)
+    return "--password-file", str(path)
 
 
 @dataclass
@@ -263,6 +303,10 @@ class Question:
     process: subprocess.Popen
     keyboard: int
     text: str = ""
+
+    @property
+    def is_open(self) -> bool:
+        return self.text.endswith("[y/N] ")
 
     def answer(self, text: str) -> inv_module.Result:
         os.write(self.keyboard, f"{text}\n".encode())

@@ -2,6 +2,7 @@
 
 import pytest
 
+from redis_ha.cli import move
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.move import checks
 from redis_ha.move.source import SourceAddress
@@ -61,3 +62,31 @@ def test_damaged_record_is_not_taken_for_a_finished_move(tmp_path):
     (tmp_path / unfinished_move.FILE).write_text('{"url": "redis://192.0.2.5:6379", "phase": "?"}')
     with pytest.raises(RedisHaError, match="is damaged"):
         unfinished_move.require_none(tmp_path)
+
+
+@pytest.mark.parametrize("phase", ["copying", "closed", "promoted", "done"])
+def test_record_of_0_7_0_opens(tmp_path, phase):
+    (tmp_path / unfinished_move.FILE).write_text(
+        '{"url": "rediss://a%40b@[2001:db8::5]:6380", "password_file": "/pw", "ca": "/my ca.pem", '
+        f'"phase": "{phase}", "inventory": "5e", "run_id": "c0", "min_replicas": 1}}'
+    )
+    record = unfinished_move.read(tmp_path)
+    assert (record.phase, record.inventory, record.run_id) == (phase, "5e", "c0")
+    assert record.reopen_command == (
+        "redis-cli -h 2001:db8::5 -p 6380 --tls --cacert '/my ca.pem' --user a@b --askpass "
+        "CONFIG SET min-replicas-to-write 1"
+    )
+    assert (record.reopen_command in record.diagnosis.fix) is (phase != "copying")
+
+
+@pytest.mark.parametrize("typed", ["old:6379", "192.0.2.5", "[::1]:6379", ":secret@old:6379/0"])
+def test_address_without_a_scheme_is_not_taken_for_a_file(typed):
+    with pytest.raises(RedisHaError, match="redis://") as caught:
+        move.is_server(typed)
+    assert "secret" not in str(caught.value)
+
+
+def test_backup_may_be_named_like_an_address(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "old:6379").touch()
+    assert not move.is_server("old:6379")
