@@ -59,6 +59,12 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
         output.print_json(current.as_json(environment))
     else:
         show_status(current)
+    if all(master.has_error for master in current.snapshot.masters) and not existing_set(
+        environment
+    ):
+        from redis_ha.cli import move  # slow to import
+
+        move.after_status(environment)
     require_healthy(environment, current)
 
 

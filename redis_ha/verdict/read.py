@@ -57,7 +57,7 @@ def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> 
     if move := unfinished_move.find(environment.folder):  # it explains every other problem
         return Verdict(
             read_snapshot(),
-            [move.diagnosis],
+            [unfinished_move.with_permission(environment.folder, move.diagnosis)],
             [Diagnosis("there is no master yet", kind=Kind.NO_MASTER)],
         )
     # All later queries go to servers that have answered.
