@@ -22,7 +22,7 @@ from redis_ha.optional.web.role import (
     SOURCES,
     Web,
 )
-from redis_ha.providers import Log, supervisor
+from redis_ha.providers import ExistingMachines, Log, supervisor
 from redis_ha.provision import hooks
 from redis_ha.roles.users import APP
 from redis_ha.templates import read_source
@@ -39,6 +39,12 @@ MIN_CHILDREN, CHILDREN_IN_FOLDER = 4, 8
 RUN = "/run/redis-web-php"
 RUN_IN_FOLDER = "../../../run/redis-web-php"
 """Relative to /var/lib/redis, where the processes start: a socket's path has at most 107 bytes."""
+
+
+@hooks.IS_ESSENTIAL.offer
+def is_essential(environment: Environment) -> bool:
+    """Return True if `up` must fail without this role: in production it has real visitors."""
+    return isinstance(environment.provider, ExistingMachines)
 
 
 @hooks.OBSTACLE.offer
