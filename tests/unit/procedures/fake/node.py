@@ -159,6 +159,8 @@ class FakeNode(Node):
                 ]
             case ["systemctl", "is-active", "--quiet", *units]:
                 return _succeeds_if(any(UNITS.get(name) in units for name in machine.running))
+            case ["systemctl", "show", properties, *_] if "FragmentPath" in properties:
+                return []  # it has no unit files
             case ["systemctl", "cat", _]:
                 return []  # its units have no `ExecStop`
             case ["systemctl", "show", "--property=MainPID", *_, unit]:
