@@ -30,7 +30,7 @@ KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
 DAMAGE_STEP = "append-only files"
-GAP_STEP, NOTICE_STEP = "half a transaction", "notice for the repair"
+NOTICE_STEP = "notice for the repair"
 
 
 def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
@@ -49,7 +49,7 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
         elif _repair_files(run, node):
             return
         elif gaps.exist(node, servers[node.name].settings, run.log):
-            run.step(node, GAP_STEP, partial(gaps.close, run.environment, node, run.log))
+            run.step(node, DAMAGE_STEP, partial(gaps.close, run.environment, node, run.log))
 
     if run.has_servers:
         for_each([node for node in run.nodes if node.name in servers], close)
@@ -66,15 +66,19 @@ def _repair_files(run: ScriptRun, node: Node) -> bool:
 
 def _leave_gap_notice(run: ScriptRun, node: Node) -> None:
     """Log the gaps in a stopped Redis's files, and leave a notice for the repair at its start."""
-    settings, adopted = run.environment.topology.redis, node.servers.adopted
-    if not settings.is_append_only:
+    if not run.environment.topology.redis.is_append_only:
         return
-    folder, name = (_file_name("\n".join(settings.lines), key) for key in FILE_SETTINGS)
-    data = node.path(adopted.data if adopted else DATA)
-    manifest = PurePosixPath(f"{data}/{folder}/{name}.manifest")
+    manifest = manifest_path(run.environment, node)
     if found := gaps.find(node, manifest, run.log):
         run.log(f"{node.name}: {'; '.join(found)}")
         run.step(node, NOTICE_STEP, partial(gaps.leave_notice, node, manifest))
+
+
+def manifest_path(environment: Environment, node: Node) -> PurePosixPath:
+    """Return the path that the inventory gives the manifest of a node's append-only files."""
+    settings, adopted = environment.topology.redis, node.servers.adopted
+    folder, name = (_file_name("\n".join(settings.lines), key) for key in FILE_SETTINGS)
+    return PurePosixPath(node.path(adopted.data if adopted else DATA), folder, f"{name}.manifest")
 
 
 def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
