@@ -27,7 +27,10 @@ ALARM = ".alarm"
 """The suffix of the file that flags an entry in `REPLACED` until an operator acknowledges it."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that locate the data files."""
-NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
+NO_WRITE = re.compile(
+    rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n"
+    rb"|\0(?<=\r\n\0)\0*(?=\*\d+\r\n\$|#TS:)"  # the hole that a full disk leaves
+)
 """Entries that are not writes. Each server inserts them at different positions in its file."""
 MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(

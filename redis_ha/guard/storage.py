@@ -1,6 +1,7 @@
 """Check that Redis could load its append-only files, and measure the space for the next ones.
 
-Redis keeps writing to a file that was deleted or truncated, and reports no error.
+Redis keeps writing to a file that was deleted or truncated, and reports no error. After a short
+write to a full disk, it truncates the file but keeps its offset, so the next write leaves a hole.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import Any, NamedTuple
 
 from . import disk
 
-MISSING, SHORT, STALE = "missing", "short", "stale"
+MISSING, SHORT, STALE, HOLE = "missing", "short", "stale", "hole"
 """The kinds of damage. Stale files predate a full sync, because the rewrite after it has failed."""
 DISKLESS_LOAD = "repl-diskless-load"
 MIB = 1 << 20
@@ -66,6 +67,37 @@ def find_damage(info: Info, manifest: str, sizes: list[int], trimmed: int = 0) -
     return "" if is_whole and sum(sizes) + trimmed >= int(info["aof_current_size"]) else SHORT
 
 
+class HoleDetector:
+    """Finds a hole without parsing the files: INFO does not count its zeros."""
+
+    def __init__(self) -> None:
+        self._sizes: Mapping[Path, int] = {}
+        self._damaged: set[Path] = set()
+
+    def check(self, info: Info, sizes: Mapping[Path, int], trimmed: int) -> bool:
+        """Return True if the files have a hole. INFO must be newer than the previous check."""
+        previous, self._sizes = self._sizes, sizes
+        is_steady = previous.keys() == sizes.keys() and not int(info["aof_rewrite_scheduled"])
+        if is_steady and info.get("aof_last_write_status") == "ok":
+            *earlier, last = sizes
+            # After a first start, INFO may omit the base file.
+            counted = earlier if int(info["aof_base_size"]) else earlier[1:]
+            end = int(info["aof_current_size"]) - trimmed - sum(sizes[path] for path in counted)
+            is_larger = min(previous[last], sizes[last]) > end
+            # On a busy server, new writes hide the difference in size. Only the files that a
+            # rewrite has opened get holes.
+            if is_larger or (int(info["aof_rewrites"]) and not _is_boundary(last, end)):
+                self._damaged = {*sizes}
+        return bool(self._damaged) and self._damaged <= sizes.keys()
+
+
+def _is_boundary(path: Path, offset: int) -> bool:
+    """Return True if a command can begin at this offset of a file."""
+    with path.open("rb", buffering=0) as file:
+        around = os.pread(file.fileno(), 3, max(0, offset - 2))
+    return not offset or around in (b"\r\n", b"\r\n*", b"\r\n#")
+
+
 class Storage:
     """Watches the data directory of the guard's Redis."""
 
@@ -74,6 +106,7 @@ class Storage:
         self._ends: dict[Path, tuple[int, bytes]] = {}
         """For each file, the offset and value of its last byte at the previous check."""
         self._trimmed: int | None = None
+        self._holes = HoleDetector()
         self._suspicion = "", -1
         self._free_mib: deque[int] = deque(maxlen=SAMPLES)
 
@@ -81,12 +114,13 @@ class Storage:
         """Check the files and the free space. What cannot be read is reported as unknown."""
         if info["run_id"] != self._run_id:
             self._run_id, self._ends, self._trimmed = info["run_id"], {}, None
+            self._holes = HoleDetector()
         damage, rewrites = "", int(info["aof_rewrites"])
         with suppress(OSError):
             damage = self._damage(info, settings)
         report = StorageReport(trimmed=self._trimmed or 0)
         # A rewrite may have replaced the files after INFO was read. The next INFO would show that.
-        if damage and (damage, rewrites) == self._suspicion:
+        if damage == HOLE or (damage and (damage, rewrites) == self._suspicion):
             report = report._replace(damage=damage, rewrites=rewrites)
         self._suspicion = damage, rewrites
         with suppress(OSError):
@@ -110,7 +144,9 @@ class Storage:
         sizes = {path: path.stat().st_size for path in paths if path.exists()}
         self._trimmed = self._measure_trimmed(info, sum(sizes.values()))
         damage = find_damage(info, manifest, [*sizes.values()], self._trimmed)
-        return damage or self._find_holes(sizes)
+        if not damage and self._holes.check(info, sizes, self._trimmed):
+            return HOLE
+        return damage or self._find_truncation(sizes)
 
     def _measure_trimmed(self, info: Info, size: int) -> int:
         """Return the number of bytes that Redis trimmed from a torn file when it started.
@@ -124,7 +160,7 @@ class Storage:
         has_joined = int(info["repl_backlog_active"])
         return 0 if has_joined else max(0, int(info["aof_current_size"]) - size)
 
-    def _find_holes(self, sizes: Mapping[Path, int]) -> str:
+    def _find_truncation(self, sizes: Mapping[Path, int]) -> str:
         """Return `SHORT` if a file was truncated and has since regained its size.
 
         Redis keeps writing at its old offset, which leaves a hole of zeros.

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.errors import Diagnosis
-from redis_ha.guard.storage import MISSING, SHORT, STALE, Info
+from redis_ha.guard.storage import HOLE, MISSING, SHORT, STALE, Info
 from redis_ha.guard.view import Report
 from redis_ha.kinds import Kind
 from redis_ha.places import CMD
@@ -17,6 +17,7 @@ DAMAGE = {
     MISSING: "append-only files are missing",
     SHORT: "append-only files are shorter than what Redis has written",
     STALE: "append-only files predate the last full sync",
+    HOLE: "append-only files have a hole from a full disk",
 }
 FREE_SPACE = "free disk space or enlarge the disk, but keep the append-only files"
 WRITES = {
@@ -51,7 +52,9 @@ def _damaged_files(node: RedisState, report: Report) -> Iterator[Diagnosis]:
 def snapshot_mib(info: Info) -> int:
     """Estimate the size of a snapshot, which rarely exceeds the data in memory or on disk."""
     in_memory = int(info.get("used_memory_dataset", 0))
-    return math.ceil(min(in_memory, int(info.get("aof_current_size", in_memory))) / MIB)
+    may_be_stale = info.get("aof_last_bgrewrite_status") == "err"
+    on_disk = in_memory if may_be_stale else int(info.get("aof_current_size", in_memory))
+    return math.ceil(min(in_memory, on_disk) / MIB)
 
 
 def rewrite_shortage(info: Info, report: Report) -> str:

@@ -53,8 +53,9 @@ def append_only(folder, *files):
         ([command(*MARK.command) + b"#TS:1798000000\r\n" + WRITE], (len(WRITE), True)),
         ([SELECT + WRITE], (len(WRITE), False)),
         ([b""], (0, False)),
+        ([command(*MARK.command) + bytes(500) + WRITE], (len(WRITE), True)),
     ],
-    ids=["idle", "a write", "during a rewrite", "with a timestamp", "after a rewrite", "empty"],
+    ids=["idle", "a write", "during a rewrite", "timestamp", "after a rewrite", "empty", "hole"],
 )
 def test_tail_is_the_writes_after_the_mark(files, tail, settings, tmp_path):
     append_only(tmp_path, *files)

@@ -110,6 +110,35 @@ def test_failed_rewrite_after_a_full_sync_leaves_stale_files(directory):
     assert directory.damage(aof_last_bgrewrite_status="err", aof_rewrite_scheduled=1) == "stale"
 
 
+WRITE = b"*2\r\n$3\r\nDEL\r\n$3\r\nkey\r\n"
+
+
+def append(directory, content, writes, **info):
+    """Return the damage of a file in which INFO counts this number of writes."""
+    directory.incr.write_bytes(content)
+    info = {"run_id": "two", "aof_last_write_status": "ok", "aof_base_size": 100} | info
+    size = info["aof_base_size"] + writes * len(WRITE)
+    return directory.check(aof_current_size=size, **info).damage
+
+
+@pytest.mark.parametrize("base", [100, 0], ids=["rewritten", "INFO omits the base file"])
+@pytest.mark.parametrize(("zeros", "rate"), [(0, 0), (0, 50), (1, 0), (1, 50), (len(WRITE), 0)])
+def test_hole_is_found_on_an_idle_and_on_a_busy_server(directory, base, zeros, rate):
+    for writes in (5, 5 + 2 * rate):
+        content = WRITE + bytes(zeros) + WRITE * (writes - 1 + rate)
+        damage = append(directory, content, writes, aof_base_size=base)
+    assert damage == ("hole" if zeros else "")
+
+
+def test_hole_is_reported_until_a_rewrite_replaces_its_file(directory):
+    content = WRITE + bytes(9) + WRITE
+    assert [append(directory, content, 2) for _ in range(2)] == ["", "hole"]
+    assert append(directory, content, 2, aof_last_write_status="err") == "hole"
+    directory.manifest.write_text(MANIFEST.replace("1.incr", "2.incr"))
+    directory.incr = directory.incr.with_name("a.2.incr.aof")
+    assert [append(directory, WRITE * 3, writes) for writes in (2, 3)] == ["", ""]
+
+
 def test_free_space_includes_a_running_rewrite_and_no_abandoned_file(directory, monkeypatch):
     monkeypatch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_bavail=10, f_frsize=MIB))
     folder = directory.incr.parents[1]
@@ -152,6 +181,11 @@ def test_warning_has_the_free_and_the_required_space(report, text):
     found = diagnose(**report)
     assert kinds(found) == ([("low_disk", "redis2")] if text else [])
     assert all(text in str(one) for one in found)
+
+
+def test_stale_files_do_not_tell_the_size_of_a_rewrite():
+    info = LARGE | {"aof_current_size": 88, "aof_last_bgrewrite_status": "err"}
+    assert "100 MiB" in storage.rewrite_shortage(info, Report(free_mib=6))
 
 
 def test_replica_without_data_needs_space_for_those_of_the_master():
