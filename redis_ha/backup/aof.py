@@ -12,8 +12,8 @@ from __future__ import annotations
 import mmap
 import os
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import cache, lru_cache
 
 TYPE_CHECKING = False
@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 
 MULTI, EXEC = b"*1\r\n$5\r\nMULTI\r\n", b"*1\r\n$4\r\nEXEC\r\n"
 LENGTH = re.compile(rb"\$(\d+)\r\n")
+HEADER = rb"(?:#[^\r\0]*\r\n)*(?:\*(\d+)\r\n)?"
+RESUMPTIONS = (rb"\*\d+\r\n\$", rb"#TS:")
+"""The patterns of what Redis writes after a hole."""
 BEGINNING = r"1\r\n\$5\r\nMULTI"
 """The pattern of MULTI for `scan`."""
 RESIDENT_BYTES = 1 << 24
@@ -47,6 +50,22 @@ class Entry:
     ) -> None:
         self.start, self.end, self.words = start, end, words
         self.database, self.transaction = database, transaction
+
+
+class Hole:
+    """Zeros before a command. Redis refuses to load a file that has them.
+
+    After a short write to a full disk, Redis truncates the file but keeps its offset. The first
+    hole therefore replaces nothing. But Redis does not count it, so the next truncation cuts off
+    complete writes.
+
+    Attributes:
+        start: includes a command or a transaction whose end the zeros have replaced.
+        has_lost_writes: True if writes are missing even if the cause was a full disk.
+    """
+
+    def __init__(self, start: int, end: int, *, has_lost_writes: bool) -> None:
+        self.start, self.end, self.has_lost_writes = start, end, has_lost_writes
 
 
 @contextmanager
@@ -100,13 +119,50 @@ def _number(sign: bytes, line: bytes) -> int | None:
     raise Damaged(f"the append-only file has {line[:20]!r} in place of a command")
 
 
-def scan(
+def find_holes(path: str | os.PathLike[str]) -> list[Hole]:
+    """Return the holes of a file, up to any other damage. Zeros inside a value are data."""
+    zeros = re.compile(rb"[^\0\n]{0,20}\0+(?=%b)" % b"|".join(RESUMPTIONS))
+    holes: list[Hole] = []
+    position = 0
+    with mapped(path) as data:
+        # This search only saves the time for parsing a file that cannot have another hole.
+        while any(re.compile(b"\0" + one).search(data, position) for one in RESUMPTIONS):
+            committed, complete, stop = _parse_to_damage(data, position)
+            if not (match := zeros.match(data, stop)):
+                break
+            is_lossy, position = bool(holes or data[complete]), match.end()
+            holes.append(Hole(committed if is_lossy else stop, position, has_lost_writes=is_lossy))
+    return holes
+
+
+def _parse_to_damage(data: bytes | mmap.mmap, position: int) -> tuple[int, int, int]:
+    """Return the starts of the transaction, of the command and of the line where parsing fails."""
+    header, committed, is_open = re.compile(HEADER), position, False
+    while (match := header.match(data, position)) and match[1]:
+        start, position = position, match.end()
+        for _ in range(int(match[1])):
+            if not (length := LENGTH.match(data, position)):
+                return committed, start, position
+            position = min(length.end() + int(length[1]), len(data)) + 2
+            if data[position - 2 : position] != b"\r\n":
+                return committed, start, position - 2
+        if match[1] == b"1":
+            command = data[match.start(1) - 1 : position].upper()
+            is_open = {MULTI: True, EXEC: False}.get(command, is_open)
+        committed = committed if is_open else position
+    stop = match.end() if match else position
+    return committed, stop, stop
+
+
+def scan(  # noqa: C901 - the hot loop of the history
     path: str | os.PathLike[str],
     pattern: str,
     *,
     in_transactions: tuple[str, int] = ("", 0),
     position: int = 0,
     database: int = 0,
+    holes: Sequence[Hole] = (),
+    on_damage: Callable[[int], object] = lambda _: None,
 ) -> Iterator[Entry]:
     r"""Yield the complete commands of a file that match a pattern, up to any damage.
 
@@ -116,6 +172,8 @@ def scan(
         in_transactions: such a pattern for commands that are wanted only if a transaction has a
             given number of them, or a command of `pattern`. It may also yield some others.
         position, database: the beginning of a command, and the database that is selected there.
+        holes: the holes to skip.
+        on_damage: receives the position if the scan ends at damage.
     """
     counted, least = in_transactions
     inner = f"{pattern}|{counted}" if counted else pattern
@@ -123,31 +181,46 @@ def scan(
     rest = f"{inner}|{BEGINNING}" if counted else pattern
     inside, outside = (re.compile(rf"\*(?i:{one})\r".encode()) for one in (inner, pattern))
     released, transaction = position, None
-    with mapped(path) as data, suppress(Damaged):
+    ahead = [hole for hole in holes if hole.end > position]
+    with mapped(path) as data:
         while isinstance(data, mmap.mmap):  # an empty file has no map
             if position - released > RESIDENT_BYTES:
                 data.madvise(mmap.MADV_DONTNEED)
                 released = position
-            if (outside if transaction is None else inside).match(data, position):
-                data.seek(position)
-                if not (words := next(read_commands(data), None)):
+            span = data, position, ahead[0].start if ahead else len(data)
+            if ahead and position >= ahead[0].start:
+                position = ahead.pop(0).end
+            elif (outside if transaction is None else inside).match(*span):
+                if not (words := _read_at(data, position, on_damage)):
                     return
                 start, position, name = position, data.tell(), words[0].upper()
                 yield Entry(start, position, words, database, transaction)
                 database = int(words[1]) if name == b"SELECT" else database
                 transaction = {b"MULTI": start, b"EXEC": None}.get(name, transaction)
             elif match := (
-                (transaction is None and _all_but(pattern, counted, least).match(data, position))
-                or _all_but(rest).match(data, position)
+                (transaction is None and _all_but(pattern, counted, least).match(*span))
+                or _all_but(rest).match(*span)
             ):
                 position, database = match.end(), int(match[1] or database)
                 transaction = _transaction_at_end(match) if match[2] else transaction
-            elif match := LENGTH.match(data, position):
+            elif match := LENGTH.match(*span):
                 position = min(match.end() + int(match[1]) + 2, len(data))
             elif data[position : position + len(MULTI)].upper() == MULTI:
                 transaction, position = position, position + len(MULTI)
             else:
+                if data.find(b"\n", position) >= 0:  # otherwise the file ends in this line
+                    on_damage(position)
                 return
+
+
+def _read_at(data: mmap.mmap, position: int, on_damage: Callable[[int], object]) -> Words | None:
+    """Return the command at a position; None if it is incomplete or damaged."""
+    data.seek(position)
+    try:
+        return next(read_commands(data), None)
+    except Damaged:
+        on_damage(position)
+        return None
 
 
 def _transaction_at_end(match: re.Match[bytes]) -> int | None:

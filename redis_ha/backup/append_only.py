@@ -132,7 +132,7 @@ def _problem(result: Result) -> str:
         return f"is damaged: {last_line(result.stdout + result.stderr)}"
     return (
         f"is damaged or incomplete after {positions['ok_up_to']} of {positions['size']} bytes: "
-        f"`{CHECK} --fix` removes the rest; run it on a copy"
+        f"`{CHECK} --fix` removes the rest, with all later writes; run it on a copy"
     )
 
 

@@ -104,6 +104,7 @@ class Chain:
         is_current: its Redis still appends to it.
         uncertain: the periods in which its times may be wrong.
         selected: the deletions with the ids that were requested.
+        damage: a description of each hole in its files, and of other damage.
     """
 
     name: str
@@ -114,6 +115,11 @@ class Chain:
     uncertain: tuple[Period, ...] = ()
     node: str = ""
     selected: tuple[Deletion, ...] = ()
+    damage: tuple[str, ...] = ()
+
+    @property
+    def warnings(self) -> list[str]:
+        return [f"the history of {self.node} {printable(damage)}" for damage in self.damage]
 
     @property
     def end_s(self) -> float:
@@ -257,6 +263,7 @@ def as_json(chains: Sequence[Chain]) -> dict[str, Any]:
     return {
         "history": reach_as_json(chains),
         "uncertain": periods_as_json(uncertain(chains)),
+        "warnings": [warning for chain in chains for warning in chain.warnings],
         "deletions": [
             {**deletion.as_json(), "without": deletion.id in ids} for deletion in deletions(chains)
         ],

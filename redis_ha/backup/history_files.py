@@ -99,6 +99,7 @@ class Content:
         listed: the deletions that are large enough, the oldest first.
         selected: the deletions with the `ids`.
         records, clock, last_mark: as in `Reader`.
+        damage: a description of each hole, and of other damage.
     """
 
     def __init__(self, files: Files, ids: Collection[str] = (), before_s: float = 0) -> None:
@@ -106,6 +107,7 @@ class Content:
         reader = Reader(files, self.gaps, CURRENT, before_s=before_s)
         self.listed, self.selected = deletions.survey(CURRENT.group(reader.parts()), CURRENT, ids)
         self.records, self.clock, self.last_mark = reader.records, reader.clock, reader.last_mark
+        self.damage = [*_describe_damage(files, reader)]
         # The runs of earlier releases include routine deletions, so they start no new undo.
         if self.records and (unknown := self._unknown(ids)):
             self.selected += deletions.survey(self.runs(RELEASE_0_6), RELEASE_0_6, unknown)[1]
@@ -131,6 +133,15 @@ class Content:
                 if run.last.command == deletion.last.command:
                     return parts
         raise FileNotFoundError("the history no longer has these commands")
+
+
+def _describe_damage(files: Files, reader: Reader) -> Iterator[str]:
+    for name, holes in reader.holes.items():
+        for hole in holes:
+            loss = "" if hole.has_lost_writes else " if a power cut left it, and not a full disk"
+            yield f"skips a hole at byte {hole.start} of {files[name]}: writes are missing{loss}"
+    for name, position in reader.damage.items():
+        yield f"lacks the rest of {files[name]}, which is damaged at byte {position}"
 
 
 def with_keys(files: Files, commands: Iterable[Command]) -> Iterator[tuple[Command, aof.Words]]:
@@ -182,27 +193,29 @@ def _scan_after(files: Files, mark: Command | None) -> Iterator[tuple[str, aof.E
     """Yield the marks and the deletions of keys, after a mark or from the beginning."""
     pattern = f"{MARKS}|{DELETING_ONE}|{DELETING_SEVERAL}"
     for name, position, database in starts(commands_from(files, min(files)), mark):
-        for entry in aof.scan(files[name], pattern, position=position, database=database):
+        holes = aof.find_holes(path := files[name])
+        for entry in aof.scan(path, pattern, position=position, database=database, holes=holes):
             yield name, entry
 
 
 def _gaps(files: Files) -> Gaps:
-    """Return the unfinished transactions, except one that Redis may still be writing."""
-    return {
-        name: {
+    """Return the holes and the unfinished transactions, except one that Redis may be writing."""
+    gaps = {}
+    for name in commands_from(files, min(files)):
+        holes = aof.find_holes(files[name])
+        gaps[name] = {hole.start: hole.end for hole in holes} | {
             transaction.start: transaction.end
-            for transaction in _unfinished(files[name])
+            for transaction in _unfinished(files[name], holes)
             if transaction.state == transactions.GAP or name != max(files)
         }
-        for name in commands_from(files, min(files))
-    }
+    return gaps
 
 
-def _unfinished(path: Path) -> list[transactions.Transaction]:
+def _unfinished(path: Path, holes: Sequence[aof.Hole]) -> list[transactions.Transaction]:
     """Parse a file a second time only if MULTI and EXEC do not alternate in it."""
     with aof.mapped(path) as data:
         is_paired = _alternate(BORDER.finditer(data))
-    return [] if is_paired else transactions.unfinished(path)
+    return [] if is_paired else transactions.unfinished(path, holes)
 
 
 def _alternate(borders: Iterator[re.Match[bytes]]) -> bool:
@@ -237,6 +250,7 @@ def describe(
         "uncertain": content.clock.uncertain(now_s + time.monotonic() - started_s),
         "deletions": [*map(_as_json, content.listed)],
         "selected": [*map(_as_json, content.selected)],
+        "damage": content.damage,
     }
 
 

@@ -10,6 +10,7 @@ import math
 import re
 from collections import Counter, deque
 from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
 from itertools import chain, groupby, islice
 from pathlib import Path
 from typing import NamedTuple
@@ -32,7 +33,7 @@ from redis_ha.guard.mark import CODE, Mark
 Files = dict[str, Path]
 """The files of a chain by name: `N.incr` has commands, and `N.base` the data before them."""
 Gaps = dict[str, dict[int, int]]
-"""For each file with commands, the starts and the ends of its unfinished transactions."""
+"""For each file with commands, the starts and the ends of its holes and unfinished transactions."""
 RECORD = b"redis-ha:undo"
 """The key to which an undo writes its progress."""
 MARKS = r"4\r\n\$8\r\nFUNCTION"
@@ -91,6 +92,8 @@ class Reader:
     Attributes:
         records: as `legacy_runs.Records`.
         last_mark: the last one before the time `before_s`.
+        damage: for each file that cannot be read to its end, the position of the damage.
+        holes: the holes of each file. They are skipped.
     """
 
     def __init__(
@@ -104,6 +107,8 @@ class Reader:
     ) -> None:
         self.records: dict[str, tuple[str, int]] = {}
         self.last_mark: Command | None = None
+        self.damage: dict[str, int] = {}
+        self.holes = {name: aof.find_holes(files[name]) if gaps[name] else [] for name in gaps}
         self.clock = Clock(files[min(files)].stat().st_mtime)
         self._files, self._gaps, self._rules = files, gaps, rules
         self._after, self._before_s = after, before_s
@@ -182,6 +187,8 @@ class Reader:
                 in_transactions=(DELETING_ONE, least),
                 position=position,
                 database=database,
+                holes=self.holes[file],
+                on_damage=partial(self.damage.setdefault, file),
             )
             for start, group in groupby(entries, lambda entry: entry.transaction):
                 # After a gap, all commands seem to be in its transaction.

@@ -8,7 +8,8 @@ would make the node look up to date, although the writes in between are missing.
 
 This module runs on nodes before each start of Redis: Python 3.9, and few imports.
 """
-# ruff: noqa: PTH107, PTH109, PTH110, PTH119, PTH123, PTH202 - pathlib would slow each start
+# pathlib would slow each start
+# ruff: noqa: PTH101, PTH105, PTH107, PTH109, PTH110, PTH116, PTH119, PTH123, PTH202
 
 from __future__ import annotations
 
@@ -20,7 +21,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 
-from .aof import EXEC, LENGTH, MULTI, Damaged, mapped, read_commands
+from .aof import EXEC, LENGTH, MULTI, Damaged, Hole, find_holes, mapped, read_commands
 from .transactions import GAP, TORN, Transaction, unfinished
 
 NAMES = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
@@ -266,10 +267,55 @@ def start(server: str, config: str, *options: str) -> int:
 
 
 def gaps(*paths: str) -> int:
-    """Print the gaps of files, and change nothing."""
+    """Print the gaps and the holes of files, and change nothing."""
     for path in paths:
         with suppress(FileNotFoundError):  # a rewrite has replaced it
             for transaction in unfinished(path):
                 if transaction.state == GAP:
                     _print(describe(path, transaction))
+            for hole in find_holes(path):
+                _print(f"{path} has a hole at byte {hole.start}")
     return 0
+
+
+def holes(*paths: str) -> int:
+    """Print a line for each file with holes: `lossy` or `zeros`, and its path."""
+    for path in paths:
+        with suppress(FileNotFoundError):
+            if found := find_holes(path):
+                _print(f"{'lossy' if found[-1].has_lost_writes else 'zeros'} {path}")
+    return 0
+
+
+def skip_holes(*paths: str) -> int:
+    """Remove the holes from the files of a stopped Redis. Only an operator runs this."""
+    for path in paths:
+        try:
+            found = find_holes(path)
+            _print(_remove_holes(path, found) if found else f"{path} has no hole")
+        except OSError as error:
+            _print(f"cannot copy {path}, so it is unchanged: {error.strerror}")
+            return 1
+    return 0
+
+
+def _remove_holes(path: str, found: list[Hole]) -> str:
+    """Replace a file atomically with a copy that has no holes, and return a log line."""
+    copy, original = f"{path}.new", f"{path}.{time.strftime('%Y-%m-%d-%H%M%S')}.original"
+    try:
+        with mapped(path) as data, memoryview(data) as view, open(copy, "wb") as file:
+            os.chmod(copy, os.stat(path).st_mode)
+            position = 0
+            for hole in found:
+                file.write(view[position : hole.start])
+                position = hole.end
+            file.write(view[position:])
+            file.flush()
+            os.fsync(file.fileno())
+        os.link(path, original)
+        os.replace(copy, path)
+    finally:
+        with suppress(FileNotFoundError):
+            os.remove(copy)
+    size = sum(hole.end - hole.start for hole in found)
+    return f"skipped {size} bytes; the original is saved as {original}"

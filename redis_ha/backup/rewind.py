@@ -38,7 +38,7 @@ def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
         keys = _build(environment, node, (chain.name, at_s, folder), log)
         steps = restore.replacing_steps(node.name, description)
         question = f"this replaces all data of {name}"
-        yield Plan(question, steps, apply, count_keys(environment, node), keys)
+        yield Plan(question, steps, apply, count_keys(environment, node), keys, chain.warnings)
 
 
 def fitting(chains: Sequence[Chain], at_s: float) -> list[Chain]:
@@ -61,9 +61,10 @@ def _best(environment: Environment, chains: Sequence[Chain]) -> Chain:
     """Return the chain to build from. Its node becomes master."""
     master = query.read_snapshot(environment).master
 
-    def rank(chain: Chain) -> tuple[bool, bool, bool, float]:
+    def rank(chain: Chain) -> tuple[bool, bool, bool, bool, float]:
         is_eligible = bool(environment.node(chain.node).spec.priority)
-        return chain.is_current, chain.node == master, is_eligible, chain.until_s
+        is_master = chain.node == master
+        return chain.is_current, not chain.damage, is_master, is_eligible, chain.until_s
 
     return max(chains, key=rank)
 

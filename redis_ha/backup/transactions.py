@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import mmap
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from .aof import MULTI, Damaged, Entry, Words, mapped, read_commands, scan
+from .aof import MULTI, Damaged, Entry, Hole, Words, mapped, read_commands, scan
 
 TORN, GAP = "torn", "gap"
 MARK, MARK_CODE = [b"FUNCTION", b"LOAD", b"REPLACE"], b"#!lua name=redis_ha\n"
@@ -33,21 +33,21 @@ class Transaction:
         self.start, self.end, self.state, self.is_certain = start, end, state, is_certain
 
 
-def unfinished(path: str | os.PathLike[str]) -> list[Transaction]:
-    """Return the unfinished transactions of a file, up to any damage. The file may still grow."""
+def unfinished(path: str | os.PathLike[str], holes: Sequence[Hole] = ()) -> list[Transaction]:
+    """Return the unfinished transactions of a file that may grow, up to damage besides `holes`."""
     transactions = []
     with mapped(path) as data, suppress(Damaged):
         if isinstance(data, mmap.mmap) and data.find(MULTI) >= 0:
-            for multi in _suspects(path):
+            for multi in _suspects(path, holes):
                 if multi.end <= len(data) and not _is_whole(data, multi):
                     transactions.append(_examine(data, multi))
     return transactions
 
 
-def _suspects(path: str | os.PathLike[str]) -> Iterator[Entry]:
+def _suspects(path: str | os.PathLike[str], holes: Sequence[Hole]) -> Iterator[Entry]:
     """Yield each MULTI that is still open at the next one, and the last one."""
     previous = None
-    for multi in scan(path, r"1\r\n\$5\r\nMULTI"):
+    for multi in scan(path, r"1\r\n\$5\r\nMULTI", holes=holes):
         if previous and multi.transaction is not None:
             yield previous
         previous = multi

@@ -27,7 +27,7 @@ from redis_ha.text import MIB, last_line, printable, shorten
 from redis_ha.wait import now_s
 
 CONFLICTS = "/var/lib/redis-ha/conflicts"
-"""The folder on a node with the old values that may not come back whole."""
+"""The folder on a node with the old values that may be only partly restored."""
 SAVED = (Outcome.MERGED, Outcome.REPLACED, Outcome.CONFLICT)
 """The results with such a value."""
 PROGRESS_S = 5
@@ -227,7 +227,7 @@ def _plan(undo: Undo, log: Log) -> Plan:
         f"copy the deleted keys to the master {master.name}; servers and clients keep running",
         f"save each old value that may not come back whole, in {CONFLICTS} on {undo.node.name}",
     )
-    warnings = [*WARNINGS, *_warnings(environment, report), *_left(report)]
+    warnings = [*WARNINGS, *undo.chain.warnings, *_warnings(environment, report), *_left(report)]
     question = f"this adds the deleted keys to the data of {environment.topology.name}"
     notes = warnings, report.groups, undo.deletions
     return Plan(question, steps, undo.apply, now, afterwards, *notes)
@@ -239,7 +239,9 @@ def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
     found = sorted((one.dated(periods) for one in known.values()), key=lambda one: one.at_s)
     if unknown := ids - known.keys():
         raise RedisHaError(
-            f"the history has no `{printable(min(unknown))}`", fix=f"`{CMD} history` lists the ids"
+            f"the history has no `{printable(min(unknown))}`",
+            fix=f"`{CMD} history` lists the ids",
+            details=[warning for chain in chains for warning in chain.warnings],
         )
     if unmarked := [deletion for deletion in found if not deletion.is_marked]:
         raise RedisHaError(
@@ -250,7 +252,7 @@ def _find(chains: Sequence[Chain], ids: set[str]) -> list[Deletion]:
 
 
 def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node) -> Chain:
-    """Return a chain with all writes since the deletions. Prefer the master's: it is first."""
+    """Return a chain with all writes since the deletions: if possible intact, and the master's."""
     ids, first = {deletion.id for deletion in deletions}, deletions[0]
     if not (fitting := [chain for chain in chains if chain.can_undo(ids)]):
         until = "TIME" if first.is_uncertain else f"'{shown(first.at_s)}'"
@@ -258,7 +260,7 @@ def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node)
             f"no node has all writes since the {first}: each has had its data replaced",
             fix=f"`{CMD} restore --until {until}` drops the later writes",
         )
-    return max(fitting, key=lambda chain: chain.node == master.name)
+    return max(fitting, key=lambda chain: (not chain.damage, chain.node == master.name))
 
 
 def _access(environment: Environment, master: Node) -> Access:

@@ -33,6 +33,11 @@ def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
     return [("RPUSH", RECORD, deletion, *pairs), ("DEL", RECORD)]
 
 
+def _skip_gap(file: IO[bytes], gaps: Mapping[int, int]) -> None:
+    while gaps and (end := gaps.get(file.tell())):
+        file.seek(end)
+
+
 class LaterWrites:
     """The writes since a deletion.
 
@@ -115,12 +120,14 @@ class LaterWrites:
         """A file is complete as soon as the next one exists."""
         while True:
             following, file = history_files.following(self._name), self._files[self._name]
-            gaps = self._gaps.get(self._name)
+            gaps = self._gaps.get(self._name, {})
+            _skip_gap(file, gaps)
             for words in read_commands(file):
                 if gaps and (end := gaps.get(file.tell() - len(MULTI))) and words == [b"MULTI"]:
                     file.seek(end)
                 else:
                     yield words
+                _skip_gap(file, gaps)
             if following not in self._files:
                 return
             self._files.pop(self._name).close()

@@ -1,7 +1,7 @@
-"""Find append-only files that have half a transaction in their middle.
+"""Find append-only files that have half a transaction or a hole in their middle.
 
 The quick check before a start does not detect such a gap. Only a start without the repair leaves
-one, but nothing on a node rules that out: an earlier release may have run in between.
+half a transaction, but nothing on a node rules that out: an earlier release may have run there.
 """
 
 from collections.abc import Mapping
@@ -19,14 +19,14 @@ from redis_ha.roles import aof_repair
 from redis_ha.text import last_line
 
 
-def find(node: Node, manifest: PurePosixPath, log: Log) -> list[str]:
-    """Describe the gaps in the files of a manifest. Warn if the node cannot check them."""
+def find(node: Node, manifest: PurePosixPath, log: Log, check: str = "gaps") -> list[str]:
+    """Run a check of `redis-repair` on the files of a manifest. Warn if the node cannot."""
     entries = disk.parse_manifest(node.read(str(manifest))[str(manifest)] or "")
     files = [str(manifest.with_name(name)) for name, _, kind in entries if kind == "i"]
     if not files:
         return []
     with node.upload(aof_repair.as_folder()) as program:
-        result = run_python(node, program, "gaps", *files)
+        result = run_python(node, program, check, *files)
     if not result.ok:
         log(
             f"warning: {node.name} cannot check its append-only file for half a transaction "
@@ -54,7 +54,10 @@ def close(environment: Environment, node: Node, log: Log) -> None:
     Raises:
         CheckFailed: it cannot write them.
     """
-    log(f"{node.name}: Redis is rewriting its append-only file, which contains half a transaction")
+    log(
+        f"{node.name}: Redis is rewriting its append-only file, which contains half a transaction "
+        "or a hole"
+    )
     with redis_client(environment, node) as client:
         data_files.write(client, node, data_files.REWRITE)
 

@@ -85,6 +85,25 @@ def data(tmp_path, monkeypatch):
     return Data(tmp_path)
 
 
+@pytest.mark.parametrize("torn", [b"", command("MULTI") + command("FLUSHDB") + b"*2\r\n$3\r\nDE"])
+def test_history_reads_past_a_hole_and_says_so(data, torn):
+    before, after = mark(200), command("SET", "a", 1) + mark(300)
+    data.write(before, torn + bytes(99), after, command("FLUSHALL"), mark(400))
+    (chain,) = data.chains
+    assert [deletion["command"] for deletion in chain["deletions"]] == ["FLUSHALL"]
+    (damage,) = chain["damage"]
+    assert f"byte {len(before)} " in damage
+    assert data.until(350)[1] == before + after
+
+
+def test_history_names_the_damage_at_which_it_stops(data):
+    data.write(mark(200))
+    assert data.chains[0]["damage"] == []
+    data.write(bytes(99), b"lue\r\n", command("FLUSHALL"), mark(400))
+    (damage,) = data.chains[0]["damage"]
+    assert damage.endswith(f"byte {len(mark(200))}")
+
+
 def test_a_chain_goes_on_after_a_rewrite_and_a_short_loss_of_the_link(data):
     data.look(is_linked=False)
     data.look()
