@@ -6,11 +6,10 @@ Pull requests use the server of this machine, the night all supported ones.
 import os
 import re
 import shutil
-import subprocess
 import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
 from threading import Event
@@ -28,11 +27,11 @@ from redis_ha.text import MIB
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.servers import SERVERS
 from tests.suites.support.local_set import started
+from tests.suites.support.small_disks import small_disks
 
 NETWORKS = {"shared": 186, "own": 187}
 """The set that most tests share keeps running while a test has one of its own."""
 KEYS = [f"key:{number}" for number in range(200)]
-AS_ROOT = ("sudo", "--non-interactive") if os.geteuid() else ()
 EVERY_SERVER = [pytest.param(one, id=one.name, marks=pytest.mark.night) for one in SERVERS]
 night = pytest.mark.night
 
@@ -237,31 +236,10 @@ def test_purge_is_not_held_up(tmp_path):
         assert not folder.exists()
 
 
-@contextmanager
-def small_disks(nodes, size_mib):
-    """Move the data of each node to a file system of its own."""
-
-    def as_root(*command):
-        subprocess.run([*AS_ROOT, *command], check=True, capture_output=True)
-
-    nodes.run("down")
-    with ExitStack() as stack:
-        for node in nodes.environment.redis_nodes:
-            folder = Path(node.path(DATA))
-            old = folder.rename(folder.with_name("old"))
-            folder.mkdir()
-            options = f"size={size_mib}m,uid={os.getuid()}"
-            as_root("mount", "-t", "tmpfs", "-o", options, "tmpfs", folder)
-            stack.callback(as_root, "umount", "--lazy", folder)
-            shutil.copytree(old, folder, dirs_exist_ok=True)
-        nodes.run("up")
-        yield
-
-
 @night
 @pytest.mark.parametrize("server", SERVERS, ids=lambda server: server.name)
 def test_small_disk_is_a_warning_and_then_the_first_problem(tmp_path, server):
-    with running(tmp_path, server) as nodes, small_disks(nodes, 60):
+    with running(tmp_path, server) as nodes, small_disks(nodes.environment, 60):
         write(nodes, [f"large:{number}" for number in range(100)], MIB // 10)
         pause_until(now_s() + 5)
         assert nodes.status()["warnings"] == []
@@ -283,6 +261,26 @@ def test_small_disk_is_a_warning_and_then_the_first_problem(tmp_path, server):
         wait_for_findings(nodes, "disk_full", node)
         problems = nodes.inv("status", "--json").record["problems"]
         assert problems[0].startswith(f"{node.name}: the data disk is too full")
+
+
+@night
+def test_down_after_a_full_sync_to_a_small_disk_names_the_disk_and_a_way_to_stop(tmp_path):
+    """The snapshot fits, but the rewrite that Redis 7.0 starts after it does not."""
+    with running(tmp_path, SERVERS[0]) as nodes:
+        node = replica(nodes)
+        with small_disks(nodes.environment, 18, [node]):
+            with client_of(nodes, master(nodes)) as client:
+                node.units.kill("redis")
+                client.mset({f"large:{number}": os.urandom(100_000) for number in range(120)})
+            node.units.start("redis")
+            wait_for_findings(nodes, "damaged_files", node)
+            result = nodes.inv("down")
+            assert result.status == 1
+            assert f"{node.name}: the data disk" in result.error
+            node.run("bash", "-c", result.error.split("`")[1], timeout_s=120)
+            nodes.run("down")
+        nodes.run("up")
+        assert_keys_exist(nodes)
 
 
 def keep_writing(nodes, stop):
@@ -320,7 +318,7 @@ def test_rewrites_and_full_syncs_raise_no_false_warning(tmp_path, request, serve
     """20 MB of data on disks of 200 MB. The servers share the time of `--minutes`."""
     duration_s = 60 * request.config.getoption("--minutes") / len(SERVERS)
     tables = '[redis.directives]\nauto-aof-rewrite-min-size = "8mb"\n'
-    with running(tmp_path, server, tables) as nodes, small_disks(nodes, 200):
+    with running(tmp_path, server, tables) as nodes, small_disks(nodes.environment, 200):
         stop, found, end_s = Event(), Counter(), now_s() + duration_s
         with ThreadPoolExecutor() as pool:
             workers = [pool.submit(work, nodes, stop) for work in (keep_writing, disturb)]

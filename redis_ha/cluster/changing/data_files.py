@@ -1,5 +1,7 @@
 """Have a running Redis write the data files that it loads at its next start."""
 
+import shlex
+import sys
 from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import Any
@@ -203,8 +205,24 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
 def _not_written(client: redis.Redis, node: Node, detail: str = "") -> CheckFailed:
     """Return the error for a failed write. If the disk is too full, the error says that first."""
     problem = f"cannot write its data, so it was left running{detail}"
+    by_hand = ""
     with suppress(redis.RedisError):
-        if shortage := rewrite_shortage(client.info(), _guard_report(client)):
+        info: Any = client.info()
+        if info.get("master_link_status") == "up":
+            by_hand = (
+                f"; to stop it anyway and rely on the master's data, run `{_stop_command(node)}` "
+                f"on {node.name}"
+            )
+        if shortage := rewrite_shortage(info, _guard_report(client)):
             problem = f"the data disk is too full ({shortage}): Redis {problem}"
-            return CheckFailed(problem, node=node.name, fix=FREE_SPACE)
-    return CheckFailed(problem, server=node.name, fix=f"`{CMD} logs.redis` shows why")
+            return CheckFailed(problem, node=node.name, fix=FREE_SPACE + by_hand)
+    return CheckFailed(problem, server=node.name, fix=f"`{CMD} logs.redis` shows why{by_hand}")
+
+
+def _stop_command(node: Node) -> str:
+    """Return the command that stops a Redis, and kills it if it refuses to exit."""
+    if node.is_machine:
+        return f"sudo systemctl stop {node.processes.named('redis').unit}"
+    _, config, *_ = node.service_flags()
+    program = sys.executable, "-m", "supervisor.supervisorctl"
+    return shlex.join((*program, "-c", config, "stop", f"{node.name}:redis"))
