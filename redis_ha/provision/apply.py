@@ -31,6 +31,7 @@ from redis_ha.provision import (
     current_master,
     first_master,
     guard,
+    holes,
     inventory_changes,
     live_settings,
     machines,
@@ -294,6 +295,7 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     versions = processes.installed_versions(environment, snapshot)
     processes.require_supported_versions(environment, versions)
     certificates.check(environment)
+    snapshot = holes.set_aside(run, snapshot)
     stored_data.close_gaps(run, snapshot)
     moved.stop_servers(run, snapshot)
     # A failover may have started while packages were installed.

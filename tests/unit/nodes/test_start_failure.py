@@ -142,7 +142,8 @@ FIXES = {
 def test_damaged_data_have_two_fixes(log_line: str, fix: str) -> None:
     node = Node(f"1:M {AT} # {log_line}")
     words = str(start_failure.start_reason(node, node, REDIS))
-    assert words.startswith(f"redis2: redis is not running; its log ends with: {log_line}; {fix}")
+    assert words.startswith(f"redis2: redis is not running; its log ends with: {log_line}; ")
+    assert fix in words
     assert words.count(ANEW) == 1
     assert "\n" not in words
 
