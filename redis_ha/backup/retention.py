@@ -15,7 +15,7 @@ STAMP = "%Y%m%d-%H%M%S"
 SUFFIX = ".rdb"
 ABANDONED_S = 86_400
 """An older temporary file belongs to a killed command."""
-SUDDEN = 0.5
+KEY_LOSS_RATIO = 0.5
 """A database has had a sudden loss if less than this share of its keys is left."""
 
 
@@ -54,12 +54,12 @@ def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
     cache that is flushed every day keeps one file, and does not displace the sessions' backup.
     """
     had, has = result.counts.get(before, {}), result.counts[after]
-    lost = [number for number, keys in had.items() if has.get(number, 0) < keys * SUDDEN]
+    lost = [number for number, keys in had.items() if has.get(number, 0) < keys * KEY_LOSS_RATIO]
     losses = {
         file: [
             number
             for number in numbers
-            if number not in lost or had[number] < result.counts[file][number] * SUDDEN
+            if number not in lost or had[number] < result.counts[file][number] * KEY_LOSS_RATIO
         ]
         for file, numbers in result.losses.items()
     }

@@ -26,7 +26,7 @@ from redis_ha.places import CMD
 RETIRED = ".retired"
 """The suffix of a file with a certificate that a renewal replaces."""
 CA_DAYS, NODE_DAYS = 3650, 825
-EARLIER = timedelta(days=1)
+BACKDATE = timedelta(days=1)
 """Certificates are backdated by this much, to allow for clock skew."""
 LOCAL = "localhost"
 OWN = "redis-ha"
@@ -175,12 +175,12 @@ class Store:
 
         If it does not match, `complete` creates a new one: the stored one may be older.
         """
-        if self.stays(node, installed):
+        if self.can_reuse(node, installed):
             self._write(f"{node.name}.pem", installed)
         elif not self.has_lost_key:
             (self._folder / f"{node.name}.pem").unlink(missing_ok=True)
 
-    def stays(self, node: Node, installed: str) -> bool:
+    def can_reuse(self, node: Node, installed: str) -> bool:
         """Return True if a node's certificate was generated here, matches, and is not retired."""
         pair = None if self.own else _parse_pair(installed.encode())
         retired = self._folder / f"{node.name}{RETIRED}"
@@ -312,7 +312,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - EARLIER)
+        .not_valid_before(now - BACKDATE)
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
     )

@@ -46,7 +46,7 @@ class HostConfig:
         revoked: the file with revoked keys, empty for none.
         checks_address: no other key may be known for the address behind its name.
         known_hosts_command: prints more known hosts; it still has the tokens for the key.
-        jump: the hosts on the way, separated by commas.
+        jump: the ProxyJump hosts, separated by commas.
         proxy_command: the shell command that connects to it, empty for none.
         unsupported: the options of `UNSUPPORTED` that are set.
     """

@@ -20,7 +20,7 @@ class KeyWrites:
     """The writes to one key. Members are also the fields of a hash.
 
     Attributes:
-        kind: the type for which they only add and take, else `REPLACED` or `UNKNOWN`.
+        kind: the data type if all writes were incremental, else `REPLACED` or `UNKNOWN`.
         assigned: the members that were added or set.
         removed: those that were removed by name.
         counted: the sum of the increments of each member.
@@ -124,7 +124,7 @@ def _removing(kind: bytes) -> Effect:
 
 
 def _option(words: Words, name: bytes, start: int) -> Words:
-    """Return the words after an option, none without it."""
+    """Return the arguments after an option, or `[]`."""
     names = [word.upper() for word in words[start:]]
     return words[start + names.index(name) + 1 :] if name in names else []
 

@@ -50,7 +50,7 @@ class MergeRequest(NamedTuple):
         folder: an empty one for the files of the temporary server.
         server: the options of `temporary_server`.
         master: the fields of `Access`.
-        conflicts: the file for the old values that may not come back whole; empty for a preview.
+        conflicts: the file for values that may be only partly restored; empty for a preview.
     """
 
     history: str

@@ -1,4 +1,4 @@
-"""The private file with the old values that may not come back whole."""
+"""The private file with the old values that may be only partly restored."""
 
 from __future__ import annotations
 

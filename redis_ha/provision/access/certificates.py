@@ -163,7 +163,7 @@ def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
     files = [_file(node, trusted, store.trusted, texts, users)]
     if node.servers and not only_ca:
         installed = texts[node.path(NODE_CERTIFICATE)] or ""
-        pair = installed if store.stays(node, installed) else store.text_for(node)
+        pair = installed if store.can_reuse(node, installed) else store.text_for(node)
         files.append(_file(node, PAIR, pair, texts, sentinels))
     return Task(node.name, (ROLE,), users, tuple(files))
 

@@ -150,7 +150,7 @@ def test_expired_certificate_is_refused(
     built: Environment, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(certificates, "NODE_DAYS", 0)
-    monkeypatch.setattr(certificates, "EARLIER", timedelta(days=2))
+    monkeypatch.setattr(certificates, "BACKDATE", timedelta(days=2))
     store.renew(built.server_nodes)
     store.complete(built.server_nodes)
     node = built.node("redis1")

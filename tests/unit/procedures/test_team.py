@@ -143,7 +143,7 @@ def test_own_certificates_do_not_replace_later_ones(team, empty, tmp_path, monke
     monkeypatch.setattr(certificates, "OWN", "our-company")
     authority = certificates.new_authority("CA")
     for name, days in (("old", 30), ("new", 20)):
-        monkeypatch.setattr(certificates, "EARLIER", timedelta(days=days))
+        monkeypatch.setattr(certificates, "BACKDATE", timedelta(days=days))
         (folder := tmp_path / name).mkdir()
         (folder / "ca.crt").write_text(certificates.pem(authority.certificate))
         for node in anna.environment.server_nodes:

@@ -133,7 +133,7 @@ def test_expired_certificates_are_renewed(with_tls, monkeypatch):
     store = store_of(environment)
     with monkeypatch.context() as patch:
         patch.setattr(certificates, "NODE_DAYS", -1)
-        patch.setattr(certificates, "EARLIER", timedelta(days=2))
+        patch.setattr(certificates, "BACKDATE", timedelta(days=2))
         put_new_certificates(with_tls, store)
     for server in with_tls.world.servers():
         server.load_certificates()

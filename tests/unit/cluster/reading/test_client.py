@@ -262,7 +262,7 @@ def test_expired_certificate_is_named_with_its_fix(
     store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(certificates, "NODE_DAYS", 0)
-    monkeypatch.setattr(certificates, "EARLIER", timedelta(days=2))
+    monkeypatch.setattr(certificates, "BACKDATE", timedelta(days=2))
     nodes = builders.folders(tmp_path).server_nodes
     store.renew(nodes)
     store.complete(nodes)

@@ -90,7 +90,7 @@ def test_expired_certificate_is_refused(
     built: Environment, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(certificates, "NODE_DAYS", 0)
-    monkeypatch.setattr(certificates, "EARLIER", timedelta(days=2))
+    monkeypatch.setattr(certificates, "BACKDATE", timedelta(days=2))
     renew(built, store)
     with pytest.raises(RedisHaError, match="certificate has expired"):
         node_certificates.read_serial(built.node("redis1"))
