@@ -188,6 +188,9 @@ def _show_history(chains: Sequence[Chain]) -> None:
     say(f"{kept.reach(chains)}{'' if deletions else ', and has no flush and no large deletion'}")
     for period in kept.uncertain(chains):
         say(f"{kept.doubt(period)}; `--until` rejects them")
+    for chain in chains:
+        for warning in chain.warnings:
+            say(warning)
     rows = [
         row
         for deletion in deletions

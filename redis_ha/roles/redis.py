@@ -261,13 +261,14 @@ DAMAGED_DATA = (
     ),
     StartProblem(
         r"reading the append only file (?P<file>\S+\.incr\.aof)",
-        f"`{{redis-check-aof}} --fix {AOF}/{{file}}` on {{node}} truncates it at the damage, which "
-        f"loses all later writes; {COPY_AGAIN}",
+        f"if its disk was full, run `{CMD} up`, which can recover the writes. For other "
+        f"damage, `{{redis-check-aof}} --fix {AOF}/{{file}}` on {{node}} truncates it at the "
+        f"damage, which loses all later writes; {COPY_AGAIN}",
     ),
     StartProblem(
         r"in RDB reading|loading DB|RDB checksum|rdb file|reading the append only file",
         f"`{{redis-check-rdb}} {AOF}/*.base.rdb` on {{node}} shows the damage, which cannot be "
-        f"repaired; {COPY_AGAIN}",
+        f"repaired (`--fix` would cut off all data after it); {COPY_AGAIN}",
     ),
     StartProblem(
         r"AOF manifest|the AOF file",
