@@ -11,7 +11,8 @@ from redis_ha.errors import RedisHaError
 Declared = TypeVar("Declared")
 Values = Mapping[str, Any]
 """The options of a task, by the names of their parameters."""
-STDOUT = "-"
+TO_STDOUT = (("json", "-"), ("textfile", "-"))
+"""With these values, options print instead of writing a file."""
 
 
 @dataclass(frozen=True)
@@ -24,7 +25,11 @@ class _ReadOnly:
         """Return the condition under which the task makes changes; empty if it does not apply."""
         if self.when and not values.get(self.when):
             return f" without {to_flag(self.when)}"
-        given = (name for name in self.unless if values.get(name) and values[name] != STDOUT)
+        given = (
+            name
+            for name in self.unless
+            if values.get(name) and (name, values[name]) not in TO_STDOUT
+        )
         return next((f" with {to_flag(name)}" for name in given), "")
 
 
@@ -35,7 +40,7 @@ def read_only(
 
     Args:
         when: it only reads if this option is set.
-        unless: these options make it change something. The value `-`, for stdout, does not.
+        unless: these options make it change something.
         is_dry_run: a dry run sets the option `when`.
     """
 

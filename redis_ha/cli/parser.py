@@ -142,8 +142,8 @@ class Line:
         if self._is_option(word) and word.partition("=")[0] not in context.flags:
             return False
         try:
-            parser = Parser(initial=context, ignore_unknown=True)
-            return not parser.parse_argv([*self.words[self.start + 1 :], word]).unparsed
+            parser = Parser([context], ParserContext(), ignore_unknown=True)
+            return not parser.parse_argv([*self.words[self.start :], word]).unparsed
         except ParseError:  # it needs more arguments
             return True
 
@@ -160,16 +160,22 @@ class Line:
         elif argument.name in BEFORE_TASKS:
             raise RedisHaError(f"`{name}` must come before the first task")
         elif argument.takes_value and not argument.optional:
-            value = value if equals else next(rest, "")
-            if not value or self._is_option(value):
-                raise RedisHaError(f"`{name}` needs a value")
-            if argument.got_value:
-                raise RedisHaError(f"`{name}` is given twice")
-            argument.value = value
+            self._set_core_value(name, value if equals else next(rest, ""))
         elif equals:
             raise RedisHaError(f"`{name}` takes no value")
         else:
             argument.set_value(True, cast=False)
+
+    def _set_core_value(self, name: str, value: str) -> None:
+        argument = self.core.flags[name]
+        if not value or self._is_option(value):
+            raise RedisHaError(f"`{name}` needs a value")
+        if argument.got_value:
+            raise RedisHaError(f"`{name}` is given twice")
+        try:
+            argument.value = value
+        except ValueError:
+            raise RedisHaError(f"`{name}` takes a whole number") from None
 
     def _add_value(self, word: str) -> None:
         if self.open:

@@ -55,7 +55,10 @@ def by_name(tasks: Collection) -> dict[str, Task[Any]]:
 
 def shortest(tasks: Collection) -> dict[str, Task[Any]]:
     """Return all tasks by their shortest names: `report` instead of `report.make`."""
-    return {min(names, key=len): task for names, task in _with_names(tasks)}
+    return {
+        min(names, key=len) if isinstance(task, CliTask) else names[0]: task
+        for names, task in _with_names(tasks)
+    }
 
 
 def environment_tasks(tasks: Mapping[str, Task[Any]]) -> Iterator[str]:
@@ -198,6 +201,8 @@ class CommandLine(Program):
         root = self.args["search-root"]
         root.value = str(Path(root.value or PROJECT).expanduser().absolute())
         with _errors_in_one_line():
+            if not Path(root.value).is_dir():
+                raise RedisHaError(f"--search-root: {root.value} is not a directory")
             super().load_collection()
             folder = Path(self.collection.loaded_from).resolve()
             if folder != PROJECT and (folder / "inv").exists() and (folder / "redis_ha").exists():

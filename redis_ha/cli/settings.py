@@ -9,7 +9,7 @@ from invoke.config import Config, merge_dicts
 from redis_ha.cli.options import COMMON, Number
 from redis_ha.errors import RedisHaError
 
-Loader = Callable[[Config, Any], Any]
+Loader = Callable[..., Any]
 SECONDS = Number("a number of seconds up to a week", 0, 7 * 86400, float)
 
 
