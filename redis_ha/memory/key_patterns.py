@@ -11,6 +11,8 @@ CACHE, SESSIONS, LOCKS = "cache", "sessions", "locks"
 ENTRIES, BY_ENTRY, BY_TAG = "entries", "tags by entry", "entries by tag"
 GENERATION = r"(?:[0-9a-f]{8}\.){0,3}"
 """What the extension `redis_sentinel` puts between the prefix and the name of a key."""
+SITE_HMAC = re.compile(r"[0-9a-f]{8}_")
+"""The prefix that the extension's printed settings give to all caches of a site."""
 
 
 @dataclass(frozen=True)
@@ -129,6 +131,7 @@ def naming_for(database: int, named: Iterable[NamedPattern] = ()) -> Naming:
         name = next((name for pattern, name in own if pattern.match(key)), "")
         if not name and kind.use == CACHE:
             name = prefix.rstrip("-_:.")  # the prefix is the cache's name
+            name = f"{kind.name} {name}" if SITE_HMAC.match(prefix) else name
         name = name or kind.name or general_name(key)
         if (name, kind.kind, prefix) not in purposes and len(purposes) >= MAX_PURPOSES:
             name, kind, prefix = OTHERS, _UNKNOWN, ""

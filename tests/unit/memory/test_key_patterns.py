@@ -18,6 +18,7 @@ SHA1 = "0123456789abcdef0123456789abcdef01234567"
         ("identTags:3_1f2e", "TYPO3 cache", "tags by entry", "cache"),
         ("tagIdents:pageId_3", "TYPO3 cache", "entries by tag", "cache"),
         ("shop-pages:identData:3_1f2e", "shop-pages", "entries", "cache"),
+        ("0a1b2c3d_identData:3_1f2e", "TYPO3 cache 0a1b2c3d", "entries", "cache"),
         ("0a1b2c3d.identData:3_1f2e", "TYPO3 cache", "entries", "cache"),
         ("shop_0a1b2c3d.4e5f6a7b.tagIdents:pageId_3", "shop", "entries by tag", "cache"),
         (f"lock:{SHA1}:sites", "locks", "redis_sentinel", "locks"),
