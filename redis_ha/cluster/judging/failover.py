@@ -46,9 +46,16 @@ class Failover:
         return tuple(node.name for node in in_sync or favourites)
 
     def _election_obstacles(self) -> Iterator[Diagnosis]:
-        """Yield a problem unless a Sentinel that can use the next master gets enough votes."""
+        """Yield a problem unless a Sentinel that can use the next master gets enough votes.
+
+        If enough Sentinels run elsewhere, they must manage without those on the master's machine.
+        """
         sentinels, favourites = self.snapshot.sentinels, self._favourites()
-        voters = [sentinel for sentinel in sentinels if self._can_vote(sentinel)]
+        known = max([len(sentinels), *(sentinel.known_sentinels for sentinel in sentinels)])
+        needed = max([known // 2 + 1, *map(self._needed, sentinels)])
+        working = [sentinel for sentinel in sentinels if self._can_vote(sentinel)]
+        survivors = [sentinel for sentinel in working if sentinel.node != self.snapshot.master]
+        voters = survivors if len(survivors) >= needed else working
         leaders = [
             sentinel
             for sentinel in voters
@@ -56,10 +63,10 @@ class Failover:
         ]
         if any(_votes(leader, voters) >= self._needed(leader) for leader in leaders):
             return
-        known = max([len(sentinels), *(sentinel.known_sentinels for sentinel in sentinels)])
-        needed = max([known // 2 + 1, *map(self._needed, sentinels)])
         votes = max((_votes(leader, voters) for leader in leaders), default=0)
         problem = f"it needs {needed} of {known} Sentinels, but only {votes} can vote"
+        if len(voters) < len(working):
+            problem += f" if the machine of {self.snapshot.master} fails"
         yield Diagnosis(problem, kind=Kind.NO_MAJORITY)
 
     def _can_vote(self, sentinel: SentinelState) -> bool:

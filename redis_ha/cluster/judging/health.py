@@ -254,9 +254,8 @@ def _lost_connection(
     if _has_just_started(sentinel) or all(_has_just_started(server) for server, _ in lost):
         problem = f"has not yet reconnected to {names} after a restart"
         return _about(sentinel, Kind.RECONNECTING, problem, "this takes a few seconds")
-    return _about(
-        sentinel, Kind.NETWORK, no_route.format(names), f"`{CMD} heal` repairs the network"
-    )
+    fix = f"`{CMD} ports --test` finds blocked ports; if a drill left the cut, run `{CMD} heal`"
+    return _about(sentinel, Kind.NETWORK, no_route.format(names), fix)
 
 
 def _has_just_started(server: ServerState) -> bool:
