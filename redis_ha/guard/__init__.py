@@ -6,7 +6,7 @@ held.
     loop                      observe, decide, act
     fence, probe, support     in parallel to the loop: stop a master that is cut off
     timing                    timeouts derived from the settings
-    survey, view              what a guard sees
+    survey, view, link        what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions
     server, election, handover, priority

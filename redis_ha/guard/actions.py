@@ -16,9 +16,11 @@ from .server import (
     DROP_CLIENTS,
     DROP_MASTER,
     DROP_REPLICAS,
+    LIST_REPLICAS,
     PROMOTE,
     OwnServer,
     is_out_of_memory,
+    kill_commands,
     write_mark_when_full,
 )
 from .stream import Refused
@@ -62,6 +64,7 @@ class Actions:
             Step.JOIN: self._join,
             Step.COPY: self._join,
             Step.DROP_LINK: self._drop_link,
+            Step.REPLACE_LINK: self._replace_link,
             Step.RESUME: self._promote,
             Step.SHARE_DATA: self._promote,
             Step.TAKE_OVER: self._take_over,
@@ -174,6 +177,16 @@ class Actions:
 
     def _drop_link(self, *_: object) -> None:
         self._own.connection.batch(DROP_MASTER)
+
+    def _replace_link(self, action: Action, _: View, own: ServerView) -> None:
+        """Close both ends of a dead link, so that the server can join again.
+
+        The master would keep its end for a minute, and count this replica twice, also for `WAIT`.
+        """
+        master = self._survey.connection(action.target)
+        if kills := kill_commands(master.call(*LIST_REPLICAS), {own.address}):
+            master.batch(*kills)
+        self._drop_link()
 
     def _promote(self, *_: object) -> None:
         self._own.connection.batch(PROMOTE)

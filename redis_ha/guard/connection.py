@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -42,10 +42,10 @@ class Connection:
     def is_open(self) -> bool:
         return not self.wait_closed(0) and self._stream is not None
 
-    def open(self) -> None:
-        """Connect and log in, unless the connection is already open."""
+    def open(self, is_hurried: Callable[[], bool] = lambda: False) -> None:
+        """Connect and log in, unless the connection is already open. `Stream` explains a hurry."""
         if not self.is_open:
-            self._connect()
+            self._connect(is_hurried)
 
     def call(self, *command: object) -> Any:
         """Run a command and return its reply. Raise `Refused` for an error reply."""
@@ -125,13 +125,15 @@ class Connection:
         if isinstance(error, socket.timeout):
             self._set_timeout(2 * self.timeout_s)
 
-    def _connect(self) -> None:
+    def _connect(self, is_hurried: Callable[[], bool]) -> None:
         user, password = self._login
         commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
         if self._is_redis:  # `maxmemory-clients` must not close it
             commands.append(("CLIENT", "NO-EVICT", "on"))
         try:
-            self._stream = self._system.connect(self._endpoint, self._cas[0], self.timeout_s)
+            self._stream = self._system.connect(
+                self._endpoint, self._cas[0], self.timeout_s, is_hurried
+            )
             self._stream.send(commands)
             checked(self._stream.receive(len(commands), self.timeout_s)[:1])
         except OSError as error:

@@ -15,7 +15,7 @@ from . import support
 from .config import Config
 from .connection import Connection, checked, pairs
 from .probe import Probe
-from .server import DROP_REPLICAS, client_fields
+from .server import DROP_REPLICAS, LIST_REPLICAS, kill_commands
 from .stream import Command, Refused
 from .support import Link, Opinion, Patience, Stall
 from .survey import address_of, parse_endpoint, parse_info
@@ -26,7 +26,7 @@ from .view import replicas_in
 TICK_S, QUICK_TICK_S, REPLICA_TICK_S = 0.15, 0.05, 0.5
 """The fence's interval on a master, on a master that it may soon stop, and on a replica."""
 HURRY_S = 0.6
-"""This long before a deadline, the fence starts to reconnect to silent peers on every tick."""
+"""This long before a deadline, the fence hurries to reconnect to silent peers."""
 STALL_S = 0.25
 """A tick that is this late means that the guard has stalled."""
 FAILOVER_S = 3
@@ -159,13 +159,9 @@ class Fence:
         """
         if not self._late & self._links.keys():
             return
-        (clients,) = self._request(("CLIENT", "LIST", "TYPE", "replica"))
+        (clients,) = self._request(LIST_REPLICAS)
         late = self._late
-        if kills := [
-            ("CLIENT", "KILL", "ID", client["id"])
-            for client in map(client_fields, clients.splitlines())
-            if parse_endpoint(client["addr"])[0].strip("[]") in late
-        ]:
+        if kills := kill_commands(clients, late):
             self._request(*kills)
             self._system.log(f"dropped unresponsive replicas: {', '.join(sorted(late))}")
 

@@ -12,6 +12,7 @@ from .config import Config
 from .connection import LONGEST_TIMEOUT_S
 from .handover import Handover
 from .heir import Declined
+from .link import LinkWatch
 from .priority import Priority
 from .reporter import Reporter
 from .rules import NEVER, Action, Step
@@ -69,6 +70,7 @@ class Guard:
         self._own, self._survey = OwnServer(config, system), Survey(config, system)
         self._reporter = Reporter(self._own, system)
         self._priority = Priority(self._own, system.disk)
+        self._link = LinkWatch()
         self._actions = Actions(config, system, self._own, self._survey, self._reporter)
         self.action = Action(Step.WAIT, target="the guard is starting")
         self._error = ""
@@ -156,6 +158,7 @@ class Guard:
             self._is_agreed = False  # a Sentinel may have promoted a replica
         self._server, self._observed_s = server, now_s
         self._priority.observe(server)
+        self._link.observe(server, now_s)
         self._reporter.observe(server, now_s)
 
     def _links(self, server: ServerView) -> tuple[bool, bool]:
@@ -202,6 +205,7 @@ class Guard:
             waited_s=now_s - self._new_links_s,
             may_announce=self._actions.may_announce,
             overdue_s=now_s - max(self._due_s, self._new_links_s),
+            is_link_dead=self._link.is_dead(self._config.down_after_ms / 1000, self._observed_s),
         )
         action = rules.decide(view)
         if now_s - self._surveyed_s >= self._survey_interval_s(action, view, own):
@@ -262,6 +266,7 @@ class Guard:
         self._opinions = {sentinel.opinion for sentinel in view.sentinels}
         self._is_agreed = own.is_master and rules.is_agreed(view, own)
         self._witnesses = compare.witnesses(view, own)
+        self._link.compare(view, own, self._system.monotonic())
         if not rules.is_takeover_due(view, own):
             self._due_s = self._system.monotonic()
         self._actions.round_trip_s = self._system.monotonic() - self._surveyed_s
@@ -297,7 +302,7 @@ class Guard:
     def _log(self, action: Action) -> None:
         """Log the action if its step or target has changed."""
         if (action.step, action.target) != (self.action.step, self.action.target):
-            separator = " " if action.step in (Step.JOIN, Step.COPY) else ": "
+            separator = " " if action.step in (Step.JOIN, Step.COPY, Step.REPLACE_LINK) else ": "
             message = separator.join(filter(None, (action.step.value, action.target)))
             self._system.log(message, EVENTS.get(action.step, ""))
 

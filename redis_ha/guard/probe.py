@@ -1,7 +1,8 @@
 """Non-blocking queries from the fence to the Sentinels and the replicas.
 
 After an outage, an open connection may wait for TCP's next retransmission for as long as the outage
-lasted. A probe therefore also tries new connections, and uses whichever reply comes first.
+lasted. A probe therefore also tries a new connection, and uses whichever reply comes first. It
+opens few of them, because TLS handshakes would slow down a peer that is merely busy.
 """
 
 from __future__ import annotations
@@ -14,16 +15,20 @@ from typing import Generic, NamedTuple, TypeVar
 from .connection import LONGEST_TIMEOUT_S, Connection
 from .system import System
 
-RETRY_S = 1.0
-"""How long a probe waits before it repeats an unanswered query, unless it is in a hurry."""
+RETRY_S, HURRIED_RETRY_S = 1.0, 0.25
+"""How long a query may stay unanswered before the probe opens another connection."""
+MAX_ATTEMPTS = 3
+"""The limit on a probe's threads, and on its connections."""
 Answer = TypeVar("Answer")
 
 
 class Attempt(NamedTuple):
-    """A connection, and the thread that runs its latest query."""
+    """A connection, and the thread that runs its latest query. A new one must connect first."""
 
     connection: Connection
     thread: Thread
+    started_s: float
+    is_new: bool
 
 
 class Probe(Generic[Answer]):
@@ -50,26 +55,34 @@ class Probe(Generic[Answer]):
         self.asked_s, self.round_trip_s, self.is_refused = float("-inf"), 0.0, False
         self._system, self._connect, self._ask = system, connect, ask
         self._attempts: list[Attempt] = []
-        self._started_s = 0.0
+        self._is_hurried = False
 
     def poll(self, *, is_hurried: bool) -> None:
-        """Start a query, unless the previous one is pending and can be given more time."""
-        now_s = self._system.monotonic()
+        """Start a query, unless it needs a new connection and pending ones still have time."""
+        now_s, self._is_hurried = self._system.monotonic(), is_hurried
         pending = [attempt for attempt in self._attempts if attempt.thread.is_alive()]
-        is_waiting = pending and pending[-1] is self._attempts[-1]
-        if is_waiting and not is_hurried and now_s - self._started_s < RETRY_S:
-            return
         idle = [attempt.connection for attempt in self._attempts if attempt not in pending]
         connection, *spare = sorted(idle, key=lambda one: not one.is_open) or [self._connect()]
+        is_new = not connection.is_open
+        if is_new and not self._may_connect(pending, now_s):
+            return
         for one in spare:
             one.close()
         thread = self._system.start_thread(partial(self._run, connection))
-        self._attempts, self._started_s = [*pending, Attempt(connection, thread)], now_s
+        self._attempts = [*pending, Attempt(connection, thread, now_s, is_new)]
+
+    def _may_connect(self, pending: list[Attempt], now_s: float) -> bool:
+        """Return True if all pending queries are overdue. A new connection gets its full time."""
+        retry_s = HURRIED_RETRY_S if self._is_hurried else RETRY_S
+        return len(pending) < MAX_ATTEMPTS and all(
+            now_s - attempt.started_s >= (RETRY_S if attempt.is_new else retry_s)
+            for attempt in pending
+        )
 
     def _run(self, connection: Connection) -> None:
         """Run one query, and store its answer unless a later query has already returned."""
         try:
-            connection.open()
+            connection.open(lambda: self._is_hurried)
             connection.timeout_s, asked_s = LONGEST_TIMEOUT_S, self._system.monotonic()
             answer = self._ask(connection, self.answer)
         except OSError as error:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Collection
 
 from . import disk, mark
 from .config import Config
 from .connection import Connection, checked, pairs
 from .storage import DISKLESS_LOAD
 from .stream import Command, Refused
-from .survey import INFO, parse_info, parse_server
+from .survey import INFO, parse_endpoint, parse_info, parse_server
 from .system import System
 from .view import (
     BLOCKED_USER,
@@ -30,6 +31,7 @@ POLL_S = 0.005
 EXIT_CHECKS = 20
 """The number of connection attempts within which an exited process must refuse one."""
 PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
+LIST_REPLICAS = ("CLIENT", "LIST", "TYPE", "replica")
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_MASTER = ("CLIENT", "KILL", "TYPE", "master")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
@@ -187,6 +189,15 @@ class OwnServer:
 def client_fields(line: str) -> dict[str, str]:
     """Return the fields of a line of `CLIENT LIST`."""
     return dict(word.partition("=")[::2] for word in line.split())
+
+
+def kill_commands(clients: str, addresses: Collection[str]) -> list[Command]:
+    """Return the commands that close the connections from these addresses in a `CLIENT LIST`."""
+    return [
+        ("CLIENT", "KILL", "ID", client["id"])
+        for client in map(client_fields, clients.splitlines())
+        if parse_endpoint(client["addr"])[0].strip("[]") in addresses
+    ]
 
 
 def _is_application(client: dict[str, str]) -> bool:

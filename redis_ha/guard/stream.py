@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import errno
+import os
 import select
 import socket
-from collections.abc import Sequence
+import time
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
@@ -14,6 +18,8 @@ if TYPE_CHECKING:
 
 CONNECT_S = 1.0
 """The connect timeout. It never grows: the kernel accepts connections even for a slow server."""
+SYN_S = 0.05
+"""The interval between connection attempts in a hurry. TCP repeats a lost SYN only after 1 s."""
 Command = Sequence[object]
 
 
@@ -27,10 +33,13 @@ class Stream:
     Args:
         ca: the CA certificate file; empty without TLS.
         timeout_s: the timeout of the TLS handshake.
+        is_hurried: while it returns True, TCP connections race. Only the winner gets a handshake.
     """
 
-    def __init__(self, endpoint: tuple[str, int], ca: str, timeout_s: float) -> None:
-        plain = socket.create_connection(endpoint, CONNECT_S)
+    def __init__(
+        self, endpoint: tuple[str, int], ca: str, timeout_s: float, is_hurried: Callable[[], bool]
+    ) -> None:
+        plain = _connect(endpoint, is_hurried)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         plain.settimeout(timeout_s)
         self._socket = _encrypt(plain, ca) if ca else plain
@@ -58,6 +67,29 @@ class Stream:
         """Close the connection."""
         self._file.close()
         self._socket.close()
+
+
+def _connect(endpoint: tuple[str, int], is_hurried: Callable[[], bool]) -> socket.socket:
+    """Return the first TCP connection that is established, and close the other attempts."""
+    family, *_, address = socket.getaddrinfo(*endpoint, type=socket.SOCK_STREAM)[0]
+    deadline_s = time.monotonic() + CONNECT_S
+    attempts: list[socket.socket] = []
+    with ExitStack() as stack:
+        while not attempts or time.monotonic() < deadline_s:
+            if not attempts or is_hurried():
+                attempts.append(stack.enter_context(socket.socket(family)))
+                attempts[-1].settimeout(0)
+                _check(attempts[-1].connect_ex(address))
+            ready: list[socket.socket] = select.select([], attempts, [], SYN_S)[1]
+            if ready:
+                _check(ready[0].getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+                return ready[0].dup()
+    raise socket.timeout("timed out")
+
+
+def _check(code: int) -> None:
+    if code not in (0, errno.EINPROGRESS):
+        raise OSError(code, os.strerror(code))
 
 
 def _encrypt(plain: socket.socket, ca: str) -> socket.socket:

@@ -169,6 +169,7 @@ class ServerView(NamedTuple):
         version: the major and the minor version.
         silence_s: the time since its master last sent anything on the link.
         is_elected: a hand-over has promoted it, and has not announced it yet.
+        received: the offset up to which it has read from its master, even within a command.
     """
 
     address: str
@@ -190,6 +191,7 @@ class ServerView(NamedTuple):
     version: tuple[int, ...] = ()
     silence_s: int = 0
     is_elected: bool = False
+    received: int = 0
 
     @classmethod
     def of(
@@ -223,6 +225,7 @@ class ServerView(NamedTuple):
             report=report and report.at(LOADING if is_loading else int(info.get(CHANGES, 0))),
             version=tuple(map(int, version.split(".")[:2])),
             silence_s=int(info.get("master_last_io_seconds_ago", 0)),
+            received=int(info.get("slave_read_repl_offset", 0)),
         )
 
     @property
@@ -280,6 +283,11 @@ class ServerView(NamedTuple):
         """
         has_history = not self.offsets or self.offsets[0][0] in dict(master.offsets)
         return self.is_linked and self.follows == master.address and has_history
+
+    def awaits_data_of(self, master: ServerView) -> bool:
+        """Return True if its master is ahead, and is not holding data back for a full sync."""
+        is_ahead = bool(master.offsets) and master.offsets[0][1] > self.received
+        return is_ahead and self.is_replica_of(master) and self.address not in master.syncing
 
     def has_role_of(self, earlier: ServerView) -> bool:
         """Return True if it is the same process as in an earlier view, with the same role."""
@@ -388,6 +396,7 @@ class View(NamedTuple):
         overdue_s: how long the successor has been free to take over.
         hands_over: `sentinel.handover`.
         unreached: the servers that the guard has reached, but a quorum has not for a while.
+        is_link_dead: earlier surveys found the master ahead, and still no byte has arrived.
     """
 
     servers: tuple[ServerView, ...]
@@ -406,6 +415,7 @@ class View(NamedTuple):
     overdue_s: float = 0
     hands_over: bool = False
     unreached: frozenset[str] = frozenset()
+    is_link_dead: bool = False
 
     def server(self, address: str) -> ServerView | None:
         """Return the server at an address, or None if it did not respond."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import actions, compare, heir, memory, rules, support, terms
+from redis_ha.guard import actions, compare, heir, link, memory, rules, support, terms
 from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
@@ -102,6 +102,10 @@ def data_are_not_passed_on(patch):
     patch(compare, "source", lambda view: None)
 
 
+def dead_link_is_kept(patch):
+    patch(link.LinkWatch, "is_dead", lambda *_: False)
+
+
 def master_is_not_fenced(patch):
     patch(support, "supported_until", lambda *_: float("inf"))
 
@@ -127,6 +131,7 @@ def master_is_not_fenced(patch):
         (every_link_counts, "link-to-a-master-that-has-rebooted", "is lost"),
         (clients_stay_connected, "long-hang", "READONLY for good"),
         (data_are_not_passed_on, "newest-replica-in-maintenance", OUTAGE),
+        (dead_link_is_kept, "firewall-forgets-connections", OUTAGE),
         (master_is_not_fenced, "master-is-cut-off", "beside its successor"),
     ],
     ids=lambda value: getattr(value, "__name__", ""),

@@ -229,6 +229,12 @@ def cut_two_links(node):
     _cut(node, node.world.random.sample(others, min(2, len(others))))
 
 
+def forget_connections(node):
+    """Its firewall drops the packets of all open connections, while new ones work."""
+    node.firewall_resets += 1
+    node.cut_s = node.world.clock.now
+
+
 def mend_network(node):
     for each in node.world.sentinel_nodes:
         each.cut.clear()
@@ -319,7 +325,7 @@ WEIGHTS = {
         ),
         2,
     ),
-    **dict.fromkeys((cut_one_link, cut_two_links), 4),
+    **dict.fromkeys((cut_one_link, cut_two_links, forget_connections), 4),
     **dict.fromkeys((rewrite_file, fill_disk, slow_down), 2),
     **dict.fromkeys((flush_functions, restore_foreign_mark, fill_up, maintain), 2),
     **dict.fromkeys((lose_note, tilt_sentinel, tilt_sentinels, reset_sentinels, slow_down_all), 1),

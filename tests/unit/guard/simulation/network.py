@@ -3,7 +3,7 @@
 from collections import deque
 from itertools import count
 
-from redis_ha.guard.stream import CONNECT_S, Refused
+from redis_ha.guard.stream import CONNECT_S, SYN_S, Refused
 from tests.unit.guard.simulation.clock import Process, Signal, sleep
 
 RETRANSMIT_S, LONGEST_RETRANSMIT_S = 0.2, 1.6
@@ -17,10 +17,24 @@ BLOCKED = object()
 class Route:
     """One direction of a TCP connection. A lost packet holds up the later ones."""
 
-    def __init__(self, source, target):
+    def __init__(self, source, target, longest_wait_s=LONGEST_RETRANSMIT_S):
         self._source, self._target, self._clock = source, target, source.world.clock
         self._delay_s = source.round_trip_s(target) / 2
-        self._packets = deque()
+        self._packets, self._longest_wait_s = deque(), longest_wait_s
+        self.opened_s, self._resets_before = self._clock.now, self._resets
+
+    @property
+    def _resets(self):
+        return self._source.firewall_resets + self._target.firewall_resets
+
+    @property
+    def is_forgotten(self):
+        """Whether a firewall drops its packets for good."""
+        return self._resets != self._resets_before and self._source is not self._target
+
+    @property
+    def is_passable(self):
+        return self._source.reaches(self._target) and not self.is_forgotten
 
     @property
     def is_stalled(self):
@@ -35,8 +49,10 @@ class Route:
     def _transmit(self, wait_s):
         if not self._source.has_power:
             self._packets.clear()
+        elif self.is_forgotten:
+            return
         elif not self._source.reaches(self._target):
-            self._clock.after(wait_s, self._transmit, min(2 * wait_s, LONGEST_RETRANSMIT_S))
+            self._clock.after(wait_s, self._transmit, min(2 * wait_s, self._longest_wait_s))
         else:
             packets, self._packets = self._packets, deque()
             for function, arguments in packets:
@@ -79,16 +95,25 @@ class Server(Process):
             return error
 
 
+def _repeat_syn(source, target, is_hurried):
+    """Wait until a SYN gets through. TCP itself would repeat it only after the timeout."""
+    clock = source.world.clock
+    deadline_s = clock.now + CONNECT_S - 1e-6
+    while not (is_hurried() and source.reaches(target)):
+        sleep(SYN_S)
+        if clock.now >= deadline_s:
+            raise TimeoutError("timed out")
+
+
 class Stream:
-    def __init__(self, client, node, program, timeout_s):
+    def __init__(self, client, node, program, is_hurried):
         self.client, self.name = client, ""
         self.blocked_since_s = None
         self._commands, self._replies, self._signal = deque(), deque(), Signal()
         self._is_closed = False
         client.require_life()
         if not client.node.reaches(node):
-            sleep(CONNECT_S)  # the SYN is repeated only after a second
-            raise TimeoutError("timed out")
+            _repeat_syn(client.node, node, is_hurried)
         if round_trip_s := client.node.round_trip_s(node):
             sleep(round_trip_s * (2 if client.world.setup.has_tls else 1))
         self._out, self._back = Route(client.node, node), Route(node, client.node)

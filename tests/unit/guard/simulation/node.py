@@ -32,6 +32,7 @@ class Node:
         is_damaged: its disk has lost more than a power cut takes.
         hindered_s: the last time at which its Redis or its guard did not run at full speed.
         cut_s: when it last lost a link.
+        firewall_resets: how often its firewall has forgotten all open connections.
         noted: the writes whose loss its guard has to notice.
     """
 
@@ -40,7 +41,7 @@ class Node:
         self.has_power, self.is_slow, self.lags, self.is_damaged = True, False, False, False
         self.is_disk_full, self.answers_since_s, self.hindered_s = False, 0, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
-        self.cut_s = 0
+        self.cut_s = self.firewall_resets = 0
         self.file, self.files, self.saved = File(), {}, None
         self.kept_files, self.files_age_s, self.sync_s = KeptFiles(self), 0, 0
         self.noted, self.watched = 0, deque()
@@ -140,10 +141,10 @@ class Program(Process):
     def time(self):
         return self.clock.now + self.node.clock_error_s
 
-    def connect(self, place, ca, timeout_s):
+    def connect(self, place, ca, timeout_s, is_hurried=lambda: False):
         address, port = place
         program = "redis" if port == 6379 else "sentinel"
-        return Stream(self, self.world.by_address[address], program, timeout_s)
+        return Stream(self, self.world.by_address[address], program, is_hurried)
 
     def random_id(self):
         self.voters.clear()

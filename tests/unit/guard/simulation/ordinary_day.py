@@ -61,8 +61,8 @@ class Day(Bench):
 
     @property
     def is_disturbed(self):
-        """Whether a client has had an error, or the fence has dropped a replica."""
-        return bool(+self.world.errors or self.sent(self.master, DROP))
+        """Whether a client has had an error, or a guard has dropped a replica."""
+        return bool(+self.world.errors) or any(self.sent(node, DROP) for node in self.nodes)
 
 
 def disturb(day, random):

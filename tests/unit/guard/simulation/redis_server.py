@@ -25,13 +25,18 @@ class Link:
     offset: int = 0
 
     def __post_init__(self):
-        self.route = Route(self.master.node, self.replica.node)
+        self.route = Route(self.master.node, self.replica.node, REPL_TIMEOUT_S)
+
+    @property
+    def is_clear(self):
+        """Whether a packet of the master would arrive now, such as the one that closes it."""
+        return self.route.is_passable and not self.route.is_stalled
 
     @property
     def is_flowing(self):
         replica = self.replica
         is_receiving = replica.is_running and not replica.node.lags and replica.link is self
-        return self.is_online and is_receiving and replica.node.reaches(self.master.node)
+        return self.is_online and is_receiving and self.route.is_passable
 
 
 class Redis(Server):
@@ -129,7 +134,7 @@ class Redis(Server):
         replica, state = link.replica, (link, self.data, self.offset)
         if link.route.is_stalled:
             return
-        if not self.node.reaches(replica.node):
+        if not link.route.is_passable:
             link.route.send(self.soon, self._feed, link)
         elif round_trip_s := self.node.round_trip_s(replica.node):
             replica.after(round_trip_s, replica.receive, *state)
@@ -142,7 +147,7 @@ class Redis(Server):
 
     def receive(self, link, data, offset):
         master = link.master
-        if link is not self.link or self.node.lags or not self.node.reaches(master.node):
+        if link is not self.link or self.node.lags or not link.route.is_passable:
             return
         if self.node.is_disk_full:
             return
@@ -173,13 +178,13 @@ class Redis(Server):
         self.after(1, self._cron)
         now, link = self.clock.now, self.link
         for own in [*self.links]:
-            is_noticed = own.is_closed and self.node.reaches(own.replica.node)
+            is_noticed = own.is_closed and own.route.is_passable
             if is_noticed or (own.is_online and now - own.ack_s > REPL_TIMEOUT_S):
                 own.is_closed = True
                 self.links.remove(own)
             elif own.is_online:
                 self._feed(own)
-        is_closed = link and link.is_closed and self.node.reaches(link.master.node)
+        is_closed = link and link.is_closed and link.is_clear
         if is_closed or (self.is_linked and now - self.last_io_s > REPL_TIMEOUT_S):
             self._unlink()
         elif self.follows and not (link or self.handshake or self.is_held):
@@ -192,7 +197,7 @@ class Redis(Server):
         if link:
             link.is_closed = True
             self.link_down_s = self.clock.now if link.is_online else self.link_down_s
-            if self.node.reaches(link.master.node):
+            if link.route.is_passable:
                 link.master.soon(link.master.forget, link)
 
     def forget(self, link):
@@ -205,7 +210,7 @@ class Redis(Server):
         for link in [link for link in self.links if only in (None, link.replica.node)]:
             self.links.remove(link)
             link.is_closed = True
-            if self.node.reaches(link.replica.node):
+            if link.is_clear:
                 link.replica.soon(link.replica.forget, link)
 
     def promote(self):
@@ -433,6 +438,7 @@ class Redis(Server):
         yield f"master_port:{6379 if self.follows else 0}"
         yield f"master_link_status:{'up' if is_linked else 'down'}"
         yield f"master_last_io_seconds_ago:{int(now - self.last_io_s) if is_linked else -1}"
+        yield f"slave_read_repl_offset:{self.offset}"
         yield f"master_sync_in_progress:{bool(self.link) and not is_linked:d}"
         if not is_linked:
             down_s = int(now - self.link_down_s) if self.link_down_s else -1

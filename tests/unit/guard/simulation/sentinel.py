@@ -16,6 +16,8 @@ PING_S, ASK_S, INFO_S, HELLO_S = 1, 1, 2, 2
 SHORT_PING_S, SHORT_INFO_S = 0.4, QUICK_INFO_MS / 1000
 """The periods with `sentinel.handover`. A Sentinel may refuse them."""
 VALID_PERIODS = 5
+RECONNECT_S = 15
+"""Sentinel replaces a silent connection only once it is this old."""
 
 
 @dataclass
@@ -42,7 +44,7 @@ class Watched:
     @property
     def is_held_up(self):
         """Whether its connection waits for a retransmission, or a firewall blocks it."""
-        return self.is_blocked or self.route.is_stalled
+        return self.is_blocked or self.route.is_stalled or self.route.is_forgotten
 
 
 class Sentinel(Server):
@@ -115,6 +117,9 @@ class Sentinel(Server):
 
     def _ping(self, server, now):
         redis = server.node.redis
+        is_silent = server.ping_s and now - server.ping_s > self.down_after_s / 2
+        if is_silent and server.route.is_forgotten and now - server.route.opened_s > RECONNECT_S:
+            server.route = Route(self.node, server.node)
         is_reached = self.node.reaches(server.node) and not server.is_held_up
         server.is_disconnected = is_reached and not redis.is_alive
         is_due = now - server.pong_s > self._ping_s

@@ -102,7 +102,7 @@ class System:
         elif redis := self.machine.running.get("redis"):
             redis.tick()
 
-    def connect(self, place, ca, timeout_s):
+    def connect(self, place, ca, timeout_s, is_hurried):
         if not (server := self.world.server_at(*place)):
             raise ConnectionRefusedError("Connection refused")
         if server.has_tls != bool(ca):

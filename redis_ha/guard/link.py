@@ -1,0 +1,44 @@
+"""Detect a replication link that is up but dead, as after a firewall has lost its state.
+
+Silence alone proves nothing, because the master may be idle or paused.
+"""
+
+from __future__ import annotations
+
+from .view import ServerView, View
+
+BACKOFF_S = 2
+"""After a short outage, TCP's backoff can keep a working link silent for this long beyond D."""
+TRANSIT_S = 0.2
+"""How long a responsive master gets to send what it has."""
+
+
+class LinkWatch:
+    """Tracks for how long the guard's replica has received nothing, although data were due."""
+
+    def __init__(self) -> None:
+        self._position: object = None
+        self._received_s = 0.0
+        self._behind_since_s: float | None = None
+        self._behind_s = 0.0
+
+    def observe(self, own: ServerView, now_s: float) -> None:
+        """Start over if a byte has arrived, or the link has changed."""
+        position = own.run_id, own.follows, own.is_linked, own.received
+        if position != self._position:
+            self._position, self._received_s = position, now_s
+            self._behind_since_s, self._behind_s = None, 0
+
+    def compare(self, view: View, own: ServerView, now_s: float) -> None:
+        """Record whether a survey has found the master ahead."""
+        master = view.server(own.follows)
+        if not (master and own.awaits_data_of(master)):
+            self._behind_since_s, self._behind_s = None, 0
+        elif self._behind_since_s is None:
+            self._behind_since_s = now_s
+        else:
+            self._behind_s = now_s - self._behind_since_s
+
+    def is_dead(self, down_after_s: float, now_s: float) -> bool:
+        """Return True if the data are overdue. Ask after `observe`, which may have seen them."""
+        return self._behind_s >= TRANSIT_S and now_s - self._received_s > down_after_s + BACKOFF_S

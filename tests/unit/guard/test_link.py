@@ -1,0 +1,73 @@
+"""A dead replication link is replaced in time, and a silent one is kept."""
+
+import pytest
+
+from redis_ha.guard import link
+from redis_ha.guard.view import ServerView, View
+from tests.unit.guard.simulation import faults
+from tests.unit.guard.simulation.sentinel import RECONNECT_S
+
+MASTER = ServerView("master", is_master=True, offsets=(("history", 900),))
+IDLE = MASTER._replace(offsets=(("history", 500),))
+OWN = ServerView("own", follows="master", is_linked=True, offsets=IDLE.offsets, received=500)
+AHEAD = {3: MASTER, 4: MASTER}
+
+
+@pytest.mark.parametrize(
+    ("surveys", "last_look", "is_dead"),
+    [
+        pytest.param(AHEAD, OWN, True, id="dead"),
+        pytest.param({3: IDLE, 4: IDLE}, OWN, False, id="idle or paused"),
+        pytest.param({3: IDLE, 4: MASTER}, OWN, False, id="first write after a pause"),
+        pytest.param({3.9: MASTER, 4: MASTER}, OWN, False, id="data in transit"),
+        pytest.param({2: MASTER, 3: None, 4: MASTER}, OWN, False, id="master stalls again"),
+        pytest.param({2: MASTER, 3: MASTER}, OWN, False, id="TCP may still recover"),
+        pytest.param(AHEAD, OWN._replace(received=501), False, id="part of a large value"),
+        pytest.param(
+            dict.fromkeys(AHEAD, MASTER._replace(syncing=("own",))), OWN, False, id="full sync"
+        ),
+    ],
+)
+def test_link_is_dead_only_if_data_are_overdue(surveys, last_look, is_dead):
+    watch = link.LinkWatch()
+    watch.observe(OWN, 0)
+    for now_s, master in surveys.items():
+        watch.observe(OWN, now_s)
+        watch.compare(View((OWN, master) if master else (OWN,), 3, 1), OWN, now_s)
+    now_s = max(surveys) + 0.25
+    watch.observe(last_look, now_s)
+    assert watch.is_dead(2, now_s) is is_dead
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("setup", [{"hands_over": True}, {"down_after_s": 5}], ids=str)
+def test_forgotten_links_are_closed_at_both_ends(start, setup):
+    bench = start(**setup)
+    master, *replicas = bench.nodes
+    bench.run(RECONNECT_S)
+    faults.forget_connections(master)
+    assert bench.pause_s() < bench.world.setup.down_after_s + 4
+    bench.run(1)
+    assert [one.is_flowing for one in master.redis.links] == [True] * len(replicas)
+
+
+@pytest.mark.slow
+def test_dead_link_is_replaced_without_the_sentinels(start):
+    bench = start()
+    master, replica, _ = bench.nodes
+    for node in bench.nodes:
+        node.sentinel.kill()
+    faults.forget_connections(replica)
+    master.redis.propagate()
+    assert 2 < bench.run_until(lambda: replica.redis.offset == master.redis.offset) < 6
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("outage_s", [8, 15])
+def test_writes_do_not_wait_for_the_backoff_of_tcp(start, outage_s):
+    bench = start(hands_over=True)
+    for node in bench.nodes:
+        faults.cut_off(node)
+    bench.run(outage_s)
+    faults.mend_network(bench.nodes[0])
+    assert bench.pause_s() < 3
