@@ -1,9 +1,7 @@
 """A master that is cut off stops before its successor begins. One with busy replicas goes on."""
 
 import os
-import shutil
 import socket
-import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -16,8 +14,6 @@ import redis
 
 from redis_ha.drill.run import RANDOM
 from redis_ha.guard.timing import Timing
-from redis_ha.places import PROJECT
-from redis_ha.roles.guard import PACKAGE
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.comparison import sets
 from tests.comparison.links import FIVE_NODES, LowQuorum
@@ -25,6 +21,7 @@ from tests.comparison.sets import SHIPPED, RunningSet
 from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, REDIS_PORT, SENTINEL, Nodes
 from tests.suites.support import lost_machine, partitions
 from tests.suites.support.disturbances import ALLOW_DEBUG
+from tests.suites.support.former_guards import RELEASES, former_guards
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
@@ -51,7 +48,6 @@ SPARED = {
     "guards": lambda client: not client["name"].startswith("sentinel-"),
 }
 """The open connections that the first of two cuts leaves alone. The second kind has the first."""
-FORMER_RELEASE = "f478fc61d6d9c3a7295dfa4b28466be58eb190af"
 
 
 def on_sets(*words: str) -> pytest.MarkDecorator:
@@ -291,35 +287,14 @@ def test_lost_machine_costs_little_more_than_down_after(bench, rounds, show, tim
     time_limit(median(pauses_s), bench.timing.down_after_s + LOST_MACHINE_S)
 
 
-@contextmanager
-def former_guards(nodes: Nodes, names: list[str]) -> Iterator[None]:
-    """Run the guard of the former release on these nodes."""
-    command = ("git", "-C", PROJECT, "archive", f"{FORMER_RELEASE}:redis_ha/guard")
-    archive = subprocess.run(command, check=True, capture_output=True).stdout
-    packages = [nodes.folder / name / PACKAGE.lstrip("/") for name in names]
-    nodes.kill(names, GUARD)
-    for package in packages:
-        package.rename(package.with_suffix(".new"))
-        package.mkdir()
-        subprocess.run(("tar", "-x", "-C", package), input=archive, check=True)
-    nodes.start(names, GUARD)
-    try:
-        yield
-    finally:
-        nodes.kill(names, GUARD)
-        for package in packages:
-            shutil.rmtree(package)
-            package.with_suffix(".new").rename(package)
-        nodes.start(names, GUARD)
-
-
 @on_sets("three", "2s", "quick")
 @pytest.mark.parametrize("where", ["master", "replicas"])
-def test_guards_of_the_former_release_work_beside_new_ones(bench, where, rounds, judge):
+@pytest.mark.parametrize("release", RELEASES)
+def test_guards_of_a_former_release_work_beside_new_ones(bench, release, where, rounds, judge):
     results = []
     for _ in range(rounds):
         master, replicas = bench.settled()
-        with former_guards(bench.nodes, [master] if where == "master" else replicas):
+        with former_guards(bench.nodes, [master] if where == "master" else replicas, release):
             pause_until(now_s() + 2)  # a guard that has just started knows no peer yet
             assert bench.settled() == (master, replicas)
             results.append(isolate(bench, master, replicas))

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
-from itertools import product
+from itertools import count, product
 
 from redis_ha import proc
 from redis_ha.roles import PROXY
@@ -45,6 +45,8 @@ DROPS = (
     f"{TO_REDIS} ip saddr . tcp sport @spared accept",
     f"{TO_REDIS} {CLIENT} . {SERVER} @unless_spared drop",
 )
+MARKS = count(1)
+"""Each reset of the firewall gives the connections that follow it another conntrack mark."""
 DIRECTIONS = ("both", "in", "out", "port")
 """With `port`, the others cannot reach the node's Redis, and all other connections work."""
 
@@ -79,6 +81,30 @@ class Network:
     def cut_connections(self, links: Sequence[str]) -> AbstractContextManager[None]:
         """Drop the packets of the connections from these `ADDRESS:PORT` to a Redis."""
         return self._holding("connections", _as_elements(links))
+
+    def forget_connections(self, names: Sequence[str]) -> AbstractContextManager[None]:
+        """Drop the packets of these nodes' open connections to their peers. New ones work."""
+        links, mark = ", ".join(self._links(names, [*self.addresses], "both")), next(MARKS)
+        between = f"{CLIENT} . {SERVER} {{ {links} }}"
+        rules = (
+            f"{between} tcp flags == syn ct mark set {mark}",
+            f"{between} ct mark != {mark} drop",
+        )
+        return nftables("forgotten", self.addresses[names[0]], _chain("filter", "input", 0, rules))
+
+    def forget_links(self, links: Sequence[str]) -> AbstractContextManager[None]:
+        """Drop the packets of the connections from these `ADDRESS:PORT`, in both directions."""
+        return self._filtering(links, "drop")
+
+    def throttle(self, links: Sequence[str], bytes_per_s: int) -> AbstractContextManager[None]:
+        """Limit what the connections from these `ADDRESS:PORT` receive."""
+        limit = f"limit rate over {bytes_per_s} bytes/second"
+        return self._filtering(links, f"ct direction reply {limit} drop")
+
+    def _filtering(self, links: Sequence[str], action: str) -> AbstractContextManager[None]:
+        elements = ", ".join(_as_elements(links))
+        rule = f"meta l4proto tcp {CLIENT} . ct reply proto-dst {{ {elements} }} {action}"
+        return nftables("links", links[0].partition(":")[0], _chain("filter", "input", 0, [rule]))
 
     def interrupt(self, names: Sequence[str], direction: str, seconds: float) -> None:
         """Cut these nodes off from all others. The kernel ends the outage, so it is never late."""
@@ -132,8 +158,8 @@ def _restart_in_groups(nodes: Nodes, names: list[str]) -> None:
     text = path.read_text()
     for group, name in enumerate(names, FIRST_GROUP):
         start = rf"\[program:{name}-\w+\]\nprocess_name = \w+\ncommand = "
-        text, count = re.subn(start, rf"\g<0>setpriv --regid={group} --clear-groups ", text)
-        assert count
+        text, changes = re.subn(start, rf"\g<0>setpriv --regid={group} --clear-groups ", text)
+        assert changes
     path.write_text(text)
     nodes.kill(names, *PROCESSES)
     for name in names:
