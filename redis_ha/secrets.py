@@ -7,7 +7,6 @@ import json
 import os
 import re
 import secrets
-import sys
 from collections.abc import Iterable, Mapping
 from functools import cache
 from pathlib import Path
@@ -284,10 +283,3 @@ def _from_variables(needed: Iterable[str]) -> dict[str, str]:
                 )
             passwords[name] = value
     return passwords
-
-
-if __name__ == "__main__":
-    mask = load(Path(sys.argv[1])).masked
-    for line in sys.stdin:
-        sys.stdout.write(mask(line))
-        sys.stdout.flush()

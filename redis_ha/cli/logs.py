@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import chain
@@ -20,14 +23,13 @@ from redis_ha.cli.task import (
     role_tasks,
     server_task,
 )
-from redis_ha.errors import CheckFailed, NotApplicable
+from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from redis_ha.cluster.reading.logs import LogSource, SentinelEvent
-    from redis_ha.errors import RedisHaError
     from redis_ha.nodes.environment import Environment
 
     Events = tuple[list[str], list[SentinelEvent], Iterable[SentinelEvent]]
@@ -120,7 +122,7 @@ def _logged_events(environment: Environment, *, follow: bool, lines: int) -> Eve
 OPTIONS: Options = {
     "lines": LINES,
     "follow": "follow new lines until Ctrl-C",
-    "tmux": "open a tmux pane for each log",
+    "tmux": "follow each log in its own tmux pane",
 }
 STYLES = ("cyan", "magenta", "yellow", "green", "blue", "red")
 
@@ -135,7 +137,7 @@ def logs(
 
     sources = _running_sources(environment, role)
     if tmux:
-        cluster_logs.open_panes(environment, sources, lines)
+        _show_in_tmux(environment, sources, lines)
         return
     names = [source.name for source in sources]
     styles = dict(zip(names, STYLES * len(names), strict=False))
@@ -146,6 +148,22 @@ def logs(
         for name, line in chain(recent, new):
             OUT.print(f"{name:<{width}} ", style=styles[name], end="")
             OUT.print(printable(environment.secrets.masked(line), allowed="\t"))
+
+
+def _show_in_tmux(environment: Environment, sources: list[LogSource], lines: int) -> None:
+    from redis_ha.operations import tmux
+
+    has_terminal, is_inside = sys.stdin.isatty() and sys.stdout.isatty(), os.environ.get("TMUX")
+    if has_terminal and is_inside:
+        tmux.open_window(environment, sources, lines)
+        return
+    session = tmux.open_session(environment, sources, lines)
+    attach = ("tmux", "switch-client" if is_inside else "attach", "-t", session)
+    if not has_terminal:
+        note("the logs are in a tmux session; to see it, run this in a terminal:")
+        say(" ".join(attach))
+    elif subprocess.call(attach):
+        raise RedisHaError(f"`{' '.join(attach)}` failed", fix="--follow works without tmux")
 
 
 def _running_sources(environment: Environment, role: str) -> list[LogSource]:

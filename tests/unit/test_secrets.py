@@ -1,7 +1,5 @@
 """The passwords of an environment."""
 
-import subprocess
-import sys
 from pathlib import Path
 
 import bcrypt
@@ -195,14 +193,6 @@ def test_passwords_in_settings_are_masked(line: str, shown: str) -> None:
 )
 def test_passwords_in_log_lines_are_masked(line: str, shown: str) -> None:
     assert THREE.masked(line) == shown
-
-
-def test_module_masks_its_input(tmp_path: Path) -> None:
-    password = saved(tmp_path).redis
-    command = (sys.executable, "-m", "redis_ha.secrets", str(tmp_path))
-    text = f"a {password} b\n"
-    result = subprocess.run(command, input=text, capture_output=True, check=True, text=True)
-    assert result.stdout == "a ******** b\n"
 
 
 def test_text_without_passwords_is_not_changed() -> None:

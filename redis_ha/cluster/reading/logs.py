@@ -4,8 +4,6 @@ The texts follow the list of events in Sentinel's documentation ("Sentinel API",
 """
 
 import re
-import shlex
-import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass
@@ -15,7 +13,6 @@ from itertools import islice
 from queue import Empty, SimpleQueue
 from typing import Any
 
-from redis_ha import proc, secrets
 from redis_ha.cluster.reading import peers
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import RedisState
@@ -200,23 +197,6 @@ def follow_logs(logs: list[LogSource], on_missing: MissingLog | None = None) -> 
         if on_missing is None or not open_logs:
             raise item.error
         on_missing(item.name, item.error)
-
-
-def open_panes(environment: Environment, logs: list[LogSource], lines: int) -> None:
-    """Show each log in a pane of a new tmux window, with masked passwords.
-
-    Raises:
-        RedisHaError: tmux is not installed.
-    """
-    session = f"redis-ha-{logs[0].process.role}"
-    mask = shlex.join((sys.executable, "-P", "-m", secrets.__name__, str(environment.folder)))
-    commands = [log.node.command_line(*log.command(lines, follow=True)) for log in logs]
-    panes = [f"{shlex.join(command)} | {mask}" for command in commands]
-    proc.run("tmux", "kill-session", "-t", f"={session}", check=False)
-    proc.run("tmux", "new-session", "-d", "-s", session, panes[0])
-    for pane in panes[1:]:
-        proc.run("tmux", "split-window", "-t", f"={session}:", pane)
-        proc.run("tmux", "select-layout", "-t", f"={session}:", "even-vertical")
 
 
 def _follow_log(log: LogSource, queue: "SimpleQueue[Line | EndOfLog]") -> None:
