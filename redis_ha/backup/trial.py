@@ -105,7 +105,7 @@ def server_options(node: Node, databases: int, config: str = "") -> tuple[str, .
     adopted = node.servers.adopted
     account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
     return (
-        f"--server={_server_of(node)}",
+        f"--server={server_program(node)}",
         f"--config={config or node.path(node.processes.named(REDIS).config)}",
         f"--databases={databases}",
         f"--account={account if node.is_machine else ''}",
@@ -142,7 +142,7 @@ def _program(request: Mapping[str, object]) -> dict[str, bytes]:
     }
 
 
-def _server_of(node: Node) -> str:
+def server_program(node: Node) -> str:
     """Return the program of a node's Redis. A local node may have started with another PATH."""
     if node.is_machine:
         return node.processes.program("redis-server")

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,6 +18,7 @@ from redis_ha.cli.permission import CONFIRM_TLS
 from redis_ha.cli.task import Options, TaskGroup, environment_task, require_servers, role_tasks
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.places import CMD
+from redis_ha.text import printable
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
@@ -107,7 +108,7 @@ def provision(
     if not check:
         credentials.report_outdated(environment, note)
     if json != "-":
-        _say_all([*lines, steps.summary])
+        _show_result(lines, steps.summary, check=check)
     if not check:
         wanted = roles.registry().values() if role == ALL else selected
         application_servers.require_none_skipped(environment, wanted)
@@ -121,8 +122,10 @@ restarts, another node takes over.
 """
 
 
-def _say_all(lines: Iterable[str]) -> None:
-    for line in lines:
+def _show_result(lines: list[str], summary: str, *, check: bool) -> None:
+    if check and lines:
+        note("nothing was changed; this is what a real run would do:")
+    for line in (*lines, summary):
         say(line)
 
 
@@ -218,21 +221,63 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
 @environment_task(
     TaskGroup.INSPECT,
     help={
+        "node": Option("only this node", options.NODES, "every node"),
+        "vendor": Option(
+            "show only how the files of Redis and Sentinel differ from the vendor's, or from the "
+            "built-in defaults",
+            excludes=("--verbose",),
+        ),
         "json": "print the record instead",
         "verbose": "show every file, and how it differs from the vendor's version",
     },
+    words=("node",),
 )
 @read_only()
-def diff(environment: Environment, json: bool = False, verbose: bool = False) -> None:
+def diff(
+    environment: Environment,
+    *,
+    node: str = "",
+    vendor: bool = False,
+    json: bool = False,
+    verbose: bool = False,
+) -> None:
     """Compare files and running servers with the inventory.
 
-    Exit status 1 if they differ.
+    Exit status 1 if they differ, except with --vendor.
     """
+    if node:
+        node = environment.node(node).name
+        environment.require_up(node)
+    if vendor:
+        _show_vendor_diff(environment, node, json=json)
+    else:
+        _show_drift(require_servers(environment), node, json=json, verbose=verbose)
+
+
+def _show_vendor_diff(environment: Environment, node: str, *, json: bool) -> None:
+    from redis_ha.operations import drift, vendor_diff
+
+    nodes = [server for server in environment.server_nodes if node in ("", server.name)]
+    if not nodes:
+        raise NotApplicable(f"--vendor: {node} runs neither Redis nor Sentinel")
+    environment.require_up(*(server.name for server in nodes))
+    diffs = vendor_diff.compare(environment, nodes)
+    if json:
+        print_json({"files": [*map(asdict, diffs)]})
+        return
+    for file in diffs:
+        baseline = file.vendor_path or "the built-in defaults, as there is no vendor's file"
+        say(f"--- {file.node}: {baseline}\n+++ {file.node}: {file.path}", style="bold")
+        for line in file.lines:
+            OUT.print(printable(line, allowed="\t"), style=drift.STYLES[line[0]])
+        say("" if file.lines else "no difference\n")
+
+
+def _show_drift(environment: Environment, node: str, *, json: bool, verbose: bool) -> None:
     from redis_ha.operations import drift
     from redis_ha.provision import application_servers
 
-    environment = require_servers(environment)
-    report = drift.examine(environment)
+    report = drift.examine(environment).without(environment.nodes.keys() - {node} if node else ())
     if json:
         print_json(report.as_json())
     else:
@@ -240,10 +285,13 @@ def diff(environment: Environment, json: bool = False, verbose: bool = False) ->
             output.verdict(f"no drift: {len(report.files)} files are as rendered", good=True)
         for line, style in (report if verbose else _findings(report)).lines():
             say(line, style=style)
+        if verbose:
+            note(f"`{CMD} diff --vendor` shows only what differs from the vendor's settings")
     if report.drifted:
         nodes = ", ".join(report.drifted)
         raise CheckFailed(f"drift on {nodes}; `{CMD} provision` applies the inventory")
-    application_servers.require_none_skipped(environment, roles.registry().values())
+    if not node:
+        application_servers.require_none_skipped(environment, roles.registry().values())
 
 
 def _findings(report: Drift) -> Drift:

@@ -1,6 +1,7 @@
 """Compare the files on the nodes and the settings of running servers with the rendered files."""
 
 import difflib
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -26,6 +27,8 @@ from redis_ha.provision.unmanaged import UserSource
 from redis_ha.roles.guard import PROGRAM
 
 STYLES = {"+": "green", "-": "red", "@": "cyan"}
+PLANNED_NODE = re.compile(r"^(?:\d+\. )?(\S+?)(?: \(master\))?: .*")
+"""A line of the plan that is about one node."""
 
 
 @dataclass(frozen=True)
@@ -65,6 +68,14 @@ class Drift:
         """Return the nodes with a due step, or a file or a server that differs."""
         return sorted(
             {*self.due, *(file.node for file in self.files if file.differences or file.running)}
+        )
+
+    def without(self, nodes: Collection[str]) -> "Drift":
+        """Return the report without the files, steps and lines of the plan for these nodes."""
+        return Drift(
+            tuple(file for file in self.files if file.node not in nodes),
+            {node: steps for node, steps in self.due.items() if node not in nodes},
+            [line for line in self.plan if PLANNED_NODE.sub(r"\1", line) not in nodes],
         )
 
     def as_json(self) -> dict[str, Any]:
