@@ -28,6 +28,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.text import endpoint, shorten
 
 if TYPE_CHECKING:
+    from redis_ha.monitor.exporter import Exporter
     from redis_ha.monitor.source import Find
     from redis_ha.nodes.environment import Environment
 
@@ -79,15 +80,18 @@ def serve(
     """
     from redis_ha.monitor.exporter import Exporter, serving
 
-    if once and not textfile:
-        raise Exit(code=_check(options, sources))
+    if once and sources["precious"] and not textfile:
+        problem = "--precious only affects the metrics: a single check cannot see a flush"
+        raise RedisHaError(problem, fix="omit it, or add --textfile")
+    if once:
+        if status := _check(options, sources, textfile):
+            raise Exit(code=status)
+        return
     address, port = _address(listen)
     with _found(options, sources) as (name, find):
         exporter = Exporter(name, find, note, counts_changes=not textfile)
-        if textfile == "-":
-            sys.stdout.write(exporter.text())
-        elif textfile:
-            exporter.write(Path(textfile).expanduser())
+        if textfile:
+            _write_metrics(exporter, textfile)
         else:
             with suppress(KeyboardInterrupt), serving(exporter, address, port):
                 note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
@@ -95,17 +99,33 @@ def serve(
                     time.sleep(1)
 
 
-def _check(options: EnvironmentOptions, sources: Mapping[str, Any]) -> int:
-    """Print the result of one check, and return its exit status."""
-    from redis_ha.monitor import reading
+def _write_metrics(exporter: Exporter, textfile: str) -> None:
+    if textfile == "-":
+        sys.stdout.write(exporter.text())
+    else:
+        exporter.write(Path(textfile).expanduser())
+
+
+def _check(options: EnvironmentOptions, sources: Mapping[str, Any], textfile: str) -> int:
+    """Print the result of one check, write its metrics if asked, and return its exit status."""
     from redis_ha.monitor.check import Check
+    from redis_ha.monitor.exporter import Exporter
+    from redis_ha.providers import no_log
 
     try:
-        with _found(options, sources) as (_, find):
-            check = Check.of(reading.read(find()))
+        with _found(options, sources) as (name, find):
+            exporter = Exporter(name, find, no_log, counts_changes=False)
+            if textfile:
+                _write_metrics(exporter, textfile)
+            else:
+                exporter.collect()
+            if isinstance(exporter.latest, RedisHaError):
+                raise exporter.latest
+            check = Check.of(exporter.latest)
     except (RedisHaError, OSError) as error:
         check = Check.failed(error if isinstance(error, RedisHaError) else RedisHaError(error))
-    say(str(check))
+    report = note if textfile == "-" else say
+    report(str(check))
     return int(check.state)
 
 

@@ -30,6 +30,9 @@ class Exporter:
         counts_changes: False for a single reading, which cannot observe a change.
     """
 
+    latest: reading.Reading | RedisHaError
+    """The source of the metrics that were collected last."""
+
     def __init__(
         self, name: str, find: Callable[[], Environment], log: Log, *, counts_changes: bool = True
     ) -> None:
@@ -58,7 +61,8 @@ class Exporter:
         state.write_private(path, self.text(), mode=0o644)
 
     def _refresh(self) -> None:
-        self._metrics = metrics.families(self._name, metrics.samples(self._read(), self._counts))
+        self.latest = self._read()
+        self._metrics = metrics.families(self._name, metrics.samples(self.latest, self._counts))
 
     def _read(self) -> reading.Reading | RedisHaError:
         try:
