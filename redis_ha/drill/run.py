@@ -241,10 +241,12 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         on_begin(monitor)
         times = _inject(plan, target, load, timeline, monitor)
         monitor.set_stage("healed, waiting for a healthy set")
-        after, converged_s = _wait_recovered(environment, load, times.healed_s)
+        with monitor.report_healing(is_healed=True):
+            after, converged_s = _wait_recovered(environment, load, times.healed_s)
     monitor.set_stage("reading the keys of every node")
-    remaining = find_remaining(environment, after, load)
-    edited_pages = read_edits(environment, load, monitor.set_stage)
+    with monitor.report_healing(is_healed=True):
+        remaining = find_remaining(environment, after, load)
+        edited_pages = read_edits(environment, load, monitor.set_stage)
     declines = [
         *(
             switchover.timing.declined
@@ -315,6 +317,7 @@ def _inject(
     injection = replace(plan.injection(target), hands_over=False)  # the guard may decline
     with (
         switchover.record_switchovers() as switchovers,
+        monitor.report_healing(),
         faults.inject(plan.fault, target) as fault_s,
         monitor.announce_interrupt(),
         defer_interrupt(target.environment, injection, fault_s, monitor.log),

@@ -252,6 +252,7 @@ class RoundMonitor:
         self._first_write_s: float | None = None
         self._counts = dict.fromkeys(Outcome, 0)
         self._counted = 0
+        self._interrupt: KeyboardInterrupt | None = None
 
     def set_stage(self, stage: str) -> None:
         """Set the current step."""
@@ -267,9 +268,25 @@ class RoundMonitor:
         """On Ctrl-C report that the fault is healed before the command exits."""
         try:
             yield
-        except KeyboardInterrupt:
+        except KeyboardInterrupt as interrupt:
+            self._interrupt = interrupt
             self.set_stage("interrupted, healing")
             self.log(f"healing {self.title} …; {SECOND_INTERRUPT}")
+            raise
+
+    @contextmanager
+    def report_healing(self, *, is_healed: bool = False) -> Iterator[None]:
+        """On Ctrl-C report whether the fault was reverted.
+
+        It was if the announced interrupt arrives here. Any other may have cut the healing short.
+        """
+        try:
+            yield
+        except KeyboardInterrupt as interrupt:
+            if is_healed or interrupt is self._interrupt:
+                self.log(f"the fault was reverted: {self.title}")
+            else:
+                self.log(f"the fault may still be active: `{CMD} heal` reverts it")
             raise
 
     def status(self) -> RoundStatus:

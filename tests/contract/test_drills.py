@@ -90,6 +90,7 @@ def test_failover_reverts_the_fault_after_sigterm(inv: Inv) -> None:
         _, errors = process.communicate(timeout=60)
     assert process.returncode == 2
     assert errors.splitlines()[-1] == "redis-ha: interrupted; repeat the command to continue"
+    assert "was reverted" in errors
     assert "down" not in roles(inv)
     assert inv("heal").status == 0
 

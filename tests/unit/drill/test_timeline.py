@@ -1,5 +1,7 @@
 """Recorded events, phases, and the progress of a round."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import astuple, replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -221,3 +223,27 @@ def test_interrupt_is_reported_and_raised() -> None:
         raise KeyboardInterrupt
     assert round_.status().stage == "interrupted, healing"
     assert lines == [f"healing kill master …; {timeline.SECOND_INTERRUPT}"]
+
+
+@pytest.mark.parametrize(("presses", "expected"), [(1, "was reverted"), (2, "heal`")])
+def test_fault_counts_as_reverted_unless_its_healing_was_interrupted(
+    presses: int, expected: str
+) -> None:
+    @contextmanager
+    def fault() -> Iterator[None]:
+        try:
+            yield
+        finally:
+            if presses == 2:
+                raise KeyboardInterrupt
+
+    round_, lines = monitor(GrowingLoad()), list[str]()
+    round_.log = lines.append
+    with (
+        pytest.raises(KeyboardInterrupt),
+        round_.report_healing(),
+        fault(),
+        round_.announce_interrupt(),
+    ):
+        raise KeyboardInterrupt
+    assert expected in lines[-1]
