@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -21,6 +23,8 @@ from redis_ha.places import CMD
 from redis_ha.text import unknown_name
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from redis_ha.nodes.environment import Environment
 
 FORMS = {
@@ -34,6 +38,8 @@ FORMS = {
 }
 """What `connect` can print, with the hint that follows it."""
 LANGUAGES = {"python": "redis-py", "node": "ioredis", "javascript": "ioredis", "php": "phpredis"}
+ENDLESS = re.compile(r"(?i)(?<!\S)(monitor|[ps]?subscribe|--stat|--latency\S*|-r -1)(?!\S)")
+"""The arguments with which redis-cli runs until it is interrupted."""
 
 
 @environment_task(
@@ -76,11 +82,27 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
 def _run_client(environment: Environment, user: str) -> int:
     from redis_ha.operations.connect import client_command
 
-    with client_command(environment, user) as command:
+    args = remainder()
+    with client_command(environment, user) as command, ExitStack() as cleanup:
         output.note(f"master: {command.master}")
-        signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for redis-cli
+        handler = signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for redis-cli
+        cleanup.callback(signal.signal, signal.SIGINT, handler)
         variables = {**os.environ, **command.variables}
-        return subprocess.call([*command.argv, *remainder()], env=variables)
+        # Python ignores SIGPIPE. A client that inherits this finishes its work without a reader.
+        is_endless = bool(ENDLESS.search(" ".join(args)))
+        status = subprocess.call([*command.argv, *args], env=variables, restore_signals=is_endless)
+    _suggest_drill(args)
+    return 0 if status == -signal.SIGPIPE else status
+
+
+def _suggest_drill(args: Sequence[str]) -> None:
+    """Name the drill for a DEBUG command, with which Sentinel's manual tests a failover."""
+    match " ".join(args).lower().split():
+        case ["debug", subcommand, *_]:
+            from redis_ha.faults import SYNONYMS
+
+            if fault := SYNONYMS.get(subcommand):
+                output.note(f"`{CMD} failover {fault}` tests this fault, and needs no DEBUG")
 
 
 def show_access(environment: Environment) -> None:

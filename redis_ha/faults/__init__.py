@@ -12,6 +12,7 @@ from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.faults import disk, loading, network, planned, processes
 from redis_ha.faults.target import REDIS, SENTINEL, Target
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.text import unknown_name
 
 Inject = Callable[[Target], AbstractContextManager[float]]
@@ -193,6 +194,12 @@ FAULTS: dict[str, Fault] = {
 }
 ALL_FAULTS = "all"
 """Stands for all of them in lists."""
+SYNONYMS = {
+    **dict.fromkeys(("sleep", "debug-sleep", "pause", "freeze", "sigstop"), "hang"),
+    **dict.fromkeys(("segfault", "panic", "oom"), "crash"),
+    **dict.fromkeys(("shutdown", "stop", "sigkill"), "kill"),
+}
+"""The faults by the names that Redis's manual and other tools use, for hints."""
 
 
 def named(name: str) -> Fault:
@@ -202,7 +209,9 @@ def named(name: str) -> Fault:
         RedisHaError: there is none.
     """
     if name not in FAULTS:
-        raise RedisHaError(unknown_name("fault", name, FAULTS))
+        fault = SYNONYMS.get(name.lower())
+        fix = f"for that, use `{CMD} failover {fault}`" if fault else ""
+        raise RedisHaError(unknown_name("fault", name, FAULTS), fix=fix)
     return FAULTS[name]
 
 
