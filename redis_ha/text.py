@@ -58,6 +58,11 @@ LONGEST = 80
 """The maximum length of a value in an error message."""
 
 
+def in_mib(size: float) -> str:
+    """Return a number of bytes in MiB, for a table. A small size is not rounded to zero."""
+    return "<0.1" if 0 < size < MIB / 10 else f"{size / MIB:,.1f}"
+
+
 def last_line(output: str) -> str:
     """Return the last line of a command's output, which usually gives the reason for an error."""
     return (output.strip().splitlines() or ["no output"])[-1]

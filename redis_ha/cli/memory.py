@@ -15,7 +15,7 @@ from redis_ha.cli.task import TaskGroup, existing_set, require_servers, server_t
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.finding import Finding, failures
 from redis_ha.places import CMD
-from redis_ha.text import KIB, MIB, printable
+from redis_ha.text import KIB, MIB, in_mib, printable
 from redis_ha.wait import DAY_S
 
 if TYPE_CHECKING:
@@ -164,7 +164,7 @@ def purposes(memory: Memory) -> Table:
 def _totals(purposes: Sequence[PurposeMemory]) -> tuple[str, str]:
     """Return the cells for the number of keys and their size in MiB."""
     size = sum(purpose.bytes for purpose in purposes)
-    return f"{sum(purpose.keys for purpose in purposes):,}", f"{size / MIB:,.1f}"
+    return f"{sum(purpose.keys for purpose in purposes):,}", in_mib(size)
 
 
 def growth_table(memory: Memory) -> Table:
@@ -190,14 +190,14 @@ def largest_keys(memory: Memory) -> Table:
     for key in memory.largest:
         name = printable(key.name)
         name = name if len(name) <= KEY_LENGTH else f"{name[: KEY_LENGTH - 2]} .."
-        rows.append((key.database, name, key.kind, f"{key.size / KIB:,.1f}"))
-    return table("Largest measured keys", (">db", "key", "type", ">KiB"), rows)
+        rows.append((key.database, name, key.kind, f"{key.size:,}"))
+    return table("Largest measured keys", (">db", "key", "type", ">bytes"), rows)
 
 
 def limit_table(memory: Memory) -> Table:
     """Return the memory figures of the server whose limit applies."""
     rows = (
-        (name, None if size is None else f"{size / MIB:,.1f}", comment)
+        (name, None if size is None else in_mib(size), comment)
         for name, size, comment in _limit_rows(memory)
     )
     return table(f"Memory of {memory.server.node}", ("", ">MiB", ""), rows)
@@ -209,10 +209,14 @@ def _limit_rows(memory: Memory) -> Iterator[tuple[str, float | None, str]]:
     yield "maxmemory", maximum or None, server.policy if maximum else "no limit"
     share = f"{server.counted / maximum:.0%} of maxmemory" if maximum else ""
     yield "used", server.counted, share
-    share = f"{memory.fixed / max(server.counted, 1):.0%} of the used memory"
-    yield "not evictable", memory.fixed, share
+    fixed_keys = sum(map(memory.fixed_size, memory.purposes))
+    yield (
+        "keys that cannot be evicted",
+        fixed_keys,
+        f"{fixed_keys / max(memory.size, 1):.0%} of the keys' memory",
+    )
     yield "keys without TTL", memory.without_ttl_size, ""
-    yield "overhead", memory.overhead, "of which:"
+    yield "overhead", memory.overhead, "never evicted; of which:"
     yield "- replication backlog", server.backlog, ""
     yield "- scripts and functions", server.scripts, f"{server.script_count:,} cached scripts"
     yield "- client buffers", server.clients, ""

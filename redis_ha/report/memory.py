@@ -14,7 +14,7 @@ from redis_ha.report import load
 from redis_ha.report.charts import CHARACTER, INDENT, Scale, Tick
 from redis_ha.report.load import DrillFile
 from redis_ha.report.model import Table
-from redis_ha.text import KIB, MIB, printable, problem_text
+from redis_ha.text import KIB, MIB, in_mib, printable, problem_text
 
 RECORDS = "memory-*.json"
 ROWS = 24
@@ -36,7 +36,7 @@ def purpose_table(record: Memory, rows: int | None = None) -> Table:
                 printable(purpose.name),
                 printable(purpose.kind) or "-",
                 f"{purpose.keys:,}",
-                f"{purpose.bytes / MIB:,.1f}",
+                in_mib(purpose.bytes),
                 f"{purpose.error * 100:.1f}",
                 f"{purpose.without_ttl / purpose.keys * 100:.0f}" if purpose.keys else "-",
                 "-" if purpose.ttl_median_s is None else f"{purpose.ttl_median_s / 3600:,.1f}",
