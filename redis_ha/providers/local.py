@@ -198,7 +198,7 @@ class LocalProvider(Provider):
     def __init__(self, topology: inventory.Inventory) -> None:
         self._topology = topology
         self._folder = state.folder(topology.name, self.name)
-        self._config = self._folder / "supervisord.conf"
+        self._config = self._folder / local_daemon.CONFIG
         self._address_file = self._folder / "addresses.json"
         self._server_record = self._folder / SERVER_RECORD
         daemon = local_daemon.find(self._config)

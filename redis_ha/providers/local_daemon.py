@@ -7,6 +7,7 @@ from pathlib import Path
 
 from redis_ha import proc
 
+CONFIG = "supervisord.conf"
 SOCKET = re.compile(r"^serverurl = unix://(.+)$", re.MULTILINE)
 """The line of supervisord.conf in which every release has recorded the socket."""
 

@@ -22,7 +22,7 @@ from redis_ha.optional.web.role import (
     SOURCES,
     Web,
 )
-from redis_ha.providers import ExistingMachines, Log, supervisor
+from redis_ha.providers import ExistingMachines, Log, local_daemon, supervisor
 from redis_ha.provision import hooks
 from redis_ha.roles.users import APP
 from redis_ha.templates import read_source
@@ -82,8 +82,8 @@ def variables(
         "run": RUN if node.is_machine else RUN_IN_FOLDER,
         "log": "syslog" if node.is_machine else node.path("/var/log/php.log"),
         "program": PROGRAM,
-        "account": _account(node, ACCOUNT),
-        "nginx_account": _account(node, NGINX_ACCOUNT),
+        "account": _account(environment, node, ACCOUNT),
+        "nginx_account": _account(environment, node, NGINX_ACCOUNT),
         "node_is_machine": node.is_machine,
         "children": children(environment, node, files.get(MEMORY)),
         "listens": web_service.addresses(environment, node),
@@ -152,11 +152,12 @@ def settle(environment: Environment, node: Node) -> None:
     web_service.wait_ready(environment, node)
 
 
-def _account(node: Node, name: str) -> str:
-    """Return the account of a process; empty if it runs as the current user, who is not root."""
+def _account(environment: Environment, node: Node, name: str) -> str:
+    """Return the account of a process; empty if it runs as the nodes' owner, who is not root."""
     if node.is_machine:
         return name
-    return "" if os.geteuid() else getpass.getuser()
+    owner = local_daemon.Owner.of(environment.folder / local_daemon.CONFIG)
+    return "" if os.geteuid() or owner.ids else getpass.getuser()
 
 
 def _proxy_variables(environment: Environment, node: Node) -> Mapping[str, object]:
