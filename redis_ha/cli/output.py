@@ -72,8 +72,14 @@ def note(text: str) -> None:
     ERR.print(wrapped(text, ERR), style="dim")
 
 
+_step_spinners: list[Spinner] = []
+"""The spinners that name the last step, which a line of progress outdates."""
+
+
 def progress(line: str) -> None:
     """Print a line about the progress of the work."""
+    for step_spinner in _step_spinners:
+        step_spinner.update(text="working …")
     ERR.print(wrapped(f"  {line}", ERR, "    "), style="dim")
 
 
@@ -236,9 +242,10 @@ def write_json(path: str, data: Any) -> None:
     if path == "-":
         print_json(data)
         return
+    file = Path(path).expanduser()
     try:
-        Path(path).parent.mkdir(parents=True, exist_ok=True)
-        Path(path).write_text(json.dumps(data, indent=2) + "\n", encoding="utf-8")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(json.dumps(data, indent=2) + "\n", encoding="utf-8")
     except OSError as error:
         raise RedisHaError(f"--json {path}: {error.strerror}") from None
     note(f"record: {path}")
@@ -306,6 +313,8 @@ class Steps:
         if ERR.is_terminal:
             live = Live(console=ERR, get_renderable=self._render, transient=True)
             self._display.enter_context(_showing(live))
+            _step_spinners.append(self._spinner)
+            self._display.callback(_step_spinners.remove, self._spinner)
         else:
             note(str(self._spinner.text))
         return self
@@ -324,6 +333,8 @@ class Steps:
             if step.result == "changed":
                 audit.log_change(step.node, step.step)
             self.steps.append(step)
+            if ERR.is_terminal:
+                self._spinner.update(text=Text(f"{step.node}: {step.step} …"))
             if step.result == "killed":
                 progress(killed_message(f"{step.node}: {step.step}"))
             elif self._is_listed(step) and not ERR.is_terminal:
@@ -350,9 +361,6 @@ class Steps:
     def _render(self) -> RenderableType:
         if listed := self._listed_steps():
             return matrix(listed)
-        if self.steps:
-            step = self.steps[-1]
-            self._spinner.update(text=f"{step.node}: {step.step} …")
         return self._spinner
 
 

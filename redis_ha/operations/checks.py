@@ -3,7 +3,7 @@
 import secrets
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass
-from itertools import cycle
+from itertools import cycle, starmap
 from statistics import median, quantiles
 from typing import Any
 
@@ -17,6 +17,7 @@ from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.drill.clients import EXPIRY_S
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
+from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, wait_until
 
 
@@ -85,13 +86,18 @@ def judge_sentinels(snapshot: Snapshot) -> list[SentinelCheck]:
     return [check for sentinel in snapshot.sentinels for check in _checks_of(sentinel, snapshot)]
 
 
+def _replica_label(name: str, priority: int) -> str:
+    """Omit the value that all candidates share: it would be mistaken for `nodes.priority`."""
+    return name if priority == CANDIDATE else f"{name} (replica-priority {priority})"
+
+
 def _checks_of(sentinel: SentinelState, snapshot: Snapshot) -> list[SentinelCheck]:
     if sentinel.error:
         return [SentinelCheck(sentinel.name, "answers", False, str(sentinel.error))]
     count, known = len(snapshot.sentinels), sentinel.known_sentinels
     unexpected = sentinel.strangers_of("replica")
     replicas = (*sentinel.replicas, *((server.address, server.priority) for server in unexpected))
-    replica_text = ", ".join(f"{name} (priority {priority})" for name, priority in replicas)
+    replica_text = ", ".join(starmap(_replica_label, replicas))
     has_master = snapshot.master is not None and sentinel.master == snapshot.master
     has_replicas = sentinel.replicas == snapshot.replicas_of(sentinel) and not unexpected
     return [

@@ -52,10 +52,13 @@ class LiveChange:
     file: NodeFile
     values: Mapping[str, str]
 
-    def __str__(self) -> str:
-        names = ", ".join(self.values)
-        change = f"{names} set live" if names else "the file is rewritten"
-        return f"{self.node.name}: {change}; nothing restarts"
+
+def _describe(settings: Collection[str], *, is_check: bool) -> str:
+    """Describe a change that needs no restart. Without settings, only the file is outdated."""
+    names = ", ".join(settings)
+    if is_check:
+        return f"would {f'set {names} live' if names else 'rewrite the file'}, without a restart"
+    return f"{f'{names} set live' if names else 'the file is rewritten'}; nothing restarts"
 
 
 def restore_default_user(
@@ -106,7 +109,7 @@ def apply_live_changes(
     )
     changes = [change for change in results.values() if change]
     for change in sorted(changes, key=lambda change: change.node.name == master):
-        run.log(str(change))
+        run.log(f"{change.node.name}: {_describe(change.values, is_check=run.is_check)}")
         run.step(change.node, STEP, partial(_config_set, run, change))
     rewritten = {(change.node.name, change.file.path) for change in changes}
     deleting = {server.name for server in snapshot.nodes if acl.has_deleted(server.info)}
@@ -303,11 +306,6 @@ class LiveSentinelChange:
     file: NodeFile
     commands: Mapping[str, tuple[str, ...]]
 
-    def __str__(self) -> str:
-        names = ", ".join(self.commands)
-        change = f"{names} set live" if names else "its file is rewritten"
-        return f"{self.node.name}: Sentinel {self.port}: {change}; nothing restarts"
-
 
 def apply_sentinel_changes(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
@@ -315,7 +313,8 @@ def apply_sentinel_changes(
     """Change the settings of running Sentinels one at a time, and return the new files."""
     changes = list(_sentinel_changes(run, snapshot, files))
     for change in changes:
-        run.log(str(change))
+        action = _describe(change.commands, is_check=run.is_check)
+        run.log(f"{change.node.name}: Sentinel {change.port}: {action}")
         run.step(change.node, STEP, partial(_sentinel_set, run, change))
     rewritten = {(change.node.name, change.file.path) for change in changes}
     return preview(run, files, rewritten, master, {name for name, _ in rewritten})

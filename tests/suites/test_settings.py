@@ -190,7 +190,7 @@ def test_new_settings_of_sentinel_need_no_restart(environment: Environment) -> N
     names = "down-after-milliseconds, failover-timeout, parallel-syncs"
     for node in nodes:
         port = node.spec.sentinels[0]
-        line = f"{node.name}: Sentinel {port}: {names} set live; nothing restarts"
+        line = f"{node.name}: Sentinel {port}: would set {names} live, without a restart"
         assert line in plan[1]
     assert differing_nodes(environment) == []
     for target in (changed, environment):
@@ -211,7 +211,7 @@ def test_new_settings_of_redis_need_no_restart(environment: Environment) -> None
     assert runtime_changes(environment) == []
     nodes = [node.name for node in environment.redis_nodes]
     assert sorted(plan[0]) == sorted(f"{name} settings" for name in nodes)
-    live = ["set live; nothing restarts" in line for line in plan[1][: len(nodes)]]
+    live = ["live, without a restart" in line for line in plan[1][: len(nodes)]]
     assert live == [True] * len(nodes)
     for target in (changed, environment):
         assert sorted(provision_servers(target)[0]) == sorted(f"{name} settings" for name in nodes)

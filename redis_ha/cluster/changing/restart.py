@@ -280,7 +280,7 @@ def _reset(
 
 def _old_votes(snapshot: Snapshot) -> dict[str, str]:
     names = (sentinel.name for sentinel in sentinels_with_old_votes(snapshot))
-    return dict.fromkeys(names, "the votes of the last failover")
+    return dict.fromkeys(names, "outdated reports that the master is down")
 
 
 def _outdated(snapshot: Snapshot) -> dict[str, str]:

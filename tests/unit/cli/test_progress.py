@@ -9,6 +9,7 @@ from redis_ha.cli import output
 from redis_ha.errors import RedisHaError
 from redis_ha.provision.scripts import StepResult
 from redis_ha.secrets import Secrets
+from redis_ha.wait import wait_until
 
 STEPS = [
     StepResult("redis1", "packages", "ok", 0.1),
@@ -78,3 +79,16 @@ def test_step_is_shown_in_one_line(
 ) -> None:
     output.Steps(listed=True).add(StepResult("redis1", "redis", result, 1.5))
     assert capsys.readouterr().err.strip() == line
+
+
+def test_spinner_drops_the_last_step_when_other_work_begins(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    screen = io.StringIO()
+    console = Console(file=screen, force_terminal=True, _environ={"TERM": "xterm"})
+    monkeypatch.setattr(output, "ERR", console)
+    with output.Steps() as steps:
+        steps.add(STEPS[0])
+        wait_until(lambda: "redis1" in screen.getvalue(), what="the step is shown", timeout_s=30)
+        output.progress("packing the console")
+    assert "working" in screen.getvalue().rpartition("redis1")[2]

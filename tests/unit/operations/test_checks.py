@@ -63,6 +63,11 @@ def test_check_fails_for_its_problem(third: SentinelState, checks: list[str]) ->
     assert refusals(with_third(third)) == [("redis3:26379", check) for check in checks]
 
 
+def test_only_an_unusual_replica_priority_is_shown() -> None:
+    check = judge_sentinels(with_third(NO["another priority"][0]))[-1]
+    assert check.detail == "redis2, redis3 (replica-priority 0)"
+
+
 def test_master_check_fails_without_master() -> None:
     nodes = [redis_view(name) for name in builders.NAMES]
     views = [sentinel_view(name, master=None) for name in builders.NAMES]
@@ -85,7 +90,7 @@ def test_record_of_sentinel_has_all_checks(tmp_path: Path, monkeypatch: pytest.M
         "sentinel": "redis1:26379",
         "check": "replicas",
         "ok": True,
-        "detail": "redis2 (priority 100), redis3 (priority 100)",
+        "detail": "redis2, redis3",
     }
     assert check | expected == check
 
