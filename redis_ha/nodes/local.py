@@ -16,6 +16,7 @@ from redis_ha.nodes import Command, Node, NodeMarks, Units, echo, is_stopped, st
 from redis_ha.nodes.start_failure import FailedNode
 from redis_ha.proc import Result
 from redis_ha.providers import Host, LocalHost, local
+from redis_ha.providers.local_daemon import Owner
 from redis_ha.providers.supervisor import Supervisor
 from redis_ha.roles.process import Processes
 from redis_ha.templates import FILES
@@ -107,7 +108,7 @@ class LocalNode(Node):
     def execute(self, command: Command) -> Result:
         echo.report(self.name, command.argv)
         return proc.run(
-            *command.argv,
+            *Owner.of(self._folder.supervisor).command(*command.argv),
             where=self.name,
             cwd=self._folder.root,
             env=self._environment(),
@@ -152,6 +153,7 @@ class LocalNode(Node):
                     target.write_bytes(content)
             except OSError as error:
                 raise Unwritable(self.name, str(folder.parent), str(error.strerror)) from None
+            Owner.of(self._folder.supervisor).chown(folder)
             yield str(folder)
 
     @property
