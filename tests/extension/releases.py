@@ -7,6 +7,7 @@ from pathlib import Path
 
 from redis_ha.optional.typo3 import extension
 from redis_ha.templates import PROJECT
+from tests.extension.redis_set import MASTER, RedisSet
 from tests.php.servers import ADDRESS, Server
 
 RELEASES = {
@@ -36,3 +37,10 @@ def printed_by(commit: str, server: Server, folder: Path) -> str:
         (folder / name).write_text(server.password)
     address = f"'server' => '{ADDRESS}:{server.port}', 'readTimeoutS' => 10.0,"
     return re.sub(r"'sentinels' => .*", address, text).replace("/etc/redis-ha/typo3", str(folder))
+
+
+def printed_for_set(commit: str, servers: RedisSet, folder: Path) -> str:
+    """Return the `redis.php` that a commit prints, for a set with Sentinels."""
+    text = printed_by(commit, servers.first, folder).replace("mymaster", MASTER)
+    (folder / "sentinel-password").write_text("")
+    return re.sub(r"'server' => '[^']*'", f"'sentinels' => {servers.settings['sentinels']}", text)

@@ -7,6 +7,7 @@ import re
 import signal
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -14,10 +15,13 @@ import pytest
 import redis
 
 from redis_ha.wait import DAY_S, wait_until
+from tests.extension.installation import Administrator, log_in
 from tests.extension.redis_set import RedisSet
 from tests.extension.releases import RELEASES, earlier_release, printed_by
 from tests.extension.web_site import Pool, made, pool
+from tests.manual.reader import blocks
 from tests.php.servers import ADDRESS, Server
+from tests.unit.docs.pages import page as manual_page
 
 pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.needs("MariaDB")]
 
@@ -382,6 +386,49 @@ def test_an_update_keeps_sessions_and_with_its_settings_pages(
         assert (made(new.story(1)) == page) != is_printed_anew, "a new print has its own prefix"
         assert new.edit(1) in new.story(1)
         new.typo3("redis:status")
+
+
+def test_editors_and_visitors_stay_logged_in_after_typo3s_own_backend(
+    site: Path, start: Start, tmp_path: Path
+) -> None:
+    server = start()
+    backend = r"TYPO3\CMS\Core\Session\Backend\RedisSessionBackend"
+    sessions = {
+        kind: {"backend": backend, "options": core_options(server) | {"database": number}}
+        for kind, number in {"BE": 0, "FE": 3}.items()
+    }
+    with pool(site, variables={"SYS": {"session": sessions}}, php=("-dopcache.enable=0",)) as web:
+        member, editor = web.member(), Administrator(web.address)
+        log_in(editor)
+
+        (local,) = blocks(manual_page("docs/moving.md"), "php")
+        (web.folder / "redis.local.php").write_text(local)
+        (web.folder / "redis.php").write_text(printed_by("HEAD", server, tmp_path))
+        (web.folder / "settings.json").write_text('{"calls": [], "variables": []}')
+
+        assert member.session() == ("visitor", 2)
+        assert "/typo3/logout" in editor.load("typo3/")
+        assert "sessions 0, sessions 3" in web.typo3("redis:status")
+        assert web.typo3("redis:sessions", "--all").count(": 1") == 2
+
+
+def test_a_long_outage_stalls_a_quiet_site_once(
+    site: Path, redis_set: RedisSet, time_limit: Callable[[float, float], None]
+) -> None:
+    def burst_s() -> float:
+        start_s = time.monotonic()
+        with ThreadPoolExecutor(6) as threads:
+            assert {status for status, _ in threads.map(member.request, ["members"] * 6)} == {503}
+        return time.monotonic() - start_s
+
+    with pool(site, {"servers": redis_set.settings}) as web:
+        member = web.member()
+        redis_set.stop()
+        first_s = burst_s()
+        time.sleep(20)
+        second_s = burst_s()
+    assert second_s < 7 < first_s
+    time_limit(second_s, 2.0)
 
 
 def test_new_settings_work_with_the_previous_extension(

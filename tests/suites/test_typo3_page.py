@@ -7,7 +7,8 @@ import os
 import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from threading import Event
 
@@ -73,12 +74,32 @@ def copy_to_staging(site: Site, staging: Path) -> None:
     settings.write_text(settings.read_text().replace(str(site.folder), str(staging)))
 
 
-def follow_the_page(walk: Walk, address: str, folder: Path) -> None:
+@contextmanager
+def second_site(walk: Walk, sections: dict[str, str], folder: Path) -> Iterator[str]:
+    """Connect another site by the page, and yield its address."""
+    site = install(folder, "13.4", None, is_classic=False)
+    site.accept_any_address()
+    walk.follow("A second site")
+    texts = {
+        key: text.replace(str(walk.site.folder), str(folder)) for key, text in sections.items()
+    }
+    second = replace(walk, site=site, sections=texts)
+    second.follow("2. Collect the files for the site")
+    assert "prefix blog_" in second.follow("3. Connect the site")
+    with pool(folder) as web:
+        yield web.address
+
+
+def follow_the_page(walk: Walk, address: str, folder: Path, stack: ExitStack) -> None:
+    sections = dict(walk.sections)
     for title in ("1. Install Redis", "2. Collect the files for the site", "3. Connect the site"):
         walk.follow(title)
     user = Administrator(address)
     log_in(user)
     schedule_the_cleanup(walk, folder / "crontab")
+    blog = stack.enter_context(second_site(walk, sections, folder / "blog"))
+    blogger = Administrator(blog)
+    log_in(blogger)
 
     drill = walk.follow("5. Test a failover")
     assert "valid: 0 of " in drill
@@ -90,14 +111,16 @@ def follow_the_page(walk: Walk, address: str, folder: Path) -> None:
 
     password = folder / "etc/typo3/redis-password"
     old = password.read_text()
-    with visitors(address) as results:
+    with visitors(address) as results, visitors(blog) as blog_results:
         walk.follow("A new password")
+    results.extend(blog_results)
     assert password.read_text() != old
     assert all(results), f"{results.count(False)} of {len(results)} requests failed"
 
     assert is_logged_in(user)
     walk.follow("A restored database")
     assert not is_logged_in(user)
+    assert is_logged_in(blogger)
     assert not walk.sections
 
 
@@ -113,10 +136,11 @@ def test_page_leads_to_a_site_that_survives_a_failover(machines: Machines, tmp_p
         pool(site.folder, php=("-d", "opcache.revalidate_freq=0")) as web,
         reading(checkout, INV, os.environ["PATH"]) as operator,
         reading(site.folder, INV, os.environ["PATH"]) as web_server,
+        ExitStack() as stack,
     ):
         walk = Walk(machines, site, operator, web_server)
         walk.begin(web.address, tmp_path)
         try:
-            follow_the_page(walk, web.address, tmp_path)
+            follow_the_page(walk, web.address, tmp_path, stack)
         finally:
             operator.run("./inv down --purge-data --confirm production")

@@ -1,5 +1,6 @@
 """The examples of both PHP READMEs, with a set that `up` has created."""
 
+import json
 import os
 import re
 import shlex
@@ -7,12 +8,16 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
+from redis_ha import __version__
 from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3.check import php
 from redis_ha.optional.typo3.check.site_rules import check_typo3
+from redis_ha.optional.typo3.provision import Repository, project_files, run_composer
+from redis_ha.templates import PROJECT
 from tests.contract.conftest import SUBNET
 from tests.contract.inv import Inv
 from tests.extension.installation import install
@@ -69,8 +74,6 @@ def test_example_of_the_extension_passes_both_checks(
     extension.build(tmp_path / "packages")
     site = install(tmp_path / "site", "13.4", tmp_path / "packages", is_classic=is_classic)
     code = example(extension.SOURCE / "README.md")
-    if is_classic:  # the other site has the same set
-        code = code.replace("oneWebServer:", "prefix: 'classic_', oneWebServer:")
     (site.folder / site.settings / "additional.php").write_text(f"<?php {code}")
 
     def wrong(**changes: str) -> list[str]:
@@ -86,3 +89,24 @@ def test_example_of_the_extension_passes_both_checks(
         site.run("dumpautoload")
     site.run("cache:flush")
     assert site.run("redis:status").count(f"names {NETWORK}.1") == 3
+
+
+@pytest.mark.parametrize("page", ["docs/typo3.md", "php/typo3/README.md"])
+def test_composer_update_takes_a_later_release(page: str, tmp_path: Path) -> None:
+    def release(version: str) -> None:
+        with ZipFile(artifacts / f"{version}.zip", "w") as package:
+            content = {"name": extension.PACKAGE, "version": version}
+            package.writestr("composer.json", json.dumps(content))
+
+    (artifacts := tmp_path / "artifacts").mkdir()
+    project = project_files({"php": "*"}, (Repository("artifact", str(artifacts)),))
+    (tmp_path / "composer.json").write_text(project)
+    (command,) = re.findall(r"\$ composer (require .?redis-ha.*)", (PROJECT / page).read_text())
+    release(__version__)
+    run_composer(tmp_path, *shlex.split(command))
+
+    release("99.0.0")
+    run_composer(tmp_path, "update")
+
+    (locked,) = json.loads((tmp_path / "composer.lock").read_text())["packages"]
+    assert locked["version"] == "99.0.0"

@@ -32,6 +32,23 @@ final class Actions
         self::caches()->flushCachesInGroup('pages');
     }
 
+    /** Move a page below another one, whose subpages only members may see. */
+    public static function protect(int $page, int $parent): void
+    {
+        self::database()->update('pages', ['fe_group' => '1', 'extendToSubpages' => 1], ['uid' => $parent]);
+        self::database()->update('pages', ['pid' => $parent], ['uid' => $page]);
+    }
+
+    public static function collectCaches(): void
+    {
+        array_map(static fn (string $name) => self::caches()->getCache($name)->collectGarbage(), ['hash', 'pages', 'rootline']);
+    }
+
+    public static function countSessions(): int
+    {
+        return count(GeneralUtility::makeInstance(SessionManager::class)->getSessionBackend('FE')->getAll());
+    }
+
     /** Store random bytes in a cache, and return their digest. */
     public static function storeLarge(string $identifier, int $megabytes): string
     {
@@ -76,6 +93,13 @@ final class Actions
     public static function forgetWebServers(): void
     {
         self::database()->delete('sys_registry', self::WEB_SERVERS);
+    }
+
+    /** Give the caches the keys of a new site, whatever earlier tests have flushed. */
+    public static function forgetGenerations(): void
+    {
+        self::database()->delete('sys_registry', ['entry_namespace' => 'redis_sentinel']);
+        apcu_clear_cache();
     }
 
     public static function holdLock(): bool

@@ -1,0 +1,111 @@
+"""Two unrelated sites with the same page and user numbers share one Redis."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from redis_ha.optional.typo3 import settings
+from redis_ha.optional.typo3.versions import VERSIONS
+from tests.extension.redis_set import RedisSet
+from tests.extension.releases import printed_for_set
+from tests.extension.web_site import STORIES, Pool, installed, made, pool
+from tests.php.servers import ADDRESS, Server
+from tests.unit import builders
+
+pytestmark = [
+    pytest.mark.night,
+    pytest.mark.needs("TYPO3"),
+    pytest.mark.needs("MariaDB"),
+    pytest.mark.timeout(900),
+]
+PROTECTED = 2
+"""The story that is public in the first site, and only for members in the second."""
+
+
+@pytest.fixture(scope="module")
+def second_site(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Path]:
+    version = request.config.getoption("--typo3", "13.4")
+    with installed(tmp_path_factory.mktemp("second"), version) as folder:
+        with pool(folder) as web:
+            web.act("protect", STORIES + PROTECTED, STORIES + PROTECTED + 1)
+        yield folder
+
+
+def stays_protected(first: Pool, second: Pool) -> bool:
+    first.story(PROTECTED)
+    return second.user().request(f"story-{PROTECTED}")[0] == 403
+
+
+def assert_caches_apart(one: Pool, other: Pool) -> None:
+    """Edit, flush and clean one site. The other one keeps its cached page."""
+    text = other.edit(1)
+    page = other.story(1)
+    assert one.edit(1) in one.story(1)
+    one.typo3("cache:flush")
+    one.act("collectCaches")
+    assert text in page
+    assert made(other.story(1)) == made(page)
+    assert other.edit(1) in other.story(1), "it still has the tags"
+
+
+def test_the_settings_of_0_7_show_a_protected_page(
+    site: Path, second_site: Path, redis_set: RedisSet, tmp_path: Path
+) -> None:
+    printed = printed_for_set("f7bfd72a", redis_set, tmp_path)
+    with pool(site, printed=printed) as first, pool(second_site, printed=printed) as second:
+        for web in (first, second):
+            web.act("forgetGenerations")
+        assert not stays_protected(first, second)
+
+
+def test_sites_with_the_same_settings_do_not_affect_each_other(
+    site: Path, second_site: Path, redis_set: RedisSet, tmp_path: Path
+) -> None:
+    printed = printed_for_set("HEAD", redis_set, tmp_path)
+    with pool(site, printed=printed) as first, pool(second_site, printed=printed) as second:
+        for web in (first, second):
+            web.act("forgetGenerations")
+        assert stays_protected(first, second)
+        members = first.member(), second.member()
+        assert_caches_apart(first, second)
+
+        redis_set.first.process.kill()
+        redis_set.wait_writable()
+        assert [member.session() for member in members] == [("visitor", 2)] * 2
+        assert stays_protected(first, second)
+        assert_caches_apart(second, first)
+        assert [web.act("countSessions") for web in (first, second)] == [1, 1]
+
+        first.act("endSessions", 1)  # as after a password change
+        assert [member.session()[0] for member in members] == ["", "visitor"]
+        first.typo3("redis:sessions", "--all")
+        assert members[1].session()[0] == "visitor"
+
+
+def test_other_databases_separate_typo3s_own_backends(
+    site: Path, second_site: Path, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    def printed(first_database: int) -> str:
+        options = settings.SettingsRequest(
+            VERSIONS[request.config.getoption("--typo3", "13.4")],
+            "proxy",
+            server=settings.external_address(ADDRESS, server.port),
+            first_database=first_database,
+            files=settings.SiteFiles.inside(str(tmp_path)),
+        )
+        return settings.settings_file(builders.folders(tmp_path), options)
+
+    server = Server(tmp_path / "redis", "a-password", ("--databases", "32"))
+    (tmp_path / "redis-password").write_text(server.password)
+    server.start()
+    request.addfinalizer(server.stop)
+    with pool(site, printed=printed(0)) as first, pool(second_site, printed=printed(12)) as second:
+        assert stays_protected(first, second)
+        members = first.member(), second.member()
+        assert_caches_apart(first, second)
+        assert_caches_apart(second, first)
+        assert [web.act("countSessions") for web in (first, second)] == [1, 1]
+        assert [member.session() for member in members] == [("visitor", 2)] * 2
