@@ -260,6 +260,7 @@ final class Entries
      */
     private function clean(array $keys, string $prefix): void
     {
+        /** @var array<string> $present */
         $present = preg_grep('/^' . preg_quote($prefix, '/') . self::KINDS, $keys) ?: [];
         $ended = array_values(array_diff($keys, $present));
         if ($ended !== []) {

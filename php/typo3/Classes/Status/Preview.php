@@ -70,12 +70,14 @@ final class Preview
     {
         /** @var array{SYS?: array{session?: array<string, Entry>, caching?: array{cacheConfigurations: array<string, Entry>}}} $variables */
         $variables = $GLOBALS['TYPO3_CONF_VARS'] ?? [];
-        $copy = static fn (array $entry): array => $entry; // The site's settings may have left references.
+        $entries = [[], []];
+        foreach ([$variables['SYS']['session'] ?? [], $variables['SYS']['caching']['cacheConfigurations'] ?? []] as $index => $group) {
+            foreach ($group as $name => $entry) {
+                $entries[$index][$name] = $entry; // This copies an entry to which the site's settings hold a reference.
+            }
+        }
 
-        return [
-            array_map($copy, $variables['SYS']['session'] ?? []),
-            array_map($copy, $variables['SYS']['caching']['cacheConfigurations'] ?? []),
-        ];
+        return $entries;
     }
 
     /** @param Entry $entry */

@@ -15,6 +15,8 @@ from redis_ha.errors import RedisHaError
 from redis_ha.input_files import decompressor
 from redis_ha.text import shorten
 
+REVISION = 2
+"""Raise this when the conversion changes, so that saved results are not reused."""
 BOM = b"\xef\xbb\xbf"
 HEAD_SIZE = 4096
 ZIP = b"PK\x03\x04"

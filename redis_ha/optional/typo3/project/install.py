@@ -64,7 +64,7 @@ class Dump:
     """A dump that MariaDB can load.
 
     Args:
-        stamp: path, size and time of the original.
+        stamp: path, size and time of the original, and the revision of the conversion.
         digest: of the converted dump.
         collations: the collations that were replaced.
     """
@@ -244,7 +244,7 @@ def _prepare_dump(environment: Environment, path: Path) -> Dump:
     target, record = _converted(environment), _converted(environment).with_suffix(".json")
     try:
         info = path.stat()
-        stamp = f"{path} {info.st_size} {info.st_mtime_ns}"
+        stamp = f"{path} {info.st_size} {info.st_mtime_ns} {dump.REVISION}"
         if record.exists() and (known := json.loads(record.read_text()))["stamp"] == stamp:
             return Dump(stamp, known["digest"], tuple(known["collations"]))
         target.parent.mkdir(parents=True, exist_ok=True)
