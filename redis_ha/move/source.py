@@ -129,7 +129,7 @@ class Source:
     def settings(self, pattern: str) -> dict[str, str]:
         """Return the running settings whose names match a pattern."""
         with self.connect() as client:
-            return {name: value or "" for name, value in client.config_get(pattern).items()}
+            return {str(name): value or "" for name, value in client.config_get(pattern).items()}
 
     def setting(self, name: str) -> str:
         """Return a running setting; it is empty if this server does not have it."""
