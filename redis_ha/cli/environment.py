@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -83,7 +84,7 @@ def init(production: bool = False) -> None:
         "ca": Option(
             "the CA of that server, for rediss://", default="the CAs of this system", value="FILE"
         ),
-        **KEY_OPTIONS,
+        **{name: replace(option, needs=("--from",)) for name, option in KEY_OPTIONS.items()},
     },
 )
 def up(
@@ -121,7 +122,7 @@ def up(
     is_move = move.is_server(from_)
     if (password_file or ca) and not is_move:
         raise RedisHaError("--password-file and --ca are only for `--from redis://HOST:PORT`")
-    if (key or key_command) and (is_move or not from_):
+    if (key or key_command) and is_move:
         raise RedisHaError("--key and --key-command are only for `--from BACKUP`")
     request = ProvisionRequest(
         data_from=environment.node(data_from).name if data_from else None,
