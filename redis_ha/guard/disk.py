@@ -27,11 +27,10 @@ ALARM = ".alarm"
 """The suffix of the file that flags an entry in `REPLACED` until an operator acknowledges it."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that locate the data files."""
-NO_WRITE = re.compile(
-    rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n"
-    rb"|\0(?<=\r\n\0)\0*(?=\*\d+\r\n\$|#TS:)"  # the hole that a full disk leaves
-)
+NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
 """Entries that are not writes. Each server inserts them at different positions in its file."""
+HOLE = re.compile(rb"\r\n\0(?=(\0*))\1(?:\*\d+\r\n\$|#TS:)")
+"""The zeros that a full disk leaves. The lookahead prevents backtracking in a value of zeros."""
 MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(
     re.escape(MARK_BEGIN) + rb"\$\d+\r\n" + re.escape(f"{CODE}\r\n".encode()) % rb"([\w.-]+)"
@@ -146,4 +145,7 @@ def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
 
 def _count_writes(data: mmap.mmap, begin: int, end: int) -> int:
     """Return the number of bytes in a range that belong to writes."""
-    return end - begin - sum(map(len, NO_WRITE.findall(data, begin, end)))
+    # The pattern also needs the end of the previous command, and the beginning of the next one.
+    holes = HOLE.findall(data, max(0, begin - 2), end + len(MARK_BEGIN))
+    zeros = sum(1 + len(others) for others in holes)
+    return end - begin - zeros - sum(map(len, NO_WRITE.findall(data, begin, end)))
