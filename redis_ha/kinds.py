@@ -219,6 +219,8 @@ class Kind(StrEnum):
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
     CUT_FILES = "cut_files", WARNING, "a repair at startup removed writes, and saved them", SSH
     TEMPORARY_FILES = "temporary_files", WARNING, "a killed Redis has left temporary files", SSH
+    NOT_ENABLED = "not_enabled", WARNING, "a running service would not start at boot", SSH
+    FOREIGN_UNIT = "foreign_unit", WARNING, "a handwritten unit replaces that of the package", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
     RELEASE = "release", WARNING, "the nodes run a different release of redis-ha", SSH
