@@ -34,6 +34,7 @@ def split_rules(args: Iterable[str]) -> list[str]:
 
 
 def is_selector(rule: str) -> bool:
+    """Return True for a set of permissions in parentheses."""
     return rule.startswith("(")
 
 
