@@ -12,6 +12,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import CONFIG, FORMER_CONFIG, NAME, Proxy
+from redis_ha.providers import ExistingMachines
 from redis_ha.provision import hooks
 from redis_ha.tool import locate
 
@@ -51,6 +52,12 @@ SOCKETS_IN_FOLDER = "unix@"
 """Relative to the folder of the process: an absolute path may be too long for a socket."""
 IS_FULL = "-ERR max number of clients"
 """The answer of a server that has reached its `maxclients`."""
+
+
+@hooks.IS_ESSENTIAL.offer
+def is_essential(environment: Environment) -> bool:
+    """Return True if `up` must fail without this role: production applications need it."""
+    return isinstance(environment.provider, ExistingMachines)
 
 
 @hooks.OBSTACLE.offer
