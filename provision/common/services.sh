@@ -81,7 +81,8 @@ systemd_outdated() {
 	local program started
 	systemd_active "$1" || return 1
 	program=$(systemctl show --property=ExecStart --value "$1" | sed -n 's/^{ path=\([^ ;]*\).*/\1/p')
-	started=$(systemctl show --property=ExecMainStartTimestamp --value "$1")
+	# The `date` of uutils misreads the names of other time zones
+	started=$(TZ=UTC systemctl show --property=ExecMainStartTimestamp --value "$1")
 	[ "$(stat -L -c %Z "$program")" -gt "$(date -d "$started" +%s)" ]
 }
 systemd_start() { started_or_die start "$1"; }
