@@ -55,6 +55,8 @@ class Handover:
         self._config, self._system, self._own, self._survey = config, system, own, survey
         self._view = View((), 0, 0)
         self._viewed_s = 0.0
+        self.paused_at_s: float | None = None
+        """When a planned hand-over paused the writes, by the monotonic clock."""
         self._answer_s = max(ANSWER_S, config.down_after_ms / 4000)
 
     def after_crash(self, first_s: float, last_s: float) -> str:
@@ -85,6 +87,7 @@ class Handover:
         with ExitStack() as pause:
             with system.lock():  # keeps the guard's loop from acting until there is a new master
                 at_s, start_s = system.time(), system.monotonic()
+                self.paused_at_s = start_s
                 pause.enter_context(self._paused())
                 master, election = self._replace(wanted)
             self._announce(master, election)

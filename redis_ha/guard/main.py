@@ -54,4 +54,6 @@ def try_handover(config: Config, system: System, wanted: str = "") -> dict[str, 
     try:
         return handover.before_stop(wanted)._asdict()
     except (Declined, OSError) as reason:
-        return {"declined": str(reason)}
+        if handover.paused_at_s is None:
+            return {"declined": str(reason)}
+        return {"declined": str(reason), "paused_s": system.monotonic() - handover.paused_at_s}

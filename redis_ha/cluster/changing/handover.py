@@ -17,6 +17,7 @@ from redis_ha.places import CMD
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted
 from redis_ha.version import Version
+from redis_ha.wait import now_s
 
 DRILLED = {
     "Redis": ((7, 0), (7, 2), (7, 4), (8, 0), (8, 6), (8, 8)),
@@ -24,6 +25,14 @@ DRILLED = {
 }
 """The versions that have passed the drills of the hand-over. The guard tries it on others too."""
 LOG_LINES = 200
+
+
+class Aborted(NotApplicable):
+    """The guard gave up after it had paused the writes, at `at_s` by this machine's clock."""
+
+    def __init__(self, reason: str, at_s: float) -> None:
+        super().__init__(reason)
+        self.at_s = at_s
 
 
 def is_drilled(version: Version) -> bool:
@@ -45,6 +54,8 @@ def request(environment: Environment, master: Node, successor: str) -> HandoverR
     program = as_guard if master.is_machine else guard.LOCAL_PYTHON
     files = map(master.path, (guard.PROGRAM, master.processes.named(guard.NAME).config))
     reply = json.loads(master.run(*program, *files, "hand-over", successor, sudo=True).stdout)
+    if "paused_s" in reply:
+        raise Aborted(reply["declined"], now_s() - reply["paused_s"])
     if "declined" in reply:
         raise NotApplicable(reply["declined"])
     return HandoverResult(**reply)

@@ -52,8 +52,8 @@ def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.
         sentinel.node for sentinel in snapshot.sentinels if sentinel.error and not sentinel.refusal
     }
     if others := (dead | silent) - {*reachable.dead, master, to}:
-        return switchover.switch_over(_without(reachable, others, log), to)
-    return switchover.switch_over(reachable, to, snapshot=snapshot)
+        return switchover.switch_over(_without(reachable, others, log), to, log=log)
+    return switchover.switch_over(reachable, to, snapshot=snapshot, log=log)
 
 
 def _without(environment: Environment, names: set[str], log: Log) -> Environment:

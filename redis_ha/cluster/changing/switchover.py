@@ -11,22 +11,24 @@ Valkey's `SENTINEL FAILOVER … COORDINATED` loses no write either, but stops wr
 as long. With `sentinel.handover` the master's guard does these steps, and waits for no Sentinel.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 
 import redis
 
-from redis_ha.cluster.changing import handover, persist, wait
+from redis_ha.cluster.changing import data_files, handover, persist, wait
 from redis_ha.cluster.reading import client as cluster_client
 from redis_ha.cluster.reading import logs, peers
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.sentinel import SentinelClient, sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, NotApplicable, ServerRefused, Unreachable
 from redis_ha.guard.rules import PREFERRED
 from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Log, no_log
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, poll, wait_until
 
@@ -115,6 +117,13 @@ class Timing:
     declined: str | None = None
     """Why the guard has left it to a Sentinel despite `sentinel.handover`."""
 
+    def including(self, earlier: "Timing") -> "Timing":
+        """Return the times with the pause of an earlier attempt, and counted from its start."""
+        named_s = self.named_s and self.named_s + self.at_s - earlier.at_s
+        return replace(
+            self, at_s=earlier.at_s, held_s=earlier.held_s + self.held_s, named_s=named_s
+        )
+
 
 @dataclass(frozen=True)
 class Switchover:
@@ -157,7 +166,11 @@ def record_switchovers() -> Iterator[list[Switchover]]:
 
 
 def switch_over(
-    environment: Environment, to: str | None = None, *, snapshot: Snapshot | None = None
+    environment: Environment,
+    to: str | None = None,
+    *,
+    snapshot: Snapshot | None = None,
+    log: Log = no_log,
 ) -> Switchover:
     """Make another node master: `to`, or the one that Sentinel prefers.
 
@@ -166,13 +179,13 @@ def switch_over(
 
     Raises:
         CheckFailed: the inventory excludes this node, the cluster is not healthy, the replica is
-            too far behind, or Sentinel refuses; nothing has changed.
+            too far behind or cannot repair its files, or Sentinel refuses; nothing has changed.
         TimedOut: a step took too long; writes are not paused any more.
     """
     if to and not environment.node(to).spec.priority:
         raise CheckFailed(f"{to} has `priority = 0` in the inventory, so it cannot be master")
     before = wait.wait_settled(environment, wait.LEARNS_S, snapshot=snapshot)
-    old, new = before.masters[0], _choose_target(before, to)
+    old, new = before.masters[0], _intact_target(environment, before, to, log)
     old_node = environment.node(old.name)
     saved = persist.read_saved(environment, before)
     try:
@@ -189,22 +202,36 @@ def switch_over(
 
 def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
     """Switch through the master's guard if it can hand over, otherwise through a Sentinel."""
-    old, declined = before.masters[0], None
-    if environment.topology.sentinel.handover:
-        start_s = now_s()
-        try:
-            return _switch_by_guard(environment, before, new)
-        except NotApplicable as reason:
-            # The guard may have declined after the promotion. A failover then completes the change.
-            declined, before = str(reason), wait.wait_settled(environment, wait.SETTLE_S)
-            if before.master == new.name:
-                return Timing(start_s, now_s() - start_s, declined=declined)
-            old, new = before.masters[0], _choose_target(before, new.name)
+    if not environment.topology.sentinel.handover:
+        return _switch_by_sentinel(environment, before, new)
+    start_s, aborted = now_s(), None
+    try:
+        return _switch_by_guard(environment, before, new)
+    except handover.Aborted as reason:
+        wait.wait_for(environment, _accepts_writes)  # the master may have stepped down already
+        declined, aborted = str(reason), Timing(reason.at_s, now_s() - reason.at_s)
+    except NotApplicable as reason:
+        declined = str(reason)
+    before = wait.wait_settled(environment, wait.SETTLE_S)
+    if before.master == new.name:  # the guard had promoted it, or a failover has
+        return replace(aborted or Timing(start_s, now_s() - start_s), declined=declined)
+    timing = _switch_by_sentinel(environment, before, _choose_target(before, new.name))
+    return replace(timing.including(aborted) if aborted else timing, declined=declined)
+
+
+def _accepts_writes(snapshot: Snapshot) -> bool:
+    """Return True if the master that the Sentinels name accepts writes."""
+    named = snapshot.named_master()
+    return any(master.name == named and not master.refusal for master in snapshot.masters)
+
+
+def _switch_by_sentinel(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
+    old = before.masters[0]
     with prefer(environment, before, new):
         timing = _switch_once(environment, before, old, new)
         if timing.named_s is not None:  # no Sentinel sends clients back to the old master
             cluster_client.disconnect_clients(environment, environment.node(old.name))
-    return replace(timing, declined=declined)
+    return timing
 
 
 def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
@@ -216,7 +243,25 @@ def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState
     return Timing(at_s, result.held_s, result.held_s if is_named else None, by_handover=True)
 
 
-def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
+def _intact_target(
+    environment: Environment, snapshot: Snapshot, to: str | None, log: Log
+) -> RedisState:
+    """Choose a replica with intact append-only files, or else have the chosen one rewrite them."""
+
+    def find_damage(replica: RedisState) -> str:
+        with suppress(ServerRefused, Unreachable), _connected(environment, replica) as client:
+            return data_files.find_damage(client, environment.node(replica.name))
+        return ""
+
+    damage = for_each(snapshot.replicas, find_damage)
+    new = _choose_target(snapshot, to, {name for name in damage if damage[name]})
+    if damage[new.name]:
+        with _connected(environment, new) as client:
+            data_files.repair(client, environment.node(new.name), damage[new.name], log)
+    return new
+
+
+def _choose_target(snapshot: Snapshot, to: str | None, damaged: Collection[str] = ()) -> RedisState:
     candidates = [
         node for node in snapshot.replicas if node.priority > 0 and node.running_priority != 0
     ]
@@ -231,7 +276,10 @@ def _choose_target(snapshot: Snapshot, to: str | None) -> RedisState:
             )
         raise CheckFailed(f"{to} cannot be made master" if to else "no replica can be made master")
     old, ahead = snapshot.masters[0], logs.ahead_s
-    new = min(candidates, key=lambda node: (ahead(node, old) > 0, node.priority, node.name))
+    new = min(
+        candidates,
+        key=lambda node: (ahead(node, old) > 0, node.name in damaged, node.priority, node.name),
+    )
     if ahead(new, old) > 0:
         raise CheckFailed(
             f"{logs.compare_clocks(new, old)}: {logs.EARLY_EXPIRY}; {logs.SYNC_CLOCKS}"

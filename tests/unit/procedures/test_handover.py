@@ -6,6 +6,8 @@ import pytest
 
 from redis_ha.cluster.changing import switchover
 from redis_ha.cluster.reading.client import OWN_NAME
+from redis_ha.guard.election import Election
+from redis_ha.guard.heir import Declined
 from tests.unit.procedures.sets import KEYS
 
 
@@ -22,6 +24,17 @@ def test_switchover_needs_no_failover_of_a_sentinel(fake):
     result = switchover.switch_over(fake.environment, "redis3")
     assert (result.new_master, result.timing.by_handover) == ("redis3", True)
     assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_reported_pause_includes_an_aborted_handover(fake, monkeypatch):
+    def time_out(_):
+        fake.sleep(3)
+        raise Declined("no votes")
+
+    monkeypatch.setattr(Election, "win", time_out)
+    result = switchover.switch_over(fake.environment, "redis3")
+    assert (result.new_master, result.timing.declined) == ("redis3", "no votes")
+    assert 3 < result.timing.held_s < 10
 
 
 def test_guard_hands_over_when_its_redis_ends(fake):

@@ -1,0 +1,93 @@
+"""Switchovers with missing append-only files, and with slow disks."""
+
+import shutil
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+from threading import Event
+
+import pytest
+
+from redis_ha import proc
+from redis_ha.cluster.changing import data_files, switchover, wait
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.errors import RedisHaError
+from redis_ha.nodes.environment import Environment
+from redis_ha.provision.files import DATA
+from redis_ha.wait import now_s
+from tests.suites.conftest import SUMMARY
+from tests.suites.support import FILES
+from tests.suites.support.local_set import LocalSet, started
+
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
+
+NETWORK = 164
+PAUSE_S = 0.5
+"""A longer time between two writes counts as a pause."""
+UNREPORTED_S = 1.5
+"""The writer needs some time to find the next master."""
+
+
+@pytest.fixture(scope="module")
+def flag(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return the file that makes each sync take 0.4 s."""
+    return tmp_path_factory.mktemp("disks") / "slow"
+
+
+@pytest.fixture(scope="module")
+def nodes(flag: Path) -> Iterator[LocalSet]:
+    library = str(flag.with_name("slow-sync.so"))
+    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{flag}"', "-DDELAY_US=400000")
+    proc.run("cc", *options, "-o", library, str(FILES / "slow-sync.c"))
+    inventory = flag.with_name("switchover-disks.toml")
+    with started(inventory, NETWORK, variables={"LD_PRELOAD": library}) as local_set:
+        yield local_set
+
+
+def test_replica_is_promoted_only_with_its_files(nodes: LocalSet) -> None:
+    environment = nodes.environment
+    preferred, intact = (
+        environment.node(it.name) for it in wait.wait_settled(environment).replicas
+    )
+    for node in (preferred, intact):
+        with redis_client(environment, node) as client:
+            data_files.wait_complete(client, node, print)
+    shutil.rmtree(Path(preferred.path(DATA), "appendonlydir"))
+
+    nodes.run("switchover")
+    assert wait.wait_healthy(environment).master == intact.name
+    nodes.run("switchover", preferred.name)
+    assert wait.wait_healthy(environment).master == preferred.name
+    with redis_client(environment, preferred) as client:
+        assert data_files.find_damage(client, preferred) == ""
+
+
+def paused_s(environment: Environment, done: Event) -> float:
+    """Write to whichever server accepts it, and return the sum of the pauses."""
+    times = [now_s()]
+    while not done.wait(0.02):
+        for node in environment.redis_nodes:
+            with suppress(RedisHaError), redis_client(environment, node) as client:
+                client.set("key", "1")
+                times.append(now_s())
+    return sum(end - start for start, end in pairwise([*times, now_s()]) if end - start > PAUSE_S)
+
+
+def test_reported_pause_is_what_a_writer_sees(
+    nodes: LocalSet, flag: Path, pytestconfig: pytest.Config, time_limit
+) -> None:
+    wait.wait_settled(nodes.environment)
+    flag.touch()
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(paused_s, nodes.environment, done := Event())
+        try:
+            result = switchover.switch_over(nodes.environment)
+        finally:
+            done.set()
+            flag.unlink()
+    line = f"{result}; the writer waited {writer.result():.2f} s"
+    pytestconfig.stash.setdefault(SUMMARY, []).append(line)
+    assert result.timing.declined
+    time_limit(writer.result(), result.timing.held_s + UNREPORTED_S)
