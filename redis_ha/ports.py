@@ -15,7 +15,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.hosts import Hosts
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, unit_files, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Ssh
@@ -252,7 +252,8 @@ def listening(environment: Environment, selected: Iterable[Route]) -> Iterator[N
 def _listening(node: Node, ports: set[int]) -> Iterator[None]:
     processes = [process for process in node.processes if process.port in ports]
     with uploaded(node, SCRIPT) as script:
-        script.run("listen", *(f"{process.port}={process.unit}" for process in processes))
+        units = (f"{process.port}={unit_files.real_name(node, process)}" for process in processes)
+        script.run("listen", *units)
         try:
             yield
         finally:

@@ -7,13 +7,15 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/services.sh"
 
 ROOT=
 HEAD='# Managed by redis-ha.'
 SYSCTL=/etc/sysctl.d/60-redis-ha.conf
 HUGE_PAGES=/sys/kernel/mm/transparent_hugepage/enabled
 TMPFILES=/etc/tmpfiles.d/redis-ha.conf
-UNIT=redis.service
+UNITS["redis"]=redis.service,redis-server.service
 # maxclients is 10000, and Redis needs 32 more
 OPEN_FILES=10032
 # Redis asks for a queue of 511 connections
@@ -29,13 +31,15 @@ parse() {
 			shift
 			;;
 		--unit)
-			UNIT=${2:?}
+			UNITS["redis"]=${2:?}
 			shift
 			;;
 		*) die "unknown option: $1" ;;
 		esac
 		shift
 	done
+	UNIT_FOLDERS=("${UNIT_FOLDERS[@]/#/$ROOT}")
+	UNIT=$(unit_of redis)
 	LIMITS=/etc/systemd/system/$UNIT.d/20-redis-ha-limits.conf
 }
 

@@ -130,7 +130,35 @@ install_files() {
 		[ ${#words[@]} -eq 6 ] || die "--files: not PATH MODE OWNER GROUP THEN PROCESSES: $line"
 		install_one "${words[@]}"
 	done
+	move_drop_ins
 	reload_units
+}
+
+# real_path PATH - print the path with the real name of the unit if it is the drop-in of an alias. Files
+# that were rendered without access to the node have the first name.
+real_path() {
+	local process path=$1 folder=${1%.d/*}
+	for process in "${PROCESSES[@]}"; do
+		[[ ,${UNITS[$process]}, != *",${folder##*/},"* ]] || path=$UNIT_FOLDER/$(unit_of "$process").d/${1##*/}
+	done
+	echo "$path"
+}
+
+# move_drop_ins - move our drop-ins from an alias, where releases up to 0.7.0 had them, to the real unit
+move_drop_ins() {
+	local old new
+	[ -z "$ROOT" ] || return 0
+	for old in "$UNIT_FOLDER"/redis.service.d/{10-redis-ha,20-redis-ha-limits}.conf; do
+		[ -e "$old" ] || continue
+		new=$(real_path "$old")
+		[ ! "$new" -ef "$old" ] || continue
+		mark_pending reload daemon-reload
+		[ -z "$CHECK" ] || continue
+		writing "$new" mkdir -p "${new%/*}"
+		[ -e "$new" ] || writing "$new" mv "$old" "$new"
+		writing "$old" rm -f "$old"
+		rmdir --ignore-fail-on-non-empty "${old%/*}"
+	done
 }
 
 # same_content FILE FILE - as `cmp -s`, but five times as fast for the small text files of a role
@@ -148,6 +176,7 @@ same_content() {
 # install_one PATH MODE OWNER GROUP THEN PROCESSES
 install_one() {
 	local new=$FILES/files$1 file=$ROOT$1 step=${1##*/}
+	[[ $file != "$UNIT_FOLDER"/*.d/* ]] || file=$(real_path "$file")
 	if same_content "$new" "$file"; then
 		report "$step" ok
 		return

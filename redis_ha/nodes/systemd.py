@@ -5,7 +5,7 @@ from itertools import compress
 from math import ceil
 from typing import Protocol
 
-from redis_ha.nodes import CommandRunner, is_stopped, start_failure, uploaded
+from redis_ha.nodes import CommandRunner, is_stopped, start_failure, unit_files, uploaded
 from redis_ha.nodes.start_failure import FailedNode
 from redis_ha.roles.process import STOPS_S, Processes
 from redis_ha.wait import now_s, poll
@@ -125,8 +125,8 @@ class SystemdUnits:
             script.run(switch, self._name(unit))
 
     def _name(self, unit: str) -> str:
-        """Return the name of a process's unit."""
-        return self._processes.named(unit).unit
+        """Return the real name of a process's unit. Installing the package may change it."""
+        return unit_files.real_name(self._node, self._processes.named(unit))
 
 
 def _is_running(properties: str) -> bool:

@@ -15,7 +15,7 @@ from redis_ha.inventory.access import Access
 from redis_ha.inventory.load import restore_inventory
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.networks import placeholder_address
-from redis_ha.nodes import Node, read_from_all
+from redis_ha.nodes import Node, read_from_all, unit_files
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.identity import INVENTORY
@@ -25,7 +25,7 @@ from redis_ha.roles import guard
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
 from redis_ha.roles.process import Process, Processes
-from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, UNITS, directive_lines
+from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, directive_lines, drop_in_of
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -220,11 +220,18 @@ def _as_adopted(target: TargetFile, adopted: Adopted) -> TargetFile:
     if file.owner == ACCOUNT:
         file = replace(file, owner=adopted.account, group=adopted.group)
     paths = {
-        DROP_IN: DROP_IN.replace(UNITS[0], str(adopted.redis_unit)),
+        DROP_IN: drop_in_of(str(adopted.redis_unit)),
         guard.CONFIG: guard.ADOPTED_CONFIG,
     }
     path = process.config if process and process.adopted else paths.get(target.path, target.path)
     return replace(target, file=file, path=path)
+
+
+def _under_real_unit(node: Node, target: TargetFile) -> TargetFile:
+    """Move Redis's drop-in to the unit's real name, where it also applies to a disabled unit."""
+    if target.path != DROP_IN:
+        return target
+    return replace(target, path=drop_in_of(unit_files.real_name(node, node.processes.named(REDIS))))
 
 
 def render_file(context: RenderContext, target: TargetFile, current: str | None = None) -> str:
@@ -279,7 +286,7 @@ def read_files(
         else [role for role in selected if role.is_on(node.spec)]
     )
     context = context_for(environment, node, master)
-    targets = list(files_for(context, own_roles))
+    targets = [_under_real_unit(node, target) for target in files_for(context, own_roles)]
     pending = {
         target.path: node.path(f"{DUE}/{target.process.name}")
         for target in targets

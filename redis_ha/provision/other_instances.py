@@ -8,17 +8,18 @@ import re
 from collections.abc import Iterator
 from functools import partial
 
+from redis_ha.cluster.judging import units
 from redis_ha.cluster.reading.config_file import MANAGED
 from redis_ha.concurrency import for_each
 from redis_ha.errors import Diagnosis, RedisHaError
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, unit_files, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import stored_data
 from redis_ha.provision.files import DATA
 from redis_ha.roles.process import Process
-from redis_ha.roles.redis import DROP_IN, UNITS
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.redis import drop_in_of
 
 SCRIPT = "provision/redis/other-instances.sh"
 UNKNOWN_NAMES = "."
@@ -68,21 +69,28 @@ def conflicts(
         )
 
 
+def foreign_units(node: Node) -> list[Diagnosis]:
+    """Return the handwritten units that a first installation would take over."""
+    servers = [*map(node.processes.named, not_installed(node))]
+    return [*units.handwritten(node, servers, unit_files.read(node, servers))]
+
+
 def not_installed(node: Node) -> tuple[str, ...]:
     """Return the servers of a node that have neither our configuration nor our drop-in."""
     servers = [process for process in node.servers if not process.adopted]
-    paths = [path for process in servers for path in (process.config, _drop_in(process))]
+    paths = [path for process in servers for path in (process.config, *_drop_ins(process))]
     texts = node.read(*paths) if paths else {}
     return tuple(
         process.name
         for process in servers
-        if MANAGED not in (texts[process.config] or "") and texts[_drop_in(process)] is None
+        if MANAGED not in (texts[process.config] or "")
+        and all(texts[path] is None for path in _drop_ins(process))
     )
 
 
-def _drop_in(process: Process) -> str:
-    """Return our drop-in for the unit of a server, or for its template."""
-    return DROP_IN.replace(UNITS[0], re.sub(r"@\d+", "@", process.unit))
+def _drop_ins(process: Process) -> list[str]:
+    """Return the possible paths of our drop-in for the unit of a server, or for its template."""
+    return [drop_in_of(re.sub(r"@\d+", "@", unit)) for unit in process.units]
 
 
 def used_names(environment: Environment, node: Node) -> dict[str, str]:

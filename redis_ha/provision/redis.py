@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from pathlib import PurePosixPath
 
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import hooks
 from redis_ha.roles.redis import DROP_IN, NAME
@@ -20,7 +20,7 @@ def facts(environment: Environment, node: Node) -> dict[str, str | None]:
     """Return the unit of a machine's Redis, if the hand-over adds a stop command to it."""
     if not (node.is_machine and environment.topology.sentinel.handover):
         return {}
-    unit = node.processes.named(NAME).unit
+    unit = unit_files.real_name(node, node.processes.named(NAME))
     # There is no unit before Redis is installed.
     return {UNIT: node.run("systemctl", "cat", unit, sudo=True, check=False).stdout}
 

@@ -77,8 +77,7 @@ class Process:
     Args:
         role: the name of its role.
         name: its name on the node: `redis`, `sentinel`, `sentinel-26380`.
-        units: possible names of its systemd unit. The first one works on every system, as an alias
-            on some; the one that has a unit file is enabled.
+        units: possible names of its systemd unit. The first one that has a unit file is used.
         port: its port, None if it does not listen.
         port_key: the inventory key that sets the port.
         config: the path of its configuration file; empty if it has none.
@@ -103,7 +102,7 @@ class Process:
 
     @property
     def unit(self) -> str:
-        """Return the name of its systemd unit that works on every system."""
+        """Return the first name of its unit. That may be an alias: see `unit_files.real_name`."""
         return self.units[0]
 
     @property

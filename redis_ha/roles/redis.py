@@ -133,6 +133,7 @@ CONFIG = f"{FOLDER}/{{process}}.conf"
 STARTS_HELD = ("--replica-priority", "0", "--masteruser", BLOCKED_USER, "--replicaof", *NO_MASTER)
 """With these options a server cannot be master, be promoted, or sync from another server."""
 DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
+"""On a node, the folder has the real name of the unit."""
 UNITS = ("redis.service", "redis-server.service")
 """Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
 SHORTEST_LAG_S = 1
@@ -276,6 +277,11 @@ DAMAGED_DATA = (
     ),
 )
 """The known kinds of damage to the append-only file and its base file."""
+
+
+def drop_in_of(unit: str) -> str:
+    """Return the path of our drop-in for the unit of a server."""
+    return DROP_IN.replace(UNITS[0], unit)
 
 
 def address_script(role: str) -> File:

@@ -15,6 +15,7 @@ from redis_ha.cluster.judging import (
     rights,
     storage,
     stray_files,
+    units,
     witnesses,
 )
 from redis_ha.cluster.judging.failover import Failover, layout_warnings
@@ -150,6 +151,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         files = pool.submit(processes.diagnose_files, environment)
         checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
         checks.append(pool.submit(stray_files.diagnose, environment))
+        checks.append(pool.submit(units.diagnose, environment))
         snapshot, others = read_snapshot(), releases.result()
         stops = pool.submit(processes.diagnose_stops, environment, snapshot)
         guardless = {name for name, installed in others.items() if not installed.has_guard}

@@ -267,3 +267,50 @@ systemctl restart redis-sentinel.service" ]
 	[ "$output" = ':: web.service changed' ]
 	[ ! -s "$calls" ]
 }
+
+@test "drop-ins are installed under the real name of a unit, and move there without a restart" {
+	mkdir -p "$units/redis.service.d" "$machine/usr/lib/systemd/system"
+	touch "$units"/redis.service.d/{10-redis-ha,20-redis-ha-limits,override}.conf \
+		{"$machine/usr/lib/systemd/system","$running","$enabled"}/redis-server.service
+	add_file "$units/redis.service.d/10-redis-ha.conf" '[Service]' nothing redis
+	install=(run_on_machine common/2-configure.sh --files "$files" --process 'redis=redis.service,redis-server.service')
+	"${install[@]}" --check
+	[ ! -e "$units/redis-server.service.d" ]
+	"${install[@]}"
+	[ "$(unit_actions)" = daemon-reload ]
+	[ "$(ls "$units/redis.service.d")" = override.conf ]
+	[ "$(cat "$units/redis-server.service.d/10-redis-ha.conf")" = '[Service]' ]
+	[ -e "$units/redis-server.service.d/20-redis-ha-limits.conf" ]
+	"${install[@]}"
+	[ "$output" = $':: 10-redis-ha.conf ok\n:: redis ok' ]
+}
+
+@test "drop-ins stay with redis.service on Enterprise Linux, and if it is adopted" {
+	mkdir -p "$machine/usr/lib/systemd/system"
+	add_file "$units/redis.service.d/10-redis-ha.conf" '[Service]' nothing redis
+	for names in redis-server=redis.service redis=redis.service,redis-server.service; do
+		touch "$machine/usr/lib/systemd/system/${names%=*}.service"
+		run_on_machine common/2-configure.sh --files "$files" --process "redis=${names#*=}"
+		[ "$(find "$units" -type f)" = "$units/redis.service.d/10-redis-ha.conf" ]
+	done
+}
+
+@test "the limit of open files is set under the real name of the unit" {
+	mkdir -p "$machine/usr/lib/systemd/system"
+	touch "$machine/usr/lib/systemd/system/redis-server.service"
+	stub systemctl 'echo 1024'
+	stub systemd-detect-virt ''
+	bash "$provision/common/kernel.sh" --root "$machine"
+	grep -q LimitNOFILE "$units/redis-server.service.d/20-redis-ha-limits.conf"
+}
+
+@test "the start of a unit is read in UTC, because the names of other zones are ambiguous" {
+	touch "$BATS_TEST_TMPDIR/program"
+	stub systemctl 'case $* in
+		*Timestamp*) /bin/date -d "1 hour ago" "+%a %F %T %Z" ;;
+		*) echo "{ path='"$BATS_TEST_TMPDIR"'/program ; }" ;;
+		esac'
+	stub date 'TZ=UTC /bin/date "$@"' # takes CST for Chicago
+	services
+	TZ=CST-8 service_outdated sentinel
+}

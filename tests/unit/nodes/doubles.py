@@ -22,6 +22,8 @@ class RecordingNode:
     """Records each command. Uploads go to /upload and must be removed at the end."""
 
     name = "redis1"
+    unit_files = ""
+    """What `systemctl show` prints about them. That query is not recorded."""
 
     def __init__(self) -> None:
         self.commands: list[str] = []
@@ -29,6 +31,8 @@ class RecordingNode:
 
     def run(self, *argv: str, sudo: bool = False, check: bool = True, **_: object) -> Result:
         del check
+        if "FragmentPath" in " ".join(argv):
+            return Result(argv, 0, self.unit_files)
         self.commands.append(" ".join((*(["sudo"] if sudo else []), *argv)))
         return Result(argv, 0, ":: struck 7.5\n" if SIGNAL in argv[1] else "")
 

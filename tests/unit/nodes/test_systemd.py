@@ -65,6 +65,23 @@ def test_unit_names_are_valid_on_debian_and_enterprise_linux(unit: str, name: st
     assert node.commands == [f"sudo systemctl restart {name}"]
 
 
+DEBIAN = "Id=redis-server.service\nLoadState=loaded\nFragmentPath=/lib/redis-server.service\n"
+ALIASES = {
+    "enabled": DEBIAN,
+    "disabled": "Id=redis.service\nLoadState=not-found\nFragmentPath=\n",
+    "masked": "Id=redis.service\nLoadState=masked\nFragmentPath=/etc/redis.service\n",
+    "of another instance": "Id=shop.service\nLoadState=loaded\nFragmentPath=/etc/shop.service\n",
+}
+
+
+@pytest.mark.parametrize("alias", ALIASES.values(), ids=ALIASES)
+def test_unit_is_controlled_by_its_real_name(alias: str) -> None:
+    node = RecordingNode()
+    node.unit_files = f"{alias}\n{DEBIAN}"
+    SystemdUnits(node, PROCESSES).restart("redis")
+    assert node.commands == ["sudo systemctl restart redis-server.service"]
+
+
 def test_log_command_has_every_name_of_a_unit() -> None:
     command = SystemdUnits(RecordingNode(), PROCESSES).log_command("redis", 5, follow=False)
     assert command[-2:] == ("--unit=redis-server.service", "--unit=redis.service")
