@@ -185,6 +185,8 @@ class Replication:
         self._syncs: Counter[str] = Counter()
         """The links that each node has begun since it was last in sync."""
         self._earlier_syncs: int = source.info()["sync_full"]
+        self._before_sync: CopyState | None = None
+        """The last state in which the first node had no link, until it is in sync."""
         self._counters: object = None
         self._advanced_s = now_s()
         self._report, self._reported_s = "", -float(REPORT_S)
@@ -260,10 +262,11 @@ class Replication:
                 del self._released[name]
                 self._syncs[name] += 1
             if state.is_in_sync(name):
-                self._syncs[name] = 0
+                self._syncs[name], self._before_sync = 0, None
                 self._repeat_failed_rewrite(node, info)
             return
         if node is self._first:
+            self._before_sync = state
             self._require_snapshot(state.source)
         is_released = self._released.get(name) == info["run_id"]
         # The others keep their copy until the first node has the source's data again.
@@ -271,9 +274,14 @@ class Replication:
         if has_master and not (is_released or info["loading"]):
             self._syncs[name] += name in self._released  # it has crashed since its release
             if self._syncs[name] >= MAX_SYNCS:
-                checks.require_modules(name, info, state.source)
+                self._require_modules()
                 raise _failed_syncs(node, is_first=node is self._first)
             self._release(node, info["run_id"])
+
+    def _require_modules(self) -> None:
+        """Explain a failed sync: Redis exits if a snapshot has the data of a missing module."""
+        if state := self._before_sync:
+            checks.require_modules(self._first.name, state.nodes[self._first.name], state.source)
 
     def _require_snapshot(self, source: Info) -> None:
         """Abort if a full sync has failed because the source could not write its snapshot."""
@@ -321,6 +329,7 @@ class Replication:
         """Log the progress, and abort a copy that has stalled."""
         limit_s = OUTAGE_S if self.has_begun else HANDSHAKE_S
         if now_s() - self._advanced_s > limit_s:
+            self._require_modules()
             raise TimedOut(
                 f"the copy has made no progress for {limit_s} s ({report})",
                 fix=f"`{CMD} logs.redis` shows the cause; fix it and repeat the command",

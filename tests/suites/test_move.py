@@ -347,15 +347,15 @@ BY_DAY = "move.source:Source.close:after"
 )
 def test_repeating_a_killed_command_finishes_the_move(tmp_path, nodes, step):
     with running(SourceServer(tmp_path / "source", HOST, password=PASSWORD)) as source:
-        words = ("up", "--from", source.url, "--yes")
+        args = ("up", "--from", source.url, "--yes")
         with writing(source) as writes:
-            nodes.killed(step, *words, **LOGIN)
+            nodes.killed(step, *args, **LOGIN)
             if writable := nodes.writable_nodes():
                 assert not source.takes_writes()
                 with nodes.client() as client:
                     client.set("written to the set", 1)
                     writes.keys.append("written to the set")
-            succeeded(nodes.inv(*words, **LOGIN))
+            succeeded(nodes.inv(*args, **LOGIN))
         assert writable in ([], ["redis1"])
         assert not source.takes_writes()
         assert nodes.missing(writes) == 0
@@ -374,20 +374,20 @@ def test_purge_opens_the_source_before_the_promotion(source, nodes):
 @pytest.mark.night
 def test_purge_prints_the_command_if_it_cannot_log_in(tmp_path, nodes):
     with running(SourceServer(tmp_path / "source", HOST, password=PASSWORD)) as source:
-        words = ("up", "--from", source.url, "--yes")
-        nodes.killed("move.source:Source.close:after", *words, **LOGIN)
+        args = ("up", "--from", source.url, "--yes")
+        nodes.killed("move.source:Source.close:after", *args, **LOGIN)
         result = succeeded(nodes.inv("down", "--purge"))
         move.reopen(source, result.err, typed=PASSWORD)
 
 
 @pytest.mark.night
 def test_after_the_promotion_the_source_has_to_stay_closed(source, nodes):
-    words = ("up", "--from", source.url, "--yes")
-    nodes.killed("move.switch:promote:before", *words)
+    args = ("up", "--from", source.url, "--yes")
+    nodes.killed("move.switch:promote:before", *args)
     assert "the source stays closed" in succeeded(nodes.inv("down")).err
     assert not source.takes_writes()
     source.restart_empty()
-    advice = nodes.inv(*words).error
+    advice = nodes.inv(*args).error
     assert "the source takes writes again, and the set may have" in advice
     source.stop()
     assert "not checked" in nodes.follow(advice, "up --from *").out
@@ -396,14 +396,14 @@ def test_after_the_promotion_the_source_has_to_stay_closed(source, nodes):
 
 @pytest.mark.night
 def test_old_record_never_copies_over_a_set_that_has_taken_writes(source, nodes):
-    words = ("up", "--from", source.url, "--yes")
-    succeeded(nodes.inv(*words))
+    args = ("up", "--from", source.url, "--yes")
+    succeeded(nodes.inv(*args))
     with nodes.client() as client:
         client.set("written to the set", 1)
     record = nodes.inv.folder / unfinished_move.FILE
     record.write_text(json.dumps(json.loads(record.read_text()) | {"phase": "copying"}))
     source("CONFIG", "SET", "min-replicas-to-write", 0)
-    advice = nodes.inv(*words).error
+    advice = nodes.inv(*args).error
     assert "`--from` is for new nodes" in advice
     nodes.follow(advice, "up")
     assert key_counts(nodes) == [KEYS + 1] * 3
@@ -425,12 +425,12 @@ def test_source_with_tls_and_a_user_who_may_only_replicate(tmp_path):
         running(old) as source,
         move.new_set(tmp_path / "move.toml", NETWORK, "[access]\ntls = true\n") as nodes,
     ):
-        words = ("up", "--from", source.url.replace("//", "//mover@"), "--yes")
-        assert "pass its CA with `--ca`" in nodes.inv(*words, **LOGIN).error
+        args = ("up", "--from", source.url.replace("//", "//mover@"), "--yes")
+        assert "pass its CA with `--ca`" in nodes.inv(*args, **LOGIN).error
         source("CONFIG", "SET", "tls-ca-cert-file", certificate, "tls-auth-clients", "optional")
-        source(move.advised(nodes.inv(*words, "--ca", certificate, **LOGIN).error, "CONFIG *"))
+        source(move.advised(nodes.inv(*args, "--ca", certificate, **LOGIN).error, "CONFIG *"))
         with writing(source) as writes:
-            result = succeeded(nodes.inv(*words, "--ca", certificate, **LOGIN))
+            result = succeeded(nodes.inv(*args, "--ca", certificate, **LOGIN))
         assert nodes.missing(writes) == 0
         assert not source.takes_writes()
         assert succeeded(nodes.inv("status", "--json")).record["changed"] == []
@@ -500,11 +500,11 @@ def test_newer_source_moves_only_to_its_own_kind(tmp_path, server):
         running(SourceServer(tmp_path / "source", HOST, server=server)) as source,
         move.new_set(tmp_path / "move.toml", NETWORK) as nodes,
     ):
-        words, settings = ("up", "--from", source.url, "--yes"), source.settings()
-        advice = nodes.inv(*words).error
+        args, settings = ("up", "--from", source.url, "--yes"), source.settings()
+        advice = nodes.inv(*args).error
         assert "cannot load the data" in advice
         nodes.follow(advice, "down --purge")
         assert source.settings() == settings
         with writing(source) as writes:
-            succeeded(nodes.inv(*words, **server.variables))
+            succeeded(nodes.inv(*args, **server.variables))
         assert nodes.missing(writes) == 0

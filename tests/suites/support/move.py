@@ -79,9 +79,9 @@ class SourceServer:
         options = {"db": database, "password": self.password or None, **self.tls}
         return redis.Redis(self.host, PORT, protocol=2, retry=None, socket_timeout=60, **options)
 
-    def __call__(self, *words):
+    def __call__(self, *args):
         with self.client() as client:
-            return client.execute_command(*words)
+            return client.execute_command(*args)
 
     def start(self) -> None:
         self.folder.mkdir(exist_ok=True)
@@ -224,9 +224,9 @@ class NewSet:
         files = (path for path in self.inv.folder.rglob("*") if path.is_file())
         return [path for path in files if text.encode() in path.read_bytes()]
 
-    def patched(self, code: str, *words: str, **variables: str) -> inv_module.Result:
+    def patched(self, code: str, *args: str, **variables: str) -> inv_module.Result:
         """Run a command after some lines of Python."""
-        options = (*inv_module.COMMAND[3:], *words, *self.inv.options)
+        options = (*inv_module.COMMAND[3:], *args, *self.inv.options)
         result = subprocess.run(
             [sys.executable, "-c", code + PROGRAM, *options],
             env=inv_module.environment(**self.inv.variables, **variables),
@@ -237,9 +237,9 @@ class NewSet:
         )
         return inv_module.Result(result.returncode, result.stdout, result.stderr)
 
-    def killed(self, point: str, *words: str, **variables: str) -> None:
+    def killed(self, point: str, *args: str, **variables: str) -> None:
         """Run a command that is killed at `MODULE:FUNCTION:before` or `:after`."""
-        result = self.patched(KILLER.format(point=point), *words, **variables)
+        result = self.patched(KILLER.format(point=point), *args, **variables)
         assert result.status == -signal.SIGKILL, result.err
 
     @contextmanager
