@@ -151,6 +151,7 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
     if found and not servers.adopted:
         return _other_redis_error(node, found)
     conflicts = [*other_instances.conflicts(environment, node)]
+    conflicts = conflicts or other_instances.foreign_units(node)
     return WrongMachine(*conflicts) if conflicts else None
 
 
