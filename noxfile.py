@@ -29,7 +29,6 @@ if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exist
     _hand_over()
 
 import logging
-from concurrent.futures import ThreadPoolExecutor
 from tempfile import TemporaryDirectory
 
 import nox
@@ -38,10 +37,10 @@ from tests.runner import workflows
 from tests.runner.nox_sessions import (
     LOCKED,
     PYTHON,
-    REPORTS,
     cases,
     register_table,
     require_programs,
+    run_bats,
     run_pytest,
     select_tests_of,
 )
@@ -91,7 +90,7 @@ def failover(session: nox.Session, provider: str) -> None:
 
 @nox.session(tags=["quick"])
 def unit(session: nox.Session) -> None:
-    """The library without nodes, and procedures on a fake set."""
+    """The library without nodes."""
     workers = ("--numprocesses=auto", "--dist=worksteal")
     run_pytest(session, "tests/unit", "--quiet", "-m", "not slow and not night", *workers)
 
@@ -118,18 +117,13 @@ def lint(session: nox.Session) -> None:
 @nox.session(tags=["quick"])
 def shell(session: nox.Session) -> None:
     """The shell scripts, with bats."""
-    require_programs(session)
-    REPORTS.mkdir(exist_ok=True)
+    run_bats(session, slow=False)
 
-    def run(file: Path) -> None:
-        report = ("--report-formatter", "junit", "--output", str(REPORTS))
-        name = {"BATS_REPORT_FILENAME": f"junit-shell-{file.stem}.xml"}
-        session.run("bats", *report, str(file), env=name, silent=True)
 
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        runs = [pool.submit(run, file) for file in sorted(Path("tests/shell").glob("*.bats"))]
-    for finished in runs:
-        finished.result()
+@nox.session(tags=["rest"])
+def slow_shell(session: nox.Session) -> None:
+    """The bats files that are tagged as slow."""
+    run_bats(session, slow=True)
 
 
 @nox.session(tags=["quick", "local"])

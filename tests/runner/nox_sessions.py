@@ -1,10 +1,11 @@
-"""Turn the rows of `tests/sessions.toml` into Nox sessions, and run pytest in a session."""
+"""Turn the rows of `tests/sessions.toml` into Nox sessions, and run pytest or bats in one."""
 
 import os
 import re
 import shlex
 import sys
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from hashlib import sha256
 from pathlib import Path
@@ -41,6 +42,27 @@ def run_pytest(session: nox.Session, *args: str) -> None:
     name = "-".join(re.findall(r"[\w.]+", run_named(session.name).name))
     report = REPORTS / f"junit-{name}.xml"
     session.run(PYTHON, "-m", "pytest", *args, f"--junitxml={report}", *session.posargs)
+
+
+def run_bats(session: nox.Session, *, slow: bool) -> None:
+    """Run the slow or the quick bats files, one on each core."""
+    require_programs(session)
+    REPORTS.mkdir(exist_ok=True)
+    files = [
+        file
+        for file in sorted(Path("tests/shell").glob("*.bats"))
+        if ("# bats file_tags=slow" in file.read_text(encoding="utf-8")) == slow
+    ]
+
+    def run(file: Path) -> None:
+        report = ("--report-formatter", "junit", "--output", str(REPORTS))
+        name = {"BATS_REPORT_FILENAME": f"junit-shell-{file.stem}.xml"}
+        session.run("bats", *report, str(file), env=name, silent=True)
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        runs = [pool.submit(run, file) for file in files]
+    for finished in runs:
+        finished.result()
 
 
 def select_tests_of(tiers: Sequence[str]) -> None:

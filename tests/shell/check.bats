@@ -2,6 +2,7 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154,SC2329  # stubs, a subshell for each test; variables of the helpers
 # No script changes anything with --check. The tests find the scripts with that option themselves.
 # PATH has only programs that read, and stubs. A call of any other program counts as a change.
+# bats file_tags=slow
 
 load stubs
 load nodes

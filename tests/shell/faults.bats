@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC2030,SC2031,SC2016,SC2154  # a subshell for each test
 # provision/faults/*.sh with stubs of nft, systemd and mount: no root, and no change of networks or disks.
+# bats file_tags=slow
 
 load stubs
 

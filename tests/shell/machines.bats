@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC2154  # variables of the helpers
 # Scripts for existing machines, with test folders: examine.sh, kernel.sh, replaced.sh, take-down.sh.
+# bats file_tags=slow
 
 load stubs
 

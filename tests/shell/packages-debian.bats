@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC1090,SC1091,SC2016,SC2030,SC2031,SC2034,SC2154,SC2329  # stubs, sourced code, a subshell for each test
 # provision/common/packages.sh on Debian with stubs of apt and dpkg.
+# bats file_tags=slow
 
 load stubs
 load nodes

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC1091,SC2016,SC2154  # stubs, variables of the helpers
 # provision/proxy/1-provision.sh and 2-configure.sh, with stubs of all services.
+# bats file_tags=slow
 
 load stubs
 load nodes

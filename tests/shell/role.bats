@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC1091,SC2016,SC2154,SC2329  # stubs
 # provision/common/role.sh on a local node, with common/2-configure.sh.
+# bats file_tags=slow
 
 load stubs
 load nodes

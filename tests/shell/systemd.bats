@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC1091,SC2016,SC2030,SC2031,SC2034,SC2154,SC2329  # stubs, sourced code, a subshell for each test
 # provision/common/services.sh and role.sh with a stub of systemd.
+# bats file_tags=slow
 
 load stubs
 load nodes

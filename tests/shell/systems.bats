@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154  # stubs, a subshell for each test
 # Installation and upgrade on other distributions, with the output that recorded/record.sh has saved.
+# bats file_tags=slow
 
 load stubs
 load nodes

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC2154  # variables of the helpers and of bats
 # provision/typo3/ on a local node, with stubs of Composer, PHP and TYPO3.
+# bats file_tags=slow
 
 load stubs
 load nodes

@@ -57,6 +57,7 @@ def test_nox_ends_with_the_error_of_inv(clone):
 
 
 @pytest.mark.parametrize(("session", "status"), [("failover", 0), ("failover(vagrant)", 1)])
+@pytest.mark.slow
 def test_a_missing_provider_fails_in_ci_only_if_the_command_names_it(session, status):
     words = ("-s", session, "-k", "vagrant")
     result = run(PROJECT, sys.executable, "-m", "nox", *words, CI="true", PATH="")

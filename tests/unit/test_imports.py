@@ -42,6 +42,7 @@ STATUS = "redis_ha.recover, redis_ha.verdict.differences, redis_ha.provision.run
     ],
     ids=["local", "docker"],
 )
+@pytest.mark.slow
 def test_status_imports_no_library_of_other_providers(modules: str, libraries: set[str]) -> None:
     code = f"import {STATUS}, {modules}; print({libraries} & {{*sys.modules}})"
     assert run_python(code) == "set()"

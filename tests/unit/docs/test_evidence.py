@@ -92,6 +92,7 @@ def without(key: str, saved: Evidence) -> Evidence:
 
 
 @pytest.mark.parametrize("fault", ["kill", "partition", "switchover"])
+@pytest.mark.slow
 def test_missing_acknowledged_write_is_reported_as_lost(fault: str, tmp_path: Path) -> None:
     drill = alone(fault, tmp_path)
     assert compare.read_series(tmp_path).is_valid

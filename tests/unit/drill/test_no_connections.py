@@ -5,7 +5,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from redis_ha.templates import PROJECT
+
+pytestmark = pytest.mark.slow
 
 SANDBOX = """
 import sys

@@ -17,6 +17,8 @@ from redis_ha.wait import wait_until
 from tests.unit import builders, resp
 from tests.web_server import serving
 
+pytestmark = pytest.mark.slow
+
 
 class Redis:
     """A Redis and its Sentinel at one address, in one dictionary."""

@@ -9,6 +9,8 @@ from redis_ha.guard.risk import Risk
 from redis_ha.guard.rules import Action, Step
 from tests.unit.guard.simulation import faults
 
+pytestmark = pytest.mark.slow
+
 MARK, LIFT, JOIN = "FUNCTION LOAD", "CONFIG SET maxmemory 0", "REPLICAOF 10"
 
 

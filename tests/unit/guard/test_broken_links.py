@@ -6,6 +6,8 @@ from tests.unit.guard.simulation import checks, faults
 from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
 from tests.unit.guard.simulation.world import Violation
 
+pytestmark = pytest.mark.slow
+
 FIVE = {"size": 5, "min_replicas": 2}
 
 

@@ -10,6 +10,8 @@ from tests.unit.guard.simulation.ordinary_day import DROP, TURN_S
 from tests.unit.guard.simulation.sequences import play_saved
 from tests.unit.guard.simulation.world import Violation
 
+pytestmark = pytest.mark.slow
+
 
 def stop_s(bench):
     """Return the time until the first master refuses writes."""

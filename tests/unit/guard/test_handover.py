@@ -6,6 +6,8 @@ from redis_ha.guard.disk import STAY
 from redis_ha.guard.handover import STAY_S
 from tests.unit.guard.simulation import faults
 
+pytestmark = pytest.mark.slow
+
 DEMOTE, PROMOTE, JOIN = "REPLICAOF 127.0.0.1 0; CLIENT", "REPLICAOF NO ONE", "REPLICAOF 10"
 VOTE, HELLO = r"IS-MASTER-DOWN-BY-ADDR \S+ 6379 [1-9]", "PUBLISH"
 both_kinds = pytest.mark.parametrize("begin", [faults.crash, faults.hand_over])

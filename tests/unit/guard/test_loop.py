@@ -10,6 +10,8 @@ from redis_ha.guard.view import ELECTED, Report
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.clock import sleep
 
+pytestmark = pytest.mark.slow
+
 JOIN, PROMOTE = "REPLICAOF 10", "REPLICAOF NO ONE"
 
 

@@ -7,6 +7,8 @@ from tests.unit.guard.simulation import faults, ordinary_day
 from tests.unit.guard.simulation.ordinary_day import AFTERMATH_S, Day
 from tests.unit.guard.simulation.world import Violation
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def start_day():

@@ -11,6 +11,8 @@ from redis_ha.guard.view import ServerView
 from tests.unit.guard.simulation.sequences import play_saved
 from tests.unit.guard.simulation.world import Violation
 
+pytestmark = pytest.mark.slow
+
 LOST, OUTAGE = r"the confirmed write \d+ is lost\n", "none confirms a write"
 
 
@@ -136,7 +138,6 @@ def master_is_not_fenced(patch):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-@pytest.mark.slow
 def test_simulation_finds_a_planted_bug(plant, sequence, violation, monkeypatch):
     plant(monkeypatch.setattr)
     with pytest.raises(Violation, match=violation):

@@ -7,6 +7,8 @@ from redis_ha.guard.stream import Refused
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.redis_server import LIMIT
 
+pytestmark = pytest.mark.slow
+
 MARK = Mark("set", 9, 9, 9, "master")
 LIFT = "CONFIG SET maxmemory 0"
 

@@ -11,6 +11,8 @@ from tests.unit.guard.simulation import __main__ as program
 from tests.unit.guard.simulation import checks, faults, sentinel
 from tests.unit.guard.simulation.sequences import SAVED, Sequence, play, play_random, play_saved
 
+pytestmark = pytest.mark.slow
+
 RANDOM_SEQUENCES = 40
 saved_run = cache(play_saved)
 """A sequence replays exactly, so the tests can share its run."""
@@ -22,13 +24,11 @@ def test_saved_sequence_loses_nothing_and_needs_no_operator(name):
 
 
 @pytest.mark.parametrize("first", range(0, RANDOM_SEQUENCES, 10))
-@pytest.mark.slow
 def test_random_sequences_violate_no_check(first):
     for seed in range(first, first + 10):
         play_random(seed)
 
 
-@pytest.mark.slow
 def test_sequence_replays_exactly_from_its_seed_and_from_its_text():
     run = play_random(3)
     assert Sequence.parse(str(run.sequence)) == run.sequence
@@ -99,7 +99,6 @@ def test_unsuitable_server_is_not_named(name, unwanted):
 
 @pytest.mark.parametrize("start", ["crash", "hand_over"])
 @pytest.mark.parametrize("fault", ["restart_guard", "hang_guard"])
-@pytest.mark.slow
 def test_guard_fails_at_each_step_of_a_hand_over(start, fault):
     logs = []
     for moment in range(1, 50, 2):

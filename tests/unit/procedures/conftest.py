@@ -12,6 +12,11 @@ from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 
 
+def pytest_itemcollected(item):
+    """Keep this folder out of the quick tier: each test provisions a whole set."""
+    item.add_marker(pytest.mark.slow)
+
+
 class InOrder(Executor):
     """Runs all work in the calling thread, so that events always have the same order."""
 

@@ -12,6 +12,8 @@ from redis_ha.nodes.local import QUICK_PROGRAMS
 from redis_ha.providers.supervisor import Supervisor
 from redis_ha.wait import wait_until
 
+pytestmark = pytest.mark.slow
+
 CONFIG = """\
 [supervisord]
 [unix_http_server]

@@ -92,6 +92,7 @@ def test_the_week_tests_every_python_on_both_architectures() -> None:
         pytest.param([], "", 6, 0, id="by day"),
     ],
 )
+@pytest.mark.slow
 def test_a_limit_on_time_fails_only_at_night(
     options: list[str], runner: str, measured: int, status: int, tmp_path: Path
 ) -> None:

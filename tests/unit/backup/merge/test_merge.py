@@ -12,6 +12,8 @@ from tests.unit.backup.half_transactions import FILLER, replace_filler
 from tests.unit.backup.merge import sequences
 from tests.unit.backup.merge.bench import running
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
@@ -48,7 +50,6 @@ def small_pieces(monkeypatch):
     monkeypatch.setattr(rules, "PIECE_ITEMS", 2)
 
 
-@pytest.mark.slow
 def test_random_sequences_agree_with_the_table(server, monkeypatch):
     assert sequences.differences(server, range(50), monkeypatch) == []
 

@@ -15,6 +15,8 @@ from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.provision.access import node_certificates
 from tests.unit import builders
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
