@@ -12,12 +12,12 @@ from redis_ha.cli import namespace, program
 from redis_ha.cli.task import TaskGroup
 from tests.unit.docs.pages import Page, page, pages
 
-COMMAND = re.compile(r"(?:\./inv|\binvoke)\s+([^&|]*)")
+COMMAND = re.compile(r"(?:\./inv|(?<!from )\binvoke)\s+([^&|]*)")
 SESSION = re.compile(r"\bnox -s ['\"]?([\w(),]+)")
 OPTION = re.compile(r"(--[a-z][a-z0-9-]*)")
 PLACEHOLDER = re.compile(r"[A-Z]{2}|…")
 """The prefixes of placeholders."""
-OF_INVOKE = {"--list", "--help", "--version", "--print-completion-script", "help"}
+OF_INVOKE = {*program.CommandLine().initial_context.flags, "help"}
 OF_OTHERS = {
     "--keep": "tests/suites",
     "--shrink-minutes": "tests/soak",
@@ -71,7 +71,7 @@ def _wrong(words: str) -> Iterator[str]:
         return
     ours = rest[: rest.index("--")] if "--" in rest else rest
     for option in OPTION.findall(" ".join(ours)):
-        if option not in tasks()[task]:
+        if option not in tasks()[task] | OF_INVOKE:
             yield f"`{task}` has no option {option}"
 
 
