@@ -13,7 +13,7 @@ from typing import Any
 
 from redis_ha.templates import PROJECT
 
-COMMAND = (sys.executable, "-m", "redis_ha.cli.program", "--search-root", str(PROJECT))
+COMMAND = (sys.executable, "-m", "redis_ha.cli.program")
 TIMEOUT_S = 300
 KEPT_VARIABLES = ("REDIS_HA_BASE_IMAGE", "REDIS_HA_COMPOSER_REPOSITORY")
 """Variables that describe this machine, not the command."""
