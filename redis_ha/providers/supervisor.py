@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from supervisor.xmlrpc import SupervisorTransport
 
 from redis_ha.errors import CommandFailed, ProviderError
+from redis_ha.places import CMD
 from redis_ha.roles.process import STOPS_S, Process, Processes, Program
 from redis_ha.tool import locate
 from redis_ha.wait import poll
@@ -219,4 +220,5 @@ class Supervisor:
                 "supervisord", command, fault.faultCode, fault.faultString
             ) from None
         except (OSError, http.client.HTTPException) as error:
-            raise ProviderError(f"supervisord does not answer: {error}") from None
+            fix = f"if that lasts, restart it with `{CMD} down` and `{CMD} up`"
+            raise ProviderError(f"supervisord does not answer: {error}", fix=fix) from None
