@@ -441,7 +441,7 @@ def _converted(error: redis.RedisError, client: RememberingClient, server: str) 
     if reply is None and not has_tls and not isinstance(error, redis.TimeoutError):
         reply = client.connect_error()
     if reply is None:
-        reason = str(error).rstrip(".").split(". ")[-1]
+        reason = re.sub(r" \(_ssl\.c:\d+\)", "", str(error)).rstrip(".").split(". ")[-1]
         kind = Kind.UNTRUSTED if UNTRUSTED.search(str(error)) else Kind.DOWN
         return Unreachable(Diagnosis(f"does not answer: {reason}", server, kind=kind))
     if UNPROTECTED in reply:
