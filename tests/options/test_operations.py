@@ -1,0 +1,142 @@
+"""Tasks that read, change and repair the fake set."""
+
+from ipaddress import ip_network
+from pathlib import Path
+
+from redis_ha.inventory.access import Access
+from redis_ha.inventory.hosts import Hosts
+from redis_ha.provision.access.firewall import RULES
+from redis_ha.roles import guard
+from tests.options.checklist import covers
+from tests.unit.procedures.steps import running, stop
+
+
+@covers("status --json")
+def test_status_reports_a_stopped_server(inv, fake):
+    fake.machine("redis3").stop("redis")
+    nodes = inv("status --json", status=1).record["nodes"]
+    assert [node["role"] for node in nodes] == ["master", "replica", "down"]
+
+
+@covers("sentinel --json")
+def test_sentinel_reports_a_stopped_sentinel(inv, fake):
+    assert inv("sentinel --json").record["ok"]
+    fake.machine("redis3").stop("sentinel")
+    checks = inv("sentinel --json", status=1).record["checks"]
+    assert "redis3:26379" in {check["sentinel"] for check in checks if not check["ok"]}
+
+
+@covers("switchover --to")
+def test_switchover_to_a_node_that_is_not_preferred(inv, fake):
+    inv("switchover --to redis3")
+    assert fake.master is fake.redis("redis3")
+
+
+@covers("reset-master")
+def test_preferred_node_becomes_master_again(inv, fake):
+    inv("switchover")
+    assert fake.master is fake.redis("redis2")
+    inv("reset-master")
+    assert fake.master is fake.redis("redis1")
+
+
+@covers("maintenance --node --state")
+def test_node_in_maintenance_cannot_be_promoted(inv, fake):
+    for state, priority in (("on", "0"), ("off", "100")):
+        inv(f"maintenance --node redis2 --state {state}")
+        assert fake.redis("redis2").settings["replica-priority"] == priority
+
+
+@covers("restart --rolling")
+def test_master_restarts_last_and_as_a_replica(inv, fake):
+    inv("restart --rolling")
+    assert fake.restarts()[:4] == ["redis2", "redis3", "promotes redis2", "redis1"]
+
+
+@covers("upgrade")
+def test_only_the_node_with_a_newer_package_restarts(inv, fake):
+    fake.machine("redis3").has_update = True
+    inv("upgrade")
+    assert (fake.restarts(), fake.machine("redis3").has_update) == (["redis3"], False)
+
+
+@covers("heal --json")
+def test_heal_starts_a_stopped_server(inv, fake):
+    fake.machine("redis3").stop("redis")
+    assert inv("heal --json").record["healthy"]
+    assert "redis3" in running(fake)
+
+
+@covers("heal --acknowledge")
+def test_replaced_writes_are_acknowledged(inv, fake):
+    fake.machine("redis3").stop("redis")
+    fake.write(order="paid")
+    fake.sleep(5)
+    stop(fake)
+    fake.machine("redis3").files[f"{guard.STATE}/chosen"] = b""
+    for machine in fake.world.machines.values():
+        for process in ("redis", "sentinel", "guard"):
+            machine.start(process)
+    assert "--acknowledge" in inv("heal", status=1).error
+    inv("heal --acknowledge")
+    inv("status")
+
+
+@covers("down restart --confirm")
+def test_production_servers_stop_only_with_their_name(inv, production, task):
+    production.change(Hosts(allow=(task,)))
+    assert "--confirm default" in inv(task, status=2).error
+    assert production.restarts() == []
+    inv(f"{task} --confirm default")
+    assert "redis2" in production.restarts()
+
+
+@covers("leave --check --yes")
+def test_leave_removes_the_guard(inv, production):
+    assert "--yes" in inv("leave", status=2).error
+    assert "redis-guard.service" in inv("leave --check").out
+    assert "guard" in production.machine("redis1").running
+    inv("leave --yes")
+    assert {*production.machine("redis1").running} == {"redis", "sentinel"}
+
+
+@covers("leave --open-ports")
+def test_leave_removes_the_firewall(inv, production):
+    production.change(Access(allow_from=(ip_network("203.0.113.0/24"),)))
+    inv("provision")
+    assert RULES[0] in production.machine("redis1").files
+    inv("leave --yes --open-ports")
+    assert RULES[0] not in production.machine("redis1").files
+
+
+@covers("connect --form --user")
+def test_connect_prints_the_login_of_a_user(inv, fake):
+    password = fake.environment.secrets["user_monitor"]
+    assert password not in inv("connect --form env").out
+    assert password in inv("connect --form env --user monitor").out
+
+
+@covers("monitor --once --backups")
+def test_monitor_warns_until_the_folder_has_a_backup(inv, fake):
+    assert "OK" in inv("monitor --once").out
+    assert "backup" in inv("monitor --once --backups saved", status=1).out
+    inv("backup --to saved")
+    inv("monitor --once --backups saved")
+
+
+@covers("monitor --textfile --precious")
+def test_monitor_counts_the_keys_of_a_precious_database(inv, fake):
+    inv("monitor --textfile redis.prom --precious 7")
+    lines = Path("redis.prom").read_text().splitlines()
+    (sample,) = (line for line in lines if line.startswith("redis_ha_precious_keys"))
+    assert 'db="7"' in sample
+
+
+@covers("monitor.services --to --listen --account --program")
+def test_unit_of_the_monitor_has_the_typed_values(inv, fake):
+    inv("monitor.services --to units --listen 127.0.0.1:9999 --account olga --program /opt/ha")
+    lines = Path("units/redis-ha-default-monitor.service").read_text().splitlines()
+    (command,) = (line for line in lines if line.startswith("ExecStart="))
+    assert "User=olga" in lines
+    assert "/opt/ha" in command
+    assert "127.0.0.1:9999" in command
