@@ -8,6 +8,7 @@ from pathlib import Path
 from redis_ha.optional.typo3 import extension
 from redis_ha.templates import PROJECT
 from tests.extension.redis_set import MASTER, RedisSet
+from tests.extension.web_site import pool
 from tests.php.servers import ADDRESS, Server
 
 RELEASES = {
@@ -26,6 +27,8 @@ def earlier_release(site: Path, folder: Path, commit: str) -> Path:
     installed = shutil.copytree(folder / "typo3", copy / "vendor" / extension.PACKAGE)
     if (library := installed / "Sentinel/src").is_dir():  # as in the package
         shutil.copytree(library, library.parent, dirs_exist_ok=True)
+    with pool(copy) as web:
+        web.typo3("list")  # compiles the container, which is too slow for a request under load
     return copy
 
 

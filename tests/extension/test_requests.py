@@ -385,6 +385,9 @@ def test_an_update_keeps_sessions_and_with_its_settings_pages(
         assert member.session() == ("visitor", 2)
         assert (made(new.story(1)) == page) != is_printed_anew, "a new print has its own prefix"
         assert new.edit(1) in new.story(1)
+        if is_printed_anew:  # the old pool has another port, so it counts as another web server
+            assert "hash: database 4, no prefix" in new.typo3("redis:status", status=1)
+            new.act("forgetWebServers")
         new.typo3("redis:status")
 
 

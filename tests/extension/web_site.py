@@ -57,6 +57,11 @@ http {{
         listen {address};
         root {folder.parent}/public;
         location / {{ try_files /none /index.php$is_args$args; }}
+        location /typo3/ {{
+            # TYPO3 12 has a separate entry point for its backend.
+            if (-f $document_root/typo3/index.php) {{ rewrite ^ /typo3/index.php last; }}
+            rewrite ^ /index.php last;
+        }}
         location ~ \\.php$ {{
             include /etc/nginx/fastcgi.conf;
             fastcgi_param HTTP_HOST $http_host;
