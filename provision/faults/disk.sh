@@ -20,8 +20,9 @@ SIZE=16m
 PROC=/proc
 
 # redis_pid - print the process ID, 0 if Redis is not running
+# Debian has the first name only while its unit is enabled.
 redis_pid() {
-	systemctl show --property=MainPID --value redis.service
+	systemctl show --property=MainPID --value redis.service redis-server.service | sort -n | tail -n 1
 }
 
 # mounted PID
