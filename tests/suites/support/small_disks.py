@@ -22,11 +22,11 @@ def small_disks(
     nodes = nodes or environment.redis_nodes
     rewrite(environment)
     try:
-        _move_data(nodes, "mount", "-t", "tmpfs", "-o", f"size={size_mib}m", SOURCE)
+        _move_data(environment, nodes, "mount", "-t", "tmpfs", "-o", f"size={size_mib}m", SOURCE)
         wait.wait_healthy(environment)
         yield
     finally:
-        _move_data([*filter(_is_mounted, nodes)], "umount", "--lazy")
+        _move_data(environment, [*filter(_is_mounted, nodes)], "umount", "--lazy")
 
 
 def rewrite(environment: Environment) -> None:
@@ -55,11 +55,12 @@ def _is_mounted(node: Node) -> bool:
     return SOURCE in node.run("findmnt", "-no", "SOURCE", node.path(DATA), check=False).stdout
 
 
-def _move_data(nodes: Sequence[Node], *command: str) -> None:
+def _move_data(environment: Environment, nodes: Sequence[Node], *command: str) -> None:
     """Carry the data across a command that changes the file system of their directory."""
+    running = [node for node in nodes if node.name in environment.provider.running()]
     with ExitStack() as stack:
         for unit in ("guard", "redis"):
-            for node in (node for node in nodes if node.units.is_active(unit)):
+            for node in (node for node in running if node.units.is_active(unit)):
                 stack.callback(node.units.start, unit)
                 node.units.hold(unit)
                 node.units.kill(unit)
