@@ -109,7 +109,7 @@ def list_lines(tasks: Mapping[str, Task[Any]]) -> Iterator[str]:
     summaries = {name: summary(task) for name, task in tasks.items()}
     summaries |= {f"{family}.ROLE": text for family, text in ROLE_FAMILIES.items()}
     everyday = [name for names in EVERYDAY.values() for name in names if name in summaries]
-    yield "Runs Redis with Sentinel, and tests that a failover loses no data."
+    yield "Runs Redis with Sentinel, and tests that a failover loses no confirmed write."
     yield f"Usage: {CMD} TASK [options]"
     for heading, names in EVERYDAY.items():
         yield from ("", heading)

@@ -195,13 +195,14 @@ def test_doctor_page_lists_exactly_the_settings_of_the_rules() -> None:
 
 
 def unlisted(index: Page, names: list[str]) -> list[str]:
-    """Return the pages that the README does not link."""
-    return [name for name in names if "/" in name and f"]({name})" not in index.text]
+    """Return the pages that the index does not link."""
+    others = (name for name in names if "/" in name and name != index.name)
+    return [name for name in others if f"]({name.removeprefix('docs/')})" not in index.text]
 
 
 def test_every_page_is_listed() -> None:
-    assert unlisted(page("README.md"), [item.name for item in pages()]) == []
-    assert unlisted(Page("README.md", "[a](docs/a.md)"), ["docs/a.md", "docs/b.md"]) == [
+    assert unlisted(page("docs/README.md"), [item.name for item in pages()]) == []
+    assert unlisted(Page("docs/README.md", "[a](a.md)"), ["docs/a.md", "docs/b.md"]) == [
         "docs/b.md"
     ]
 
