@@ -1,49 +1,90 @@
 """With TLS, the fence rides out a short outage even on a busy machine."""
 
 import os
-import subprocess
+import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
+import redis
 
+from redis_ha import proc
 from redis_ha.drill.run import RANDOM
 from redis_ha.wait import now_s, pause_until
+from tests.comparison import sets
+from tests.comparison.sets import SHIPPED, RunningSet
+from tests.servers import SERVERS
+from tests.soak.nodes import Nodes
 from tests.suites.conftest import SUMMARY
-from tests.suites.support import drawn_day
-from tests.suites.support.disturbances import MASTER, OUTAGE, Layout, Round, Step
-from tests.suites.support.drawn_day import DrawnSet
+from tests.suites.support.partitions import Network, separate_machines
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600), pytest.mark.needs("a root process")]
 
-MIGRATION = Round((Step(OUTAGE, MASTER, drawn_day.MIGRATION_S, "both"),))
+OUTAGE_S, ROUND_S, WRITE_S = 1.2, 5, 0.02
+BUSY = """
+[program:busy]
+command = sha256sum /dev/zero
+process_name = %(process_num)s
+numprocs = {count}
+"""
 
 
 @pytest.fixture(scope="module")
-def with_tls() -> Iterator[DrawnSet]:
-    with drawn_day.started(Layout(tls=True)) as drawn:
-        yield drawn
+def with_tls() -> Iterator[tuple[RunningSet, Network]]:
+    setup, server = replace(SHIPPED, tls=True), SERVERS[-1]
+    server.provide()
+    with (
+        sets.running("local", setup, is_plain=False, variables=server.variables) as running,
+        separate_machines(running) as network,
+    ):
+        yield running, network
 
 
 @contextmanager
-def busy_processes(per_core: int) -> Iterator[None]:
-    """Keep all cores busy. Each process has its own session, because Linux may share by session."""
-    with ExitStack() as stack:
-        for _ in range(per_core * len(os.sched_getaffinity(0))):
-            command = ("setpriv", "--pdeathsig=KILL", "sha256sum", "/dev/zero")
-            process = stack.enter_context(subprocess.Popen(command, start_new_session=True))
-            stack.callback(process.kill)
+def busy_processes(nodes: Nodes, count: int) -> Iterator[None]:
+    """Run them under the nodes' supervisord, because Linux may share the CPU by session."""
+    path = nodes.folder / "supervisord.conf"
+    original = path.read_text()
+
+    def load(text: str) -> None:
+        path.write_text(text)
+        proc.run(sys.executable, "-m", "supervisor.supervisorctl", "-c", str(path), "update")
+
+    try:
+        load(original + BUSY.format(count=count))
         yield
+    finally:
+        load(original)
+
+
+def error_in_outage(running: RunningSet, network: Network, outage_s: float = OUTAGE_S) -> str:
+    """Take the master off the network; return the first error of a client, if it gets one."""
+    master = running.settle()
+    pause_until(now_s() + 1 + RANDOM.random())
+    with running.nodes.client(master, timeout_s=30) as client:
+        network.interrupt([master], "both", outage_s)
+        end_s = now_s() + ROUND_S
+        try:
+            while now_s() < end_s:
+                client.incr("busy-machine")
+                pause_until(now_s() + WRITE_S)
+        except redis.RedisError as error:
+            return repr(error)
+    return ""
 
 
 @pytest.mark.parametrize(("per_core", "share"), [(0, 0), (8, 0.1)], ids=["idle", "loaded"])
 def test_short_outage_rarely_causes_an_error(with_tls, per_core, share, rounds, request):
-    outcomes = []
-    with busy_processes(per_core):
-        for _ in range(rounds):
-            pause_until(now_s() + RANDOM.random())
-            outcomes.append(with_tls.live_through(MIGRATION))
-    failed = [str(outcome) for outcome in outcomes if outcome.problems]
+    running, network = with_tls
+    count = per_core * len(os.sched_getaffinity(0))
+    with busy_processes(running.nodes, count):
+        errors = [error for _ in range(rounds) if (error := error_in_outage(running, network))]
+        assert len(running.nodes.pids(["busy"], *map(str, range(count)))) == count
     summary = request.config.stash.setdefault(SUMMARY, [])
-    summary.append(f"{request.node.name}: errors in {len(failed)} of {rounds} outages")
-    assert len(failed) <= share * rounds, "\n".join(failed)
+    summary.append(f"{request.node.name}: errors in {len(errors)} of {rounds} outages")
+    assert len(errors) <= share * rounds, errors
+
+
+def test_long_outage_stops_the_master(with_tls):
+    assert "NOREPLICAS" in error_in_outage(*with_tls, outage_s=4)
