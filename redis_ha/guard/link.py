@@ -9,6 +9,8 @@ from .view import ServerView, View
 
 BACKOFF_S = 2
 """After a short outage, TCP's backoff can keep a working link silent for this long beyond D."""
+IDLE_BACKOFF_S = 3.3
+"""The same while no write is waiting: an idle link was already silent before the outage."""
 TRANSIT_S = 0.2
 """How long a responsive master gets to send what it has."""
 
@@ -21,6 +23,7 @@ class LinkWatch:
         self._received_s = 0.0
         self._behind_since_s: float | None = None
         self._behind_s = 0.0
+        self._lacks_writes = False
 
     def observe(self, own: ServerView, now_s: float) -> None:
         """Start over if a byte has arrived, or the link has changed."""
@@ -30,8 +33,9 @@ class LinkWatch:
             self._behind_since_s, self._behind_s = None, 0
 
     def compare(self, view: View, own: ServerView, now_s: float) -> None:
-        """Record whether a survey has found the master ahead."""
+        """Record whether a survey has found the master ahead, and whether by writes of clients."""
         master = view.server(own.follows)
+        self._lacks_writes = bool(master and master.stored_mark != own.stored_mark)
         if not (master and own.awaits_data_of(master)):
             self._behind_since_s, self._behind_s = None, 0
         elif self._behind_since_s is None:
@@ -41,4 +45,5 @@ class LinkWatch:
 
     def is_dead(self, down_after_s: float, now_s: float) -> bool:
         """Return True if the data are overdue. Ask after `observe`, which may have seen them."""
-        return self._behind_s >= TRANSIT_S and now_s - self._received_s > down_after_s + BACKOFF_S
+        limit_s = down_after_s + (BACKOFF_S if self._lacks_writes else IDLE_BACKOFF_S)
+        return self._behind_s >= TRANSIT_S and now_s - self._received_s > limit_s

@@ -3,11 +3,13 @@
 import pytest
 
 from redis_ha.guard import link
+from redis_ha.guard.mark import Mark
 from redis_ha.guard.view import ServerView, View
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.sentinel import RECONNECT_S
 
-MASTER = ServerView("master", is_master=True, offsets=(("history", 900),))
+WITH_HELLOS = ServerView("master", is_master=True, offsets=(("history", 900),))
+MASTER = WITH_HELLOS._replace(stored_mark=Mark.parse(faults.FOREIGN_MARK))
 IDLE = MASTER._replace(offsets=(("history", 500),))
 OWN = ServerView("own", follows="master", is_linked=True, offsets=IDLE.offsets, received=500)
 AHEAD = {3: MASTER, 4: MASTER}
@@ -17,6 +19,8 @@ AHEAD = {3: MASTER, 4: MASTER}
     ("surveys", "last_look", "is_dead"),
     [
         pytest.param(AHEAD, OWN, True, id="dead"),
+        pytest.param(dict.fromkeys((4, 5), WITH_HELLOS), OWN, False, id="no write is waiting"),
+        pytest.param(dict.fromkeys((4, 5.25), WITH_HELLOS), OWN, True, id="dead without writes"),
         pytest.param({3: IDLE, 4: IDLE}, OWN, False, id="idle or paused"),
         pytest.param({3: IDLE, 4: MASTER}, OWN, False, id="first write after a pause"),
         pytest.param({3.9: MASTER, 4: MASTER}, OWN, False, id="data in transit"),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import fence, probe, support
+from redis_ha.guard import fence, link, probe, support
 from tests.unit.guard.simulation import faults, ordinary_day
 from tests.unit.guard.simulation.ordinary_day import AFTERMATH_S, Day
 from tests.unit.guard.simulation.world import Violation
@@ -45,6 +45,15 @@ def test_pings_get_time_for_their_retransmission_after_an_outage(monkeypatch):
     assert ordinary_day.play_random(seed)["short disturbances"]
     monkeypatch.setattr(support, "last_return", lambda *_: float("-inf"))
     with pytest.raises(Violation, match="a short disturbance stops the master"):
+        ordinary_day.play_random(seed)
+
+
+@pytest.mark.slow
+def test_idle_links_get_time_for_their_retransmission_after_an_outage(monkeypatch):
+    seed = 960286  # both replicas pause for 1.9 s, long after the last hello message
+    assert ordinary_day.play_random(seed)["short disturbances"]
+    monkeypatch.setattr(link, "IDLE_BACKOFF_S", link.BACKOFF_S)
+    with pytest.raises(Violation, match="costs it a replica"):
         ordinary_day.play_random(seed)
 
 
