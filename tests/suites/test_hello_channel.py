@@ -104,9 +104,8 @@ def test_up_closes_the_channel_but_no_connection(nodes: LocalSet) -> None:
 
     assert reported_users(nodes) == set()
     assert HELLO not in open_channels(nodes, "app")
-    assert {step["result"] for step in nodes.run("provision", "--json", "-").record["steps"]} == {
-        "ok"
-    }
+    steps = nodes.run("provision", "--json", "-").record
+    assert {step["result"] for step in steps} == {"ok"}
 
 
 @pytest.mark.night

@@ -13,7 +13,9 @@ import pytest
 from redis_ha import proc
 from redis_ha.cluster.changing import data_files, switchover, wait
 from redis_ha.cluster.reading.client import redis_client
+from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
+from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import DATA
 from redis_ha.wait import now_s
@@ -27,7 +29,7 @@ NETWORK = 164
 PAUSE_S = 0.5
 """A longer time between two writes counts as a pause."""
 UNREPORTED_S = 1.5
-"""The writer needs some time to find the next master."""
+"""A master also stalls while it saves its configuration to a slow disk."""
 
 
 @pytest.fixture(scope="module")
@@ -64,15 +66,19 @@ def test_replica_is_promoted_only_with_its_files(nodes: LocalSet) -> None:
         assert data_files.find_damage(client, preferred) == ""
 
 
-def paused_s(environment: Environment, done: Event) -> float:
-    """Write to whichever server accepts it, and return the sum of the pauses."""
+def pauses_s(environment: Environment, done: Event) -> list[float]:
+    """Write to all servers at once, and return the times in which none accepted a write."""
     times = [now_s()]
-    while not done.wait(0.02):
-        for node in environment.redis_nodes:
+
+    def write(node: Node) -> None:
+        while not done.wait(0.02):
             with suppress(RedisHaError), redis_client(environment, node) as client:
                 client.set("key", "1")
                 times.append(now_s())
-    return sum(end - start for start, end in pairwise([*times, now_s()]) if end - start > PAUSE_S)
+
+    for_each(environment.redis_nodes, write)
+    gaps_s = (end - start for start, end in pairwise(sorted([*times, now_s()])))
+    return [round(gap_s, 2) for gap_s in gaps_s if gap_s > PAUSE_S]
 
 
 def test_reported_pause_is_what_a_writer_sees(
@@ -81,13 +87,13 @@ def test_reported_pause_is_what_a_writer_sees(
     wait.wait_settled(nodes.environment)
     flag.touch()
     with ThreadPoolExecutor() as pool:
-        writer = pool.submit(paused_s, nodes.environment, done := Event())
+        writer = pool.submit(pauses_s, nodes.environment, done := Event())
         try:
             result = switchover.switch_over(nodes.environment)
         finally:
             done.set()
             flag.unlink()
-    line = f"{result}; the writer waited {writer.result():.2f} s"
+    line = f"{result}; the writer waited {writer.result()} s"
     pytestconfig.stash.setdefault(SUMMARY, []).append(line)
     assert result.timing.declined
-    time_limit(writer.result(), result.timing.held_s + UNREPORTED_S)
+    time_limit(sum(writer.result()), result.timing.held_s + UNREPORTED_S)

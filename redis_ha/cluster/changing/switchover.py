@@ -15,6 +15,7 @@ from collections.abc import Collection, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
+from typing import Any
 
 import redis
 
@@ -317,6 +318,7 @@ def _switch_once(
                 leader.last_info_ms(new.address, new.port) < (now_s() - request_s) * 1000
             )
             _replicate_from(environment, before, new)
+        _wait_for_replicas(new_client, environment.topology.redis.min_replicas_to_write)
         paused_s = now_s() - start_s
         named_s = _wait_announced(environment, before, new)
         return Timing(start_s, paused_s, named_s and named_s - start_s, was_asked_early)
@@ -385,6 +387,18 @@ def _wait_for_promotion(client: redis.Redis, name: str) -> None:
         timeout_s=PROMOTED_S,
         interval_s=POLL_S,
     )
+
+
+def _wait_for_replicas(master: redis.Redis, needed: int) -> None:
+    """Give a new master time to get the replicas without which it refuses writes."""
+
+    def has_replicas() -> bool:
+        with suppress(redis.ConnectionError, redis.TimeoutError):  # cut off, or busy with its disk
+            info: Any = master.info("replication")
+            return bool(info.get("min_slaves_good_slaves", needed) >= needed)
+        return False
+
+    poll(has_replicas, timeout_s=PAUSE_S, interval_s=POLL_S)
 
 
 def _pause_writes(client: redis.Redis, duration_s: float) -> None:
