@@ -187,7 +187,7 @@ class Line:
 
     def _add_option(self, word: str, rest: Iterator[str]) -> None:
         name, equals, value = word.partition("=")
-        if self.family and not self.task and (name in SHORT_OPTIONS or not self._is_option(name)):
+        if self.family and not self.task:
             example = f"{CMD} {self.family} {self.members[0]} {word}"
             raise RedisHaError(f"options follow the second word of `{self.family}`: `{example}`")
         if SHORT_OPTIONS.get(name) in self._flags:

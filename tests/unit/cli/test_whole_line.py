@@ -98,6 +98,7 @@ REFUSED = {
     "provision.sentinel -- --check": "`--`",
     "connect env -- PING": "`--`",
     "-- status": "`--`",
+    "logs -h redis": "logs redis -h",
     "logs status": "logs status",
     "-f nosuch.yaml sentinel": "nosuch.yaml",
     "-f nosuch.py sentinel": "nosuch.py",
