@@ -187,7 +187,8 @@ class Line:
 
     def _add_option(self, word: str, rest: Iterator[str]) -> None:
         name, equals, value = word.partition("=")
-        if self.family and not self.task:
+        needs_task = name in ("-h", "--help", *SHORT_OPTIONS) or name not in self.core.flags
+        if self.family and not self.task and needs_task:
             example = f"{CMD} {self.family} {self.members[0]} {word}"
             raise RedisHaError(f"options follow the second word of `{self.family}`: `{example}`")
         if SHORT_OPTIONS.get(name) in self._flags:

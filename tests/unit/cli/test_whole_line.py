@@ -130,6 +130,7 @@ def test_line_is_refused(line, refusal):
 
 
 ACCEPTED = {
+    "logs -p redis": "redis",
     "up down up": "up down up",
     "up --provider local failover down": "up failover down",
     "up --provider local down up --provider docker down": "up down up down",
