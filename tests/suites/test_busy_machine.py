@@ -70,7 +70,7 @@ def error_in_outage(running: RunningSet, network: Network, outage_s: float = OUT
                 client.incr("busy-machine")
                 pause_until(now_s() + WRITE_S)
         except redis.RedisError as error:
-            return repr(error)
+            return f"{type(error).__name__}: {error}"
     return ""
 
 
