@@ -198,6 +198,7 @@ def is_healthy(world):
         master.redis.is_master
         and master.redis.data.mark is not None
         and all(one.named is master and not one.state for one in sentinels)
+        and not any(seen.route.is_forgotten for one in sentinels for seen in one.servers.values())
         and all(one.is_linked and one.follows is master for one in replicas)
         and all(one.data is master.redis.data and not one.node.is_damaged for one in replicas)
     )
