@@ -23,7 +23,7 @@ class RestoreRequest:
     """The options of `restore`, as they were typed.
 
     Raises:
-        RedisHaError: they select no form, or several, or an id is malformed.
+        RedisHaError: they select no form, or an id is malformed.
     """
 
     file: str
@@ -32,10 +32,7 @@ class RestoreRequest:
     key: Key
 
     def __post_init__(self) -> None:
-        forms = [form for form in (self.file, self.until, self.without) if form]
-        if len(forms) > 1:
-            raise RedisHaError("pass only one of a file, `--until` and `--without`")
-        if not forms:
+        if not (self.file or self.until or self.without):
             raise RedisHaError(f"specify a backup: `{CMD} restore FILE`")
         if self.without and not self.ids:
             raise RedisHaError(f"`--without` needs an id; `{CMD} history` lists them")

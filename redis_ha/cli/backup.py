@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output, status
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, print_json, progress, say, short_path, verdict
 from redis_ha.cli.permission import CONFIRM, is_production, require_permission, restore_confirmation
@@ -65,6 +65,11 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     rdb.run_after(environment, file)
 
 
+def _check_form(values: Values) -> None:
+    if sum(bool(values[form]) for form in ("file", "until", "without")) > 1:
+        raise RedisHaError("pass only one of a file, `--until` and `--without`")
+
+
 @environment_task(
     TaskGroup.RECOVER,
     help={
@@ -93,6 +98,7 @@ def backup(environment: Environment, to: str = "", json: bool = False) -> None:
     words=("file",),
 )
 @read_only(when="check")
+@validated_by(_check_form)
 def restore(
     environment: Environment,
     file: str = "",

@@ -9,7 +9,7 @@ from invoke.executor import Executor
 from invoke.parser.context import ParserContext
 from invoke.tasks import Call
 
-from redis_ha.cli.effects import Values, for_dry_run, is_changing
+from redis_ha.cli.effects import Values, for_dry_run, is_changing, validate
 from redis_ha.cli.options import COMMON
 from redis_ha.cli.task import CliTask, ConflictingContext, EnvironmentOptions
 from redis_ha.errors import RedisHaError
@@ -25,12 +25,13 @@ class Step(Call):
         conflict: the error if this plain task uses the default environment.
 
     Raises:
-        RedisHaError: this is a dry run, and the task would change something.
+        RedisHaError: its options contradict each other, or it would make changes in a dry run.
     """
 
     def __init__(self, call: Call, name: str, config: Config) -> None:
         super().__init__(call.task, call.called_as, call.args, call.kwargs)
         values = for_dry_run(name, call.task, _values(call)) if config.run.dry else _values(call)
+        validate(call.task, values)
         self.name, self.values = name, values
         self.is_ours = isinstance(call.task, CliTask)
         self.is_changing = is_changing(call.task, values)

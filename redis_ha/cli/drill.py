@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from redis_ha import report
 from redis_ha.cli import drill_tables, options, output, unfinished_undo
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option
 from redis_ha.cli.permission import CONFIRM, require_permission
 from redis_ha.cli.task import (
@@ -94,15 +94,12 @@ def _on_nodes_of_site(body: Body) -> Body:
     return with_environment
 
 
-def _client_kinds(clients: str, mode: str, site: str, requests: int | None) -> tuple[str, ...]:
+def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
     """Return the additional clients. Only the users of the site notice its mode."""
     from redis_ha.drill.plan import split_names
-    from redis_ha.drill.web_history import EDITOR, PAGE, VISIT_KINDS, VISITOR
+    from redis_ha.drill.web_history import EDITOR, PAGE, VISITOR
 
-    kinds = tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
-    if requests and not (site or {*kinds} & {*VISIT_KINDS}):
-        raise RedisHaError(f"--requests only works with --site, or with {', '.join(VISIT_KINDS)}")
-    return kinds
+    return tuple(split_names(clients)) or ((PAGE, VISITOR, EDITOR) if mode else ())
 
 
 @contextmanager
@@ -124,6 +121,14 @@ def _explore(environment: Environment, url: str, requests_per_s: int | None) -> 
 
     explore = EXPLORE.required_of(WEB)
     return explore(environment, url, requests_per_s, output.progress) if url else None
+
+
+def _check_requests(values: Values) -> None:
+    from redis_ha.drill.web_history import VISIT_KINDS
+
+    kinds = _client_kinds(values["clients"], values["mode"])
+    if values["requests"] and not (values["site"] or {*kinds} & {*VISIT_KINDS}):
+        raise RedisHaError(f"--requests only works with --site, or with {', '.join(VISIT_KINDS)}")
 
 
 @lazy_environment_task(
@@ -150,6 +155,7 @@ def _explore(environment: Environment, url: str, requests_per_s: int | None) -> 
     words=("fault", "target"),
 )
 @_on_nodes_of_site
+@validated_by(_check_requests)
 def failover(
     environment: Environment,
     *,
@@ -179,7 +185,7 @@ def failover(
         raise RedisHaError(f"`failover` takes a fault, and `{fault}` is a node", fix=fix)
     require_permission(environment, "failover", confirm)
     environment.require_up()
-    kinds = _client_kinds(clients, mode, site, requests)
+    kinds = _client_kinds(clients, mode)
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
     plan = replace(plan, site=_explore(environment, site, requests), handover=not no_handover)
     with (
@@ -225,6 +231,7 @@ def failover(
 )
 @_on_nodes_of_site
 @read_only(when="list_faults", unless=("json",))
+@validated_by(_check_requests)
 def drill(
     environment: Environment,
     *,
@@ -260,7 +267,7 @@ def drill(
         folder,
         compare=compare,
         load=load,
-        clients=_client_kinds(clients, mode, site, requests),
+        clients=_client_kinds(clients, mode),
         requests_per_s=requests,
     )
     visited = _explore(environment, site, requests)

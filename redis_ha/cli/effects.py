@@ -1,4 +1,4 @@
-"""Whether a task changes anything, and what it may therefore do in a dry run."""
+"""What is known of a task before it runs: whether it makes changes, and if its options agree."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -73,3 +73,22 @@ def for_dry_run(name: str, task: object, values: Values) -> Values:
             fix="to run it, remove --dry, INVOKE_RUN_DRY, or `run.dry` in Invoke's configuration",
         )
     return values
+
+
+def validated_by(check: Callable[[Values], object]) -> Callable[[Declared], Declared]:
+    """Declare a check of a task's options, for cases that `needs` and `excludes` cannot express.
+
+    It runs before the first task of the line. Put it below the task's decorator.
+    """
+
+    def declare(body: Declared) -> Declared:
+        vars(body)["check_options"] = check
+        return body
+
+    return declare
+
+
+def validate(task: object, values: Values) -> None:
+    """Run the check that a task has declared for its options."""
+    if check := getattr(task, "check_options", None):
+        check(values)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from redis_ha import roles
 from redis_ha.cli import connect, hooks, options, output, status, unfinished_undo
 from redis_ha.cli.backup import KEY_OPTIONS
+from redis_ha.cli.effects import Values, validated_by
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, progress, say, verdict
 from redis_ha.cli.permission import CONFIRM, CONFIRM_TLS, require_permission
@@ -54,6 +55,23 @@ def init(production: bool = False) -> None:
     say(f"{output.short_path(path)}: {advice}")
 
 
+def _check_source(values: Values) -> None:
+    from redis_ha.cli import move  # slow to import
+    from redis_ha.move.source import SourceAddress
+
+    is_move = move.is_server(values["from_"])
+    if (values["password_file"] or values["ca"]) and not is_move:
+        raise RedisHaError("--password-file and --ca are only for `--from redis://HOST:PORT`")
+    if (values["key"] or values["key_command"]) and is_move:
+        raise RedisHaError("--key and --key-command are only for `--from BACKUP`")
+    if values["from_"] and values["data_from"]:
+        raise RedisHaError("use only one of `--from` and `--data-from`")
+    if values["ca"] and not SourceAddress.parse(values["from_"]).has_tls:
+        raise RedisHaError(
+            "--ca is only for a source with TLS, whose address begins with rediss://"
+        )
+
+
 @environment_task(
     TaskGroup.ENVIRONMENT,
     help={
@@ -87,6 +105,7 @@ def init(production: bool = False) -> None:
         **{name: replace(option, needs=("--from",)) for name, option in KEY_OPTIONS.items()},
     },
 )
+@validated_by(_check_source)
 def up(
     environment: Environment,
     *,
@@ -120,10 +139,6 @@ def up(
     from redis_ha.provision.scripts import ScriptRun
 
     is_move = move.is_server(from_)
-    if (password_file or ca) and not is_move:
-        raise RedisHaError("--password-file and --ca are only for `--from redis://HOST:PORT`")
-    if (key or key_command) and is_move:
-        raise RedisHaError("--key and --key-command are only for `--from BACKUP`")
     request = ProvisionRequest(
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,

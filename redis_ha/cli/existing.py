@@ -31,9 +31,6 @@ def opened(
         servers: the values of `options.SERVERS`.
         tls_fix: the advice if they unexpectedly require TLS.
     """
-    if not servers["sentinels"]:
-        given = [f"--{name.replace('_', '-')}" for name, value in servers.items() if value]
-        raise RedisHaError(f"{', '.join(given)}: only for existing sets, with --sentinels")
     try:
         with masked(environment := _found(servers)):
             note(f"master {environment.topology.name}, an existing set: nothing is changed")
@@ -104,8 +101,6 @@ def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:
     """
     ca, cert, key = servers["ca"], servers["cert"], servers["key"]
     if not (servers["tls"] or ca):
-        if cert or key:
-            raise RedisHaError("--cert and --key: only with --tls or --ca")
         return None
     trusted, *own = (
         input_files.read_pem(Path(name).expanduser()) if name else "" for name in (ca, cert, key)

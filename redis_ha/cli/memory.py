@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import report
 from redis_ha.cli import output
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, saved, say, show, table, verdict
 from redis_ha.cli.permission import CONFIRM, require_permission
@@ -29,6 +29,13 @@ if TYPE_CHECKING:
 
 KEY_LENGTH = 44
 """The maximum length of a key in a table."""
+
+
+def _check_fill(values: Values) -> None:
+    if values["fill"] and values["sentinels"]:
+        raise RedisHaError("--fill: not for existing sets, which are only read")
+    if values["fill"] and (values["over"] or values["every"]):
+        raise RedisHaError("--fill only writes test data: omit --over and --every")
 
 
 @server_task(
@@ -53,6 +60,7 @@ KEY_LENGTH = 44
     },
 )
 @read_only(unless=("fill",))
+@validated_by(_check_fill)
 def memory(
     environment: Environment,
     *,
@@ -71,10 +79,6 @@ def memory(
         require_permission(environment, "memory --fill", confirm)
     environment = require_servers(environment)
     if fill:
-        if existing_set(environment):
-            raise RedisHaError("--fill: not for existing sets, which are only read")
-        if over or every:
-            raise RedisHaError("--fill only writes test data: omit --over and --every")
         _fill(environment, fill, json=json)
         return
     from redis_ha.memory import rules, run

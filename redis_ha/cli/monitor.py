@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from invoke.exceptions import Exit
 
 from redis_ha import places
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import CREDENTIALS, SERVERS, Option, whole
 from redis_ha.cli.output import note, say
 from redis_ha.cli.task import (
@@ -50,6 +50,12 @@ SOURCES = {
 }
 
 
+def _check_precious(values: Values) -> None:
+    if values["once"] and values["precious"] and not values["textfile"]:
+        problem = "--precious only affects the metrics: a single check cannot see a flush"
+        raise RedisHaError(problem, fix="omit it, or add --textfile")
+
+
 @lazy_environment_task(
     TaskGroup.INSPECT,
     help={
@@ -65,6 +71,7 @@ SOURCES = {
     more=SOURCES,
 )
 @read_only(unless=("textfile",))
+@validated_by(_check_precious)
 def serve(
     options: EnvironmentOptions,
     listen: str = LOOPBACK,
@@ -80,9 +87,6 @@ def serve(
     """
     from redis_ha.monitor.exporter import Exporter, serving
 
-    if once and sources["precious"] and not textfile:
-        problem = "--precious only affects the metrics: a single check cannot see a flush"
-        raise RedisHaError(problem, fix="omit it, or add --textfile")
     if once:
         if status := _check(options, sources, textfile):
             raise Exit(code=status)

@@ -45,10 +45,6 @@ def move(
 ) -> Summary:
     """Move in from a server. If that is already done, check that it has stayed closed."""
     environment, address = run.environment, SourceAddress.parse(url)
-    if ca and not address.has_tls:
-        raise RedisHaError(
-            "--ca is only for a source with TLS, whose address begins with rediss://"
-        )
     # The variable would otherwise also become the set's own password, and so reach its files.
     variable = "" if password_file else os.environ.pop(VARIABLE, "")
     record = unfinished_move.read(environment.folder) or MoveRecord(str(address))
@@ -71,8 +67,6 @@ def _require_possible(
     run: ScriptRun, record: MoveRecord, address: SourceAddress, *, yes: bool
 ) -> None:
     """Run the checks that need no login to the source."""
-    if run.request.data_from:
-        raise RedisHaError("use only one of `--from` and `--data-from`")
     if record.phase is not Phase.COPYING and record.url != str(address):
         raise RedisHaError(
             f"`--from` is for new nodes, and these have the data of {record.url}",

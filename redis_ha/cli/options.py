@@ -170,6 +170,7 @@ The variables INVOKE_PROVIDER and INVOKE_INVENTORY change their defaults.
 """
 
 
+SENTINELS = ("--sentinels",)
 SERVERS: Mapping[str, Option] = {
     "sentinels": Option(
         "inspect an existing set instead: one or more of its Sentinels, separated by commas",
@@ -180,23 +181,37 @@ SERVERS: Mapping[str, Option] = {
         "the name of the master, if these Sentinels monitor several",
         default="the only one",
         value="NAME",
+        needs=SENTINELS,
     ),
-    "user": Option("the ACL user for its Redis servers", default="default", value="NAME"),
-    "sentinel_user": Option("the ACL user for its Sentinels", default="default", value="NAME"),
+    "user": Option(
+        "the ACL user for its Redis servers", default="default", value="NAME", needs=SENTINELS
+    ),
+    "sentinel_user": Option(
+        "the ACL user for its Sentinels", default="default", value="NAME", needs=SENTINELS
+    ),
     "password_file": Option(
         "a file that only you can read, with the Redis password on the first line and the "
         "Sentinel password on the second",
         default="REDIS_HA_REDIS_PASSWORD and REDIS_HA_SENTINEL_PASSWORD, or a prompt",
         value="FILE",
+        needs=SENTINELS,
     ),
-    "tls": Option("connect with TLS", is_switch=True),
+    "tls": Option("connect with TLS", is_switch=True, needs=SENTINELS),
     "ca": Option(
         "the CA of their certificates; implies --tls",
         default="the CAs of this system",
         value="FILE",
+        needs=SENTINELS,
     ),
-    "cert": Option("a client certificate, if they ask for one", default="none", value="FILE"),
-    "key": Option("its key", default="in the file of the certificate", value="FILE"),
+    "cert": Option(
+        "a client certificate, if they ask for one",
+        default="none",
+        value="FILE",
+        needs=("--tls", "--ca"),
+    ),
+    "key": Option(
+        "its key", default="in the file of the certificate", value="FILE", needs=("--cert",)
+    ),
 }
 """The options for existing servers."""
 CREDENTIALS = {

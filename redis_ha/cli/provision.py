@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from redis_ha import roles
 from redis_ha.cli import options, output, unfinished_undo
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import OUT, note, print_json, say, write_json
 from redis_ha.cli.permission import CONFIRM_TLS
@@ -43,8 +43,14 @@ OPTIONS: Options = {
 }
 
 
+def _check_save(values: Values) -> None:
+    if values["save"] and not values["check"]:
+        raise RedisHaError("--save only works with --check")
+
+
 @role_tasks((ALL, *roles.names()), TaskGroup.CHANGE, OPTIONS)
 @read_only(when="check", unless=("save", "json"), is_dry_run=True)
+@validated_by(_check_save)
 def provision(
     environment: Environment,
     role: str,
@@ -71,7 +77,7 @@ def provision(
     from redis_ha.provision import application_servers, apply
     from redis_ha.provision.request import ProvisionRequest
 
-    approved = _approved_plan(plan, save, check=check, in_place=in_place)
+    approved = _approved_plan(plan, in_place=in_place)
     in_place = approved.in_place if approved else in_place
     change = providers.change_of(environment.provider)
     environment = _reachable(environment, check=check, is_planned=bool(save or plan))
@@ -129,12 +135,10 @@ def _show_result(lines: list[str], summary: str, *, check: bool) -> None:
         say(line)
 
 
-def _approved_plan(plan: str, save: str, *, check: bool, in_place: bool) -> SavedPlan | None:
+def _approved_plan(plan: str, *, in_place: bool) -> SavedPlan | None:
     """Return the plan of `--plan`; refuse options that contradict each other."""
     from redis_ha.operations.saved_plan import SavedPlan
 
-    if save and not check:
-        raise RedisHaError("--save only works with --check")
     approved = SavedPlan.read(Path(plan).expanduser()) if plan else None
     if approved and in_place and not approved.in_place:
         raise RedisHaError(f"{plan} was saved without --in-place: omit that option")

@@ -13,7 +13,7 @@ from rich.live import Live
 from rich.text import Text
 
 from redis_ha.cli import output
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.streams import following
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
 from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
@@ -34,6 +34,11 @@ STOPPED = f"some nodes are not running: `{CMD} up` starts them"
 LOST_MACHINE = "start each machine that does not answer, or replace it: docs/machines.md"
 
 
+def _check_watch(values: Values) -> None:
+    if values["watch"] and values["sentinels"]:
+        raise RedisHaError(f"--watch: not for existing sets; use `{CMD} events --follow`")
+
+
 @server_task(
     TaskGroup.INSPECT,
     help={
@@ -42,6 +47,7 @@ LOST_MACHINE = "start each machine that does not answer, or replace it: docs/mac
     },
 )
 @read_only()
+@validated_by(_check_watch)
 def status(environment: Environment, json: bool = False, watch: bool = False) -> None:
     """Show the master, the replicas and the Sentinels.
 
@@ -50,8 +56,6 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
     from redis_ha.operations.status import read_status
 
     if watch:
-        if existing_set(environment):
-            raise RedisHaError(f"--watch: not for existing sets; use `{CMD} events --follow`")
         watch_status(environment, json=json)
         return
     current = read_status(environment)

@@ -20,7 +20,7 @@ from invoke.exceptions import Exit
 from invoke.tasks import Task
 
 from redis_ha.cli import suggestions
-from redis_ha.cli.effects import for_dry_run, is_changing
+from redis_ha.cli.effects import for_dry_run, is_changing, validate
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
 from redis_ha.cli.output import ERR, error_text, masked, note
 from redis_ha.cli.settings import is_inherited
@@ -99,6 +99,7 @@ class CliTask(Task[Any]):
         with errors_as_exit():
             if context.config.run.dry:
                 values = {**for_dry_run(self.name, self, values)}
+            validate(self, values)
             super().__call__(context, **_convert(values, self.flags))
 
     def __eq__(self, other: object) -> bool:

@@ -347,7 +347,7 @@ def test_a_wrong_password_is_not_printed(servers: Servers) -> None:
 
 
 REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
-    "an option without --sentinels": (("status", "--master", "a"), "--master: only for existing"),
+    "an option without --sentinels": (("status", "--master", "a"), "only works with --sentinels"),
     "no address": (("status", "--sentinels", "redis://:x@h"), "--sentinels: takes addresses such"),
     "no such file": (("status", "--sentinels", "h", "--ca", "/no.pem"), "/no.pem: No such file"),
     "nobody there": (("status", "--sentinels", f"{GONE}:1"), f"Sentinel {GONE}:1 does not answer"),

@@ -234,3 +234,26 @@ def test_plain_task_cannot_change_another_environment_than_the_line_names(monkey
 def test_plain_task_is_explained(line, expected, ran, capsys):
     assert (status_of(f"-r . {line}"), ran) == (0, [])
     assert expected in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("last", "option"),
+    [
+        ("up --ca ca.pem", "--ca"),
+        ("up --from redis://source --ca ca.pem", "--ca"),
+        ("up --from redis://source --key key", "--key"),
+        ("up --from dump.rdb --data-from redis1", "--data-from"),
+        ("provision.redis --save plan", "--save"),
+        ("restore dump.rdb --until 12:00", "--until"),
+        ("memory --fill 1mb --every", "--every"),
+        ("memory --fill 1mb --sentinels sentinel", "--fill"),
+        ("status --watch --sentinels sentinel", "--watch"),
+        ("status --master other", "--sentinels"),
+        ("status --sentinels sentinel --cert cert.pem", "--tls"),
+        ("monitor --once --precious 2", "--precious"),
+        ("failover --clients ioredis --requests 5", "--requests"),
+        ("drill --clients ioredis --requests 5", "--requests"),
+    ],
+)
+def test_contradicting_options_are_refused_before_the_first_task(refusal, last, option):
+    assert option in refusal(f"schema {last}")
