@@ -228,7 +228,7 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
         "node": Option("only this node", options.NODES, "every node"),
         "vendor": Option(
             "show only how the files of Redis and Sentinel differ from the vendor's, or from the "
-            "built-in defaults",
+            "server's built-in settings",
             excludes=("--verbose",),
         ),
         "json": "print the record instead",

@@ -1,6 +1,7 @@
 """Invoke's configuration: our defaults, and errors that name the file."""
 
 from collections.abc import Callable
+from os import PathLike
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +9,7 @@ from invoke.config import Config, merge_dicts
 
 from redis_ha.cli.options import COMMON, Number
 from redis_ha.errors import RedisHaError
+from redis_ha.places import PROJECT, WORKSPACE
 
 Loader = Callable[..., Any]
 SECONDS = Number("a number of seconds up to a week", 0, 7 * 86400, float)
@@ -49,6 +51,11 @@ class Settings(Config):
         """Return the defaults, which Invoke's files and variables override."""
         defaults = {name: option.default for name, option in COMMON.items()}
         return merge_dicts(Config.global_defaults(), defaults)
+
+    def set_project_location(self, path: PathLike[str] | str | None) -> None:
+        """Read `invoke.yaml` in the user's project, not beside an installed `tasks.py`."""
+        is_ours = path and Path(path).resolve() == PROJECT
+        super().set_project_location(WORKSPACE if is_ours else path)
 
     def load_runtime(self, merge: bool = True) -> None:
         """Read the file of `--config`. Invoke would ignore a missing one."""

@@ -58,6 +58,13 @@ def test_messages_name_the_command_redis_ha(redis_ha: Command) -> None:
     assert not [word for word in ("./inv", ".md", " ci,") if word in task_list]
 
 
+def test_dry_run_in_the_project_folder_applies(redis_ha: Command, tmp_path: Path) -> None:
+    (tmp_path / "invoke.yaml").write_text("run: {dry: true}")
+    result = redis_ha("init", "--production")
+    assert (result.status, "dry run" in result.err) == (2, True)
+    assert not (tmp_path / "inventories").exists()
+
+
 def test_example_for_servers_and_ddev_add_on_need_no_checkout(
     redis_ha: Command, tmp_path: Path
 ) -> None:
