@@ -7,10 +7,9 @@ from __future__ import annotations
 
 from .view import ServerView, View
 
-BACKOFF_S = 2
-"""After a short outage, TCP's backoff can keep a working link silent for this long beyond D."""
-IDLE_BACKOFF_S = 3.3
-"""The same while no write is waiting: an idle link was already silent before the outage."""
+BACKOFF_S = 3.3
+"""A working link can be silent for this long beyond D. It may be idle for 2 s before a short
+outage, and TCP's backoff then takes 3 s."""
 TRANSIT_S = 0.2
 """How long a responsive master gets to send what it has."""
 
@@ -23,7 +22,6 @@ class LinkWatch:
         self._received_s = 0.0
         self._behind_since_s: float | None = None
         self._behind_s = 0.0
-        self._lacks_writes = False
 
     def observe(self, own: ServerView, now_s: float) -> None:
         """Start over if a byte has arrived, or the link has changed."""
@@ -33,9 +31,8 @@ class LinkWatch:
             self._behind_since_s, self._behind_s = None, 0
 
     def compare(self, view: View, own: ServerView, now_s: float) -> None:
-        """Record whether a survey has found the master ahead, and whether by writes of clients."""
+        """Record whether a survey has found the master ahead."""
         master = view.server(own.follows)
-        self._lacks_writes = bool(master and master.stored_mark != own.stored_mark)
         if not (master and own.awaits_data_of(master)):
             self._behind_since_s, self._behind_s = None, 0
         elif self._behind_since_s is None:
@@ -45,5 +42,5 @@ class LinkWatch:
 
     def is_dead(self, down_after_s: float, now_s: float) -> bool:
         """Return True if the data are overdue. Ask after `observe`, which may have seen them."""
-        limit_s = down_after_s + (BACKOFF_S if self._lacks_writes else IDLE_BACKOFF_S)
+        limit_s = down_after_s + BACKOFF_S
         return self._behind_s >= TRANSIT_S and now_s - self._received_s > limit_s

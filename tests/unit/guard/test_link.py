@@ -3,29 +3,25 @@
 import pytest
 
 from redis_ha.guard import link
-from redis_ha.guard.mark import Mark
 from redis_ha.guard.view import ServerView, View
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.sentinel import RECONNECT_S
 
-WITH_HELLOS = ServerView("master", is_master=True, offsets=(("history", 900),))
-MASTER = WITH_HELLOS._replace(stored_mark=Mark.parse(faults.FOREIGN_MARK))
+MASTER = ServerView("master", is_master=True, offsets=(("history", 900),))
 IDLE = MASTER._replace(offsets=(("history", 500),))
 OWN = ServerView("own", follows="master", is_linked=True, offsets=IDLE.offsets, received=500)
-AHEAD = {3: MASTER, 4: MASTER}
+AHEAD = {5: MASTER, 6: MASTER}
 
 
 @pytest.mark.parametrize(
     ("surveys", "last_look", "is_dead"),
     [
         pytest.param(AHEAD, OWN, True, id="dead"),
-        pytest.param(dict.fromkeys((4, 5), WITH_HELLOS), OWN, False, id="no write is waiting"),
-        pytest.param(dict.fromkeys((4, 5.25), WITH_HELLOS), OWN, True, id="dead without writes"),
-        pytest.param({3: IDLE, 4: IDLE}, OWN, False, id="idle or paused"),
-        pytest.param({3: IDLE, 4: MASTER}, OWN, False, id="first write after a pause"),
-        pytest.param({3.9: MASTER, 4: MASTER}, OWN, False, id="data in transit"),
-        pytest.param({2: MASTER, 3: None, 4: MASTER}, OWN, False, id="master stalls again"),
-        pytest.param({2: MASTER, 3: MASTER}, OWN, False, id="TCP may still recover"),
+        pytest.param({5: IDLE, 6: IDLE}, OWN, False, id="idle or paused"),
+        pytest.param({5: IDLE, 6: MASTER}, OWN, False, id="first write after a pause"),
+        pytest.param({5.9: MASTER, 6: MASTER}, OWN, False, id="data in transit"),
+        pytest.param({4: MASTER, 5: None, 6: MASTER}, OWN, False, id="master stalls again"),
+        pytest.param({4: MASTER, 5: MASTER}, OWN, False, id="TCP may still recover"),
         pytest.param(AHEAD, OWN._replace(received=501), False, id="part of a large value"),
         pytest.param(
             dict.fromkeys(AHEAD, MASTER._replace(syncing=("own",))), OWN, False, id="full sync"

@@ -40,6 +40,16 @@ def test_outage_of_the_master(start_day, seconds, setup, is_pause):
     assert not is_disturbed(day)
 
 
+@pytest.mark.parametrize("idle_s", [2.3, 2.6, 2.9])
+def test_first_writes_of_an_idle_set_during_an_outage(start_day, idle_s):
+    day = start_day()
+    day.world.is_idle = True
+    day.wait(idle_s)
+    day.world.is_idle = False
+    day.outage(day.nodes[1:], 1.49, is_pause=True)
+    assert not is_disturbed(day)
+
+
 def test_pings_get_time_for_their_retransmission_after_an_outage(monkeypatch):
     seed = 2026123102498  # an outage of 1.2 s on a slow network delays two pings by 1.8 s
     assert ordinary_day.play_random(seed)["short disturbances"]
@@ -48,11 +58,10 @@ def test_pings_get_time_for_their_retransmission_after_an_outage(monkeypatch):
         ordinary_day.play_random(seed)
 
 
-@pytest.mark.slow
 def test_idle_links_get_time_for_their_retransmission_after_an_outage(monkeypatch):
     seed = 960286  # both replicas pause for 1.9 s, long after the last hello message
     assert ordinary_day.play_random(seed)["short disturbances"]
-    monkeypatch.setattr(link, "IDLE_BACKOFF_S", link.BACKOFF_S)
+    monkeypatch.setattr(link, "BACKOFF_S", 2)
     with pytest.raises(Violation, match="costs it a replica"):
         ordinary_day.play_random(seed)
 
