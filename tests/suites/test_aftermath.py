@@ -70,9 +70,14 @@ CAUSES = {
 COVERED_BY = {"partition-web": "partition", "upgrade": "rolling-restart"}
 """These need a web node or newer packages, and do the same to the servers as another fault."""
 CASES = [
-    *((name, fault.target) for name, fault in faults.FAULTS.items() if name not in COVERED_BY),
-    ("disk-full", "replica"),
-    ("disk-full", "all"),
+    *(
+        (name, fault.target, FAULT_S)
+        for name, fault in faults.FAULTS.items()
+        if name not in COVERED_BY
+    ),
+    ("disk-full", "master", 0.3),  # no failover follows, and so no sync that replaces the files
+    ("disk-full", "replica", FAULT_S),
+    ("disk-full", "all", FAULT_S),
 ]
 
 
@@ -102,14 +107,14 @@ def recover(inv: Inv) -> None:
         succeeded(inv(*advice[1].split()))
 
 
-@pytest.mark.parametrize(("name", "spec"), CASES)
-def test_set_is_whole_when_the_cause_is_gone(inv, running, name, spec):
+@pytest.mark.parametrize(("name", "spec", "duration_s"), CASES)
+def test_set_is_whole_when_the_cause_is_gone(inv, running, name, spec, duration_s):
     fault = faults.named(name)
 
     def fail_and_restart() -> None:
         cause = CAUSES.get(name, fault.inject)
         with fault.setup(running), cause(target_of(running, spec, fault.affects)):
-            pause_until(now_s() + FAULT_S)
+            pause_until(now_s() + duration_s)
         recover(inv)
         with crash(target_of(running, "all", faults.NODE | {"guard"})):
             problems = lasting_problems(inv)

@@ -1,7 +1,6 @@
 """Disks that are full for a moment leave a hole in the append-only files. It needs root."""
 
 import re
-import shutil
 from contextlib import contextmanager
 from pathlib import Path
 from uuid import uuid4
@@ -46,9 +45,6 @@ def nodes(request, tmp_path_factory):
 def _rewritten(nodes):
     wait.wait_healthy(nodes.environment)
     rewrite(nodes.environment)
-    for node in nodes.environment.redis_nodes:  # a guard would delete them to free a full disk
-        for folder in Path(node.path(DATA)).glob("appendonlydir.replaced-*"):
-            shutil.rmtree(folder)
 
 
 def master(nodes):

@@ -39,9 +39,12 @@ def rewrite(environment: Environment) -> None:
 @contextmanager
 def filled(nodes: Sequence[Node]) -> Iterator[None]:
     """Keep the small disks of these nodes full."""
+    for node in nodes:
+        assert _is_mounted(node)
+        # Otherwise the guard would free space by deleting these files.
+        node.run("find", node.path(DATA), "-path", "*.replaced-*", "-delete", sudo=True)
     with ExitStack() as stack:
         for node in nodes:
-            assert _is_mounted(node)
             ballast = node.path(f"{DATA}/ballast")
             stack.callback(node.run, "rm", ballast, sudo=True)
             result = node.run(
