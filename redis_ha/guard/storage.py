@@ -142,6 +142,8 @@ class Storage:
             )
         paths = [folder / name for name, _, _ in disk.parse_manifest(manifest)]
         sizes = {path: path.stat().st_size for path in paths if path.exists()}
+        if self._ends and self._ends.keys().isdisjoint(paths):
+            self._trimmed = 0  # Valkey replaces the files at a full sync, and counts no rewrite
         self._trimmed = self._measure_trimmed(info, sum(sizes.values()))
         damage = find_damage(info, manifest, [*sizes.values()], self._trimmed)
         if not damage and self._holes.check(info, sizes, self._trimmed):

@@ -101,6 +101,16 @@ def test_torn_command_that_redis_removed_at_its_start_is_no_damage(directory):
     assert directory.damage(**started) == "short"
 
 
+def test_torn_command_does_not_count_for_the_files_of_a_full_sync(directory):
+    """Valkey takes the master's snapshot as its base file, and counts no rewrite."""
+    info = {"run_id": "two", "aof_rewrites": 0, "aof_base_size": 100, "aof_last_write_status": "ok"}
+    directory.check(**info, aof_current_size=230, repl_backlog_active=0)
+    for path in [*directory.incr.parent.glob("a.1.*")]:
+        path.rename(path.with_name(path.name.replace("1", "2")))
+    directory.manifest.write_text(MANIFEST.replace("1", "2"))
+    assert directory.damage(**info) == ""
+
+
 def test_guard_that_starts_late_excuses_no_shortfall(directory):
     assert directory.damage(run_id="two", aof_rewrites=0, aof_current_size=230) == "short"
 
