@@ -105,7 +105,12 @@ def test_ids_of_large_commands_and_flushes_select_the_same_commands(bench, relea
     bench("FLUSHDB")
     old = releases[version].chain()["deletions"]
     selected = bench.chain([deletion["id"] for deletion in old])["selected"]
-    old = [deletion for deletion in old if deletion["keys"] != 300]  # 0.6.0 added scripts
+    old = [deletion for deletion in old if deletion["keys"] != 300]  # the scripts, in 0.6.0
+    if version == "0.7.0":  # it lists the scripts as one run, which is selected when it ends
+        scripts = old.pop(1)
+        (same,) = (one for one in selected if one["id"] == scripts["id"])
+        assert same["keys"] == scripts["keys"] == 150
+        selected.remove(same)
     assert [deletion["keys"] for deletion in old] == [100, 120, None]
     assert [(one["id"], one["keys"]) for one in selected] == [
         (one["id"], one["keys"]) for one in old
