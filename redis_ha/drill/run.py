@@ -241,10 +241,10 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         on_begin(monitor)
         times = _inject(plan, target, load, timeline, monitor)
         monitor.set_stage("healed, waiting for a healthy set")
-        with monitor.report_healing(is_healed=True):
+        with monitor.report_healing(lambda: True):
             after, converged_s = _wait_recovered(environment, load, times.healed_s)
     monitor.set_stage("reading the keys of every node")
-    with monitor.report_healing(is_healed=True):
+    with monitor.report_healing(lambda: True):
         remaining = find_remaining(environment, after, load)
         edited_pages = read_edits(environment, load, monitor.set_stage)
     declines = [
@@ -317,7 +317,7 @@ def _inject(
     injection = replace(plan.injection(target), hands_over=False)  # the guard may decline
     with (
         switchover.record_switchovers() as switchovers,
-        monitor.report_healing(),
+        monitor.report_healing(lambda: _is_reverted(plan, target)),
         faults.inject(plan.fault, target) as fault_s,
         monitor.announce_interrupt(),
         defer_interrupt(target.environment, injection, fault_s, monitor.log),
@@ -328,6 +328,11 @@ def _inject(
         monitor.set_stage("healing")
     healed_s = now_s()
     return _FaultTimes(fault_s, healing_s, healed_s, ping_s, tuple(switchovers))
+
+
+def _is_reverted(plan: DrillPlan, target: Target) -> bool:
+    """Return True if the journal shows that nothing is left. Planned changes are not in it."""
+    return not (faults.named(plan.fault).is_planned or target.environment.journal.every())
 
 
 def _wait_for_failover(load: Workload, injection: Injection, fault_s: float, ping_s: float) -> None:

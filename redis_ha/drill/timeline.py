@@ -275,15 +275,16 @@ class RoundMonitor:
             raise
 
     @contextmanager
-    def report_healing(self, *, is_healed: bool = False) -> Iterator[None]:
+    def report_healing(self, is_healed: Callable[[], bool] = lambda: False) -> Iterator[None]:
         """On Ctrl-C report whether the fault was reverted.
 
-        It was if the announced interrupt arrives here. Any other may have cut the healing short.
+        It was if the announced interrupt arrives here. Any other may have cut the healing short,
+        so `is_healed` decides.
         """
         try:
             yield
         except KeyboardInterrupt as interrupt:
-            if is_healed or interrupt is self._interrupt:
+            if is_healed() or interrupt is self._interrupt:
                 self.log(f"the fault was reverted: {self.title}")
             else:
                 self.log(f"the fault may still be active: `{CMD} heal` reverts it")

@@ -38,6 +38,7 @@ class Fault:
             fault that is possible everywhere.
         setup: a context manager around all rounds; undoes what they leave.
         has_one_round: a second round would have nothing to do.
+        is_planned: an operator's command, not a failure.
     """
 
     summary: str
@@ -53,6 +54,7 @@ class Fault:
     obstacle: Callable[[Target], str | None] | None = None
     setup: Callable[[Environment], AbstractContextManager[object]] = nullcontext
     has_one_round: bool = False
+    is_planned: bool = False
 
 
 NODE, SENTINELS = frozenset({REDIS, SENTINEL}), frozenset({SENTINEL})
@@ -60,7 +62,7 @@ PARTITION = partial(
     Fault, affects=NODE, is_silent=True, is_partition=True, obstacle=network.obstacle
 )
 """Common properties of network partitions."""
-PLANNED = partial(Fault, obstacle=planned.planned_obstacle)
+PLANNED = partial(Fault, is_planned=True, obstacle=planned.planned_obstacle)
 """Common properties of planned changes."""
 
 FAULTS: dict[str, Fault] = {
