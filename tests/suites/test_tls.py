@@ -23,6 +23,7 @@ from redis_ha.provision.access import certificates, tls
 from tests.suites.support.steps import kill_master, provision
 from tests.suites.support.writes_under_load import under_load
 
+pytestmark = pytest.mark.timeout(600)  # the first test may build an image, and installs the nodes
 PING = r"""
 exec 3<>"/dev/tcp/$0/6379"
 printf 'PING\r\n' >&3
