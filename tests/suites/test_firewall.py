@@ -23,7 +23,7 @@ from tests.suites.support.other_machine import REFUSED, Container
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = pytest.mark.timeout(600)  # the first test also installs the nodes
 LONGEST_S = 60
 """A wrong firewall is gone after this time."""
 WATCH_S = 10
