@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 CHECK_S = 0.25
-"""How often a command that follows checks whether its output still has a reader."""
+"""How often a streaming command checks whether its output still has a reader."""
 
 
 class _Output(io.FileIO):
@@ -35,11 +35,11 @@ class _Output(io.FileIO):
 
     @property
     def failure(self) -> OSError | None:
-        """Return the error, unless it only means that the reader has left."""
+        """Return the error, unless it only means that the pipe was closed."""
         return None if self._error and self._error.errno in self._hangups else self._error
 
     def is_broken(self) -> bool:
-        """Return True if a write has failed, or the reader has left."""
+        """Return True if a write has failed, or the reader has closed the pipe."""
         poller = select.poll()
         poller.register(self, select.POLLERR | select.POLLHUP)
         return bool(self._error or poller.poll(0))
@@ -71,7 +71,7 @@ def flush_output() -> OSError | None:
 
 
 def show_question(question: str) -> bool:
-    """Write a question to stderr; return False if nobody can see it."""
+    """Write a question to stderr; return False if it cannot be shown."""
     sys.stderr.write(question)
     sys.stderr.flush()
     if not (stderr := _outputs.get("stderr")):

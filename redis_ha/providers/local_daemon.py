@@ -1,4 +1,4 @@
-"""Find the running supervisord of local nodes, whoever started it and whoever asks."""
+"""Find the running supervisord of local nodes, even from another user's session."""
 
 import os
 import re

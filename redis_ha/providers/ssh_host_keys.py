@@ -210,14 +210,14 @@ class KnownKeys:
 
 
 def _find(name: str, file: str) -> list[list[str]]:
-    """Return the words of the lines for a host; its name may be hashed or match a pattern."""
+    """Return the fields of each line for a host; its name may be hashed or match a pattern."""
     text = proc.run("ssh-keygen", "-F", name, "-f", file, check=False).stdout
     return [line.split() for line in text.splitlines() if not line.startswith("#")]
 
 
 def _entries(lines: Iterable[list[str]], file: str) -> Iterator[_Entry]:
-    for words in lines:
-        match words if words[0].startswith("@") else ["", *words]:
+    for fields in lines:
+        match fields if fields[0].startswith("@") else ["", *fields]:
             case [marker, _, kind, key, *_]:
                 yield _Entry(marker, kind, key, file)
 
@@ -236,8 +236,8 @@ def _known_by_command(command: str, name: str, key: PKey | None) -> str:
     tokens = {"H": name, "I": "HOSTNAME" if key else "ORDER", "%": "%"}
     tokens |= zip("tKf", facts, strict=True)
     try:
-        words = [expand(os.path.expandvars(word), tokens) for word in shlex.split(command)]
-        return proc.run(*words, timeout_s=LOOKUP_S).stdout
+        argv = [expand(os.path.expandvars(arg), tokens) for arg in shlex.split(command)]
+        return proc.run(*argv, timeout_s=LOOKUP_S).stdout
     except (RedisHaError, ValueError) as error:
         raise HostKeyRefused(f"`KnownHostsCommand` for {name} fails: {error}") from None
 

@@ -193,8 +193,8 @@ def _through(command: str) -> Iterator[socket.socket]:
     near, far = socket.socketpair()
     with far, tempfile.TemporaryFile() as errors:
         shell = os.environ.get("SHELL") or "sh"
-        words = (shell, "-c", f"exec {command}")
-        process = subprocess.Popen(words, stdin=far.fileno(), stdout=far.fileno(), stderr=errors)
+        argv = (shell, "-c", f"exec {command}")
+        process = subprocess.Popen(argv, stdin=far.fileno(), stdout=far.fileno(), stderr=errors)
         far.close()
         Thread(target=process.wait, daemon=True).start()
         try:
@@ -295,7 +295,7 @@ def openssh_arguments(ssh: Ssh) -> tuple[str, ...]:
     return (
         *(("-i", str(ssh.key)) if ssh.key and not ssh.config else ()),
         *("-p", str(ssh.port)),
-        *(word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)),
+        *(arg for option in (*options, "StrictHostKeyChecking=yes") for arg in ("-o", option)),
         *("-F", os.devnull),
         f"{ssh.user}@{ssh.address}",
     )

@@ -66,9 +66,9 @@ class Changes:
             return REPLACEMENT
         return self._changes.get((database, key))
 
-    def add(self, name: bytes, words: Words) -> None:
-        """Record a command. `words` are its arguments."""
-        EFFECTS.get(name, _unknown)(self, words)
+    def add(self, name: bytes, args: Words) -> None:
+        """Record the effect of a command."""
+        EFFECTS.get(name, _unknown)(self, args)
 
     def forget(self, keys: Iterable[bytes]) -> None:
         """Drop the writes to keys that the deletion removes only now: the old values have them."""
@@ -101,75 +101,75 @@ class Changes:
 Effect = Callable[[Changes, Words], object]
 
 
-def _unknown(changes: Changes, words: Words) -> None:
+def _unknown(changes: Changes, args: Words) -> None:
     """APPEND, PFADD, XADD and the commands of modules all begin with their key."""
-    if words:
-        changes.write(words[0], UNKNOWN)
+    if args:
+        changes.write(args[0], UNKNOWN)
 
 
 def _replacing(keys: slice) -> Effect:
-    return lambda changes, words: changes.replace(words[keys])
+    return lambda changes, args: changes.replace(args[keys])
 
 
 def _writing(kind: bytes) -> Effect:
-    return lambda changes, words: changes.write(words[0], kind)
+    return lambda changes, args: changes.write(args[0], kind)
 
 
 def _assigning(kind: bytes, members: slice) -> Effect:
-    return lambda changes, words: changes.write(words[0], kind).assigned.update(words[members])
+    return lambda changes, args: changes.write(args[0], kind).assigned.update(args[members])
 
 
 def _removing(kind: bytes) -> Effect:
-    return lambda changes, words: changes.write(words[0], kind).removed.update(words[1:])
+    return lambda changes, args: changes.write(args[0], kind).removed.update(args[1:])
 
 
-def _option(words: Words, name: bytes, start: int) -> Words:
+def _option(args: Words, name: bytes, start: int) -> Words:
     """Return the arguments after an option, or `[]`."""
-    names = [word.upper() for word in words[start:]]
-    return words[start + names.index(name) + 1 :] if name in names else []
+    names = [arg.upper() for arg in args[start:]]
+    return args[start + names.index(name) + 1 :] if name in names else []
 
 
-def _set(changes: Changes, words: Words) -> None:
+def _set(changes: Changes, args: Words) -> None:
     """Redis records INCRBYFLOAT as `SET key number KEEPTTL`, so that may be either."""
-    if words[2:] == [b"KEEPTTL"] and NUMBER.fullmatch(words[1]):
-        changes.write(words[0], UNKNOWN)
+    if args[2:] == [b"KEEPTTL"] and NUMBER.fullmatch(args[1]):
+        changes.write(args[0], UNKNOWN)
     else:
-        changes.replace(words[:1])
+        changes.replace(args[:1])
 
 
-def _copy(changes: Changes, words: Words) -> None:
-    database = _option(words, b"DB", 2)
-    changes.replace(words[1:2], int(database[0]) if database else None)
+def _copy(changes: Changes, args: Words) -> None:
+    database = _option(args, b"DB", 2)
+    changes.replace(args[1:2], int(database[0]) if database else None)
 
 
-def _move(changes: Changes, words: Words) -> None:
-    changes.replace(words[:1])
-    changes.replace(words[:1], int(words[1]))
+def _move(changes: Changes, args: Words) -> None:
+    changes.replace(args[:1])
+    changes.replace(args[:1], int(args[1]))
 
 
-def _store(changes: Changes, words: Words) -> None:
-    changes.replace(_option(words, b"STORE", 1)[:1] or _option(words, b"STOREDIST", 1)[:1])
+def _store(changes: Changes, args: Words) -> None:
+    changes.replace(_option(args, b"STORE", 1)[:1] or _option(args, b"STOREDIST", 1)[:1])
 
 
-def _hsetex(changes: Changes, words: Words) -> None:
-    changes.write(words[0], b"hash").assigned.update(_option(words, b"FIELDS", 1)[1::2])
+def _hsetex(changes: Changes, args: Words) -> None:
+    changes.write(args[0], b"hash").assigned.update(_option(args, b"FIELDS", 1)[1::2])
 
 
-def _hgetdel(changes: Changes, words: Words) -> None:
-    changes.write(words[0], b"hash").removed.update(words[3:])
+def _hgetdel(changes: Changes, args: Words) -> None:
+    changes.write(args[0], b"hash").removed.update(args[3:])
 
 
-def _smove(changes: Changes, words: Words) -> None:
-    changes.write(words[0], b"set").removed.add(words[2])
-    changes.write(words[1], b"set").assigned.add(words[2])
+def _smove(changes: Changes, args: Words) -> None:
+    changes.write(args[0], b"set").removed.add(args[2])
+    changes.write(args[1], b"set").assigned.add(args[2])
 
 
-def _zadd(changes: Changes, words: Words) -> None:
-    change = changes.write(words[0], b"zset")
-    start = next(at for at in range(1, len(words)) if words[at].upper() not in ZADD_OPTIONS)
-    options, members = {word.upper() for word in words[1:start]}, words[start + 1 :: 2]
+def _zadd(changes: Changes, args: Words) -> None:
+    change = changes.write(args[0], b"zset")
+    start = next(at for at in range(1, len(args)) if args[at].upper() not in ZADD_OPTIONS)
+    options, members = {arg.upper() for arg in args[1:start]}, args[start + 1 :: 2]
     if b"INCR" in options:
-        change.count(members[0], words[start])
+        change.count(members[0], args[start])
     elif b"XX" in options:  # it has skipped the members that were not there
         change.assigned.update(change.counted.keys() & members)
     elif b"NX" in options:  # it has skipped those that were there
@@ -178,8 +178,8 @@ def _zadd(changes: Changes, words: Words) -> None:
         change.assigned.update(members)
 
 
-def _trim(changes: Changes, words: Words) -> None:
-    changes.write(words[0], b"zset").is_trimmed = True
+def _trim(changes: Changes, args: Words) -> None:
+    changes.write(args[0], b"zset").is_trimmed = True
 
 
 def _push(changes: Changes, key: bytes, end: bytes) -> None:
@@ -187,18 +187,18 @@ def _push(changes: Changes, key: bytes, end: bytes) -> None:
     change.pushed = change.pushed or end.upper()
 
 
-def _lmove(changes: Changes, words: Words) -> None:
+def _lmove(changes: Changes, args: Words) -> None:
     """RPOPLPUSH has no LEFT or RIGHT arguments."""
-    changes.write(words[0], b"list")
-    _push(changes, words[1], words[3] if words[2:] else b"LEFT")
+    changes.write(args[0], b"list")
+    _push(changes, args[1], args[3] if args[2:] else b"LEFT")
 
 
-def _xgroup(changes: Changes, words: Words) -> None:
+def _xgroup(changes: Changes, args: Words) -> None:
     """A consumer that cannot find its group creates it again, and with it an empty stream."""
-    action = words[0].upper()
-    change = changes.write(words[1], b"stream" if action.startswith(b"CREATE") else UNKNOWN)
+    action = args[0].upper()
+    change = changes.write(args[1], b"stream" if action.startswith(b"CREATE") else UNKNOWN)
     if action == b"CREATE":
-        change.groups += (words[2:4],)
+        change.groups += (args[2:4],)
 
 
 _EFFECTS: dict[bytes, Effect] = {
@@ -206,11 +206,11 @@ _EFFECTS: dict[bytes, Effect] = {
     b"PEXPIREAT PERSIST HPEXPIREAT HPERSIST": lambda *_: None,  # an earlier write made the key
     b"FLUSHALL": lambda changes, _: changes.replace_databases(),
     b"FLUSHDB": lambda changes, _: changes.replace_databases([changes.database]),
-    b"SWAPDB": lambda changes, words: changes.replace_databases([*map(int, words)]),
+    b"SWAPDB": lambda changes, args: changes.replace_databases([*map(int, args)]),
     b"DEL UNLINK": _replacing(slice(None)),
     b"RENAME RENAMENX": _replacing(slice(2)),
     b"MSET MSETNX": _replacing(slice(0, None, 2)),
-    b"MSETEX": lambda changes, words: changes.replace(words[1 : 2 * int(words[0]) : 2]),
+    b"MSETEX": lambda changes, args: changes.replace(args[1 : 2 * int(args[0]) : 2]),
     b"SETNX SETEX PSETEX GETSET GETDEL DELEX DELIFEQ RESTORE": _replacing(slice(1)),
     b"SDIFFSTORE SINTERSTORE SUNIONSTORE GEOSEARCHSTORE": _replacing(slice(1)),
     b"ZDIFFSTORE ZINTERSTORE ZUNIONSTORE ZRANGESTORE": _replacing(slice(1)),
@@ -222,18 +222,18 @@ _EFFECTS: dict[bytes, Effect] = {
     b"INCR INCRBY DECR DECRBY": _writing(b"string"),
     b"HSET HMSET HSETNX": _assigning(b"hash", slice(1, None, 2)),
     b"HSETEX": _hsetex,
-    b"HINCRBY": lambda changes, words: changes.write(words[0], b"hash").count(words[1], words[2]),
+    b"HINCRBY": lambda changes, args: changes.write(args[0], b"hash").count(args[1], args[2]),
     b"HDEL": _removing(b"hash"),
     b"HGETDEL": _hgetdel,
     b"SADD": _assigning(b"set", slice(1, None)),
     b"SREM": _removing(b"set"),
     b"SMOVE": _smove,
     b"ZADD": _zadd,
-    b"ZINCRBY": lambda changes, words: changes.write(words[0], b"zset").count(words[2], words[1]),
+    b"ZINCRBY": lambda changes, args: changes.write(args[0], b"zset").count(args[2], args[1]),
     b"ZREM": _removing(b"zset"),
     b"ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE": _trim,
-    b"LPUSH LPUSHX": lambda changes, words: _push(changes, words[0], b"LEFT"),
-    b"RPUSH RPUSHX": lambda changes, words: _push(changes, words[0], b"RIGHT"),
+    b"LPUSH LPUSHX": lambda changes, args: _push(changes, args[0], b"LEFT"),
+    b"RPUSH RPUSHX": lambda changes, args: _push(changes, args[0], b"RIGHT"),
     b"LMOVE RPOPLPUSH": _lmove,
     b"LPOP RPOP LREM LTRIM LINSERT": _writing(b"list"),
     b"XGROUP": _xgroup,

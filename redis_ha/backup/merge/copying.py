@@ -227,11 +227,11 @@ class Undo:
         )
 
     def _draft_of(self, key: OldKey) -> bytes:
-        """Return the name under which a key waits. A second run replaces a whole one."""
+        """Return the temporary name of a key. A second run replaces the draft of a whole key."""
         return DRAFT + key.name if key.dump else self._draft
 
     def _restore_drafts(self, keys: Sequence[OldKey]) -> list[bytes]:
-        """Write the whole keys that may come back as drafts; return the drafts' names.
+        """Write the whole keys that may be restored, as drafts; return the drafts' names.
 
         RESTORE must not be in a transaction. When Redis 7.0 and Valkey load an append-only file,
         they skip the commands of a transaction that the user `default` may not run.

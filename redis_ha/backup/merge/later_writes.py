@@ -29,7 +29,7 @@ DELETING = (b"FLUSHDB", b"FLUSHALL", b"DEL", b"UNLINK")
 
 def record(deletion: str, positions: Mapping[bytes, bytes]) -> list[Command]:
     """Return the commands that record how far a transaction brings some keys."""
-    pairs = (word for pair in positions.items() for word in pair)
+    pairs = (arg for pair in positions.items() for arg in pair)
     return [("RPUSH", RECORD, deletion, *pairs), ("DEL", RECORD)]
 
 
@@ -74,20 +74,20 @@ class LaterWrites:
         """Add the new commands to the changes; return the values of the barriers among them."""
         barriers = []
         changes.database = self._database
-        for name, *words in self._commands():
+        for name, *args in self._commands():
             command = name.upper()
             if command == b"SELECT":
-                changes.database = self._database = int(words[0])
+                changes.database = self._database = int(args[0])
             elif self._is_in_undo:
                 self._is_in_undo = command != b"EXEC"
-            elif command == b"RPUSH" and words[0] == RECORD:
-                self._read_record(words[1], words[2:])
-            elif command == b"SET" and words[0] == BARRIER:
-                barriers.append(words[1])
+            elif command == b"RPUSH" and args[0] == RECORD:
+                self._read_record(args[1], args[2:])
+            elif command == b"SET" and args[0] == BARRIER:
+                barriers.append(args[1])
             elif command in DELETING:
-                self._read_deletion(changes, command, words)
+                self._read_deletion(changes, command, args)
             else:
-                changes.add(command, words)
+                changes.add(command, args)
         return barriers
 
     def read_until(self, changes: Changes, barrier: bytes) -> None:
@@ -109,12 +109,12 @@ class LaterWrites:
             for key, position in zip(pairs[::2], pairs[1::2]):
                 self.positions[self._database, key] = position
 
-    def _read_deletion(self, changes: Changes, command: bytes, words: Words) -> None:
+    def _read_deletion(self, changes: Changes, command: bytes, args: Words) -> None:
         place = self._name, self._files[self._name].tell()
         if place in self._own:
-            changes.forget(words)
+            changes.forget(args)
         elif place not in self._skipped:
-            changes.add(command, words)
+            changes.add(command, args)
 
     def _commands(self) -> Iterator[Words]:
         """A file is complete as soon as the next one exists."""
@@ -122,11 +122,11 @@ class LaterWrites:
             following, file = history_files.following(self._name), self._files[self._name]
             gaps = self._gaps.get(self._name, {})
             _skip_gap(file, gaps)
-            for words in read_commands(file):
-                if gaps and (end := gaps.get(file.tell() - len(MULTI))) and words == [b"MULTI"]:
+            for args in read_commands(file):
+                if gaps and (end := gaps.get(file.tell() - len(MULTI))) and args == [b"MULTI"]:
                     file.seek(end)
                 else:
-                    yield words
+                    yield args
                 _skip_gap(file, gaps)
             if following not in self._files:
                 return

@@ -190,8 +190,8 @@ class Run:
             raise FileNotFoundError(RELEASED)
         folder = Path(self._request.folder)
         paths = [str(folder / BASE), str(folder / COMMANDS)]
-        words = [*self._request.server, f"--manifest={MANIFEST}", *paths]
-        options = temporary_server.parse_options(words)
+        args = [*self._request.server, f"--manifest={MANIFEST}", *paths]
+        options = temporary_server.parse_options(args)
         spares = dict(enumerate(group, temporary_server.count_databases(options)))
         moves = {} if last.is_flush else _moves(files, spares)
         end = last._replace(start=last.end) if moves else last

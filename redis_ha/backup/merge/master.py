@@ -29,7 +29,7 @@ class Access(NamedTuple):
     """How to reach the master.
 
     Args:
-        logins: the words after AUTH, for each login to try.
+        logins: the arguments of AUTH, for each login to try.
         ca: the trusted certificates, empty without TLS.
         replicas: how many must confirm a write.
     """

@@ -67,12 +67,12 @@ class OldKey:
             starts = range(0, len(text), STRING_PIECE)
             return numbered([text[start : start + STRING_PIECE] for start in starts])
         command, *options = READS[self.kind]
-        words = self._server.call(command, self.name, *options)
+        reply = self._server.call(command, self.name, *options)
         if self.kind == b"list":
-            return numbered(words)
+            return numbered(reply)
         if self.kind == b"set":
-            return sorted(map(Item, words))
-        return sorted(map(Item, words[::2], words[1::2]))
+            return sorted(map(Item, reply))
+        return sorted(map(Item, reply[::2], reply[1::2]))
 
     @cached_property
     def reversed_items(self) -> list[Item]:

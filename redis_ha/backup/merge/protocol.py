@@ -65,11 +65,11 @@ class Client:
 
 
 def encode(commands: Iterable[Command]) -> bytes:
-    """Return commands as a server reads them."""
+    """Encode commands in the Redis protocol."""
     parts = []
     for command in commands:
         parts.append(b"*%d\r\n" % len(command))
-        for word in command:
-            text = word if isinstance(word, bytes) else str(word).encode()
-            parts.append(b"$%d\r\n%s\r\n" % (len(text), text))
+        for arg in command:
+            data = arg if isinstance(arg, bytes) else str(arg).encode()
+            parts.append(b"$%d\r\n%s\r\n" % (len(data), data))
     return b"".join(parts)

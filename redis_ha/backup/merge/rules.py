@@ -141,9 +141,9 @@ def additions(key: OldKey, target: bytes, items: Sequence[Item]) -> Iterator[Com
         yield from ADDITIONS[key.kind](key, target, items)
 
 
-def _in_one(command: str, target: bytes, words: Sequence[object]) -> Iterator[Command]:
-    if words:
-        yield command, target, *words
+def _in_one(command: str, target: bytes, args: Sequence[object]) -> Iterator[Command]:
+    if args:
+        yield command, target, *args
 
 
 def _add_fields(key: OldKey, target: bytes, items: Sequence[Item]) -> Iterator[Command]:
@@ -157,7 +157,7 @@ ADDITIONS: dict[bytes, Callable[[OldKey, bytes, Sequence[Item]], Iterator[Comman
     b"list": lambda _, target, items: _in_one("RPUSH", target, [item.value for item in items]),
     b"set": lambda _, target, items: _in_one("SADD", target, [item.name for item in items]),
     b"zset": lambda _, target, items: _in_one(
-        "ZADD", target, ["NX", *(word for item in items for word in (item.value, item.name))]
+        "ZADD", target, ["NX", *(arg for item in items for arg in (item.value, item.name))]
     ),
     b"hash": _add_fields,
 }

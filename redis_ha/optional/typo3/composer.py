@@ -24,7 +24,7 @@ class ComposerFailed(ProviderError):
 
 
 def run_composer(
-    folder: Path, *words: str, timeout_s: float = 600, variables: Mapping[str, str] | None = None
+    folder: Path, *args: str, timeout_s: float = 600, variables: Mapping[str, str] | None = None
 ) -> None:
     """Run Composer in a folder.
 
@@ -32,7 +32,7 @@ def run_composer(
         ProviderError: it fails.
     """
     own = {"COMPOSER_NO_INTERACTION": "1", "COMPOSER_ALLOW_SUPERUSER": "1", **(variables or {})}
-    command = ("composer", "--no-ansi", *words)
+    command = ("composer", "--no-ansi", *args)
     result = proc.run(*command, cwd=folder, env=os.environ | own, timeout_s=timeout_s, check=False)
     if not result.ok:
         raise ComposerFailed(command, result.stderr)

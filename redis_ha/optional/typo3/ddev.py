@@ -50,8 +50,8 @@ class Container(LimitedUnits):
     def run(self, *argv: str, check: bool = True) -> proc.Result:
         return proc.run("docker", "exec", self.id, *argv, where=self.name, check=check)
 
-    def control(self, *words: str, check: bool = True) -> proc.Result:
-        return self.run("bash", "/redis-ha/node.sh", *words, check=check)
+    def control(self, *args: str, check: bool = True) -> proc.Result:
+        return self.run("bash", "/redis-ha/node.sh", *args, check=check)
 
     def start(self, unit: str) -> None:
         self.control("start", unit)

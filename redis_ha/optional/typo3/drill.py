@@ -28,7 +28,7 @@ from redis_ha.text import shorten
 
 PROGRAM = f"{web_role.PROGRAM}/bin/typo3-texts.php"
 DRILL_FOLDER = "redis-ha-drill/"
-"""The path of the edited pages in a project of one's own."""
+"""The path of the edited pages in a custom project."""
 EDIT_TEXT = r"redis-ha:drill:[0-9a-f]+:typo3-editor-\d+:\d+\.\d+"
 READ_S = 30
 
@@ -88,7 +88,7 @@ def _provision(environment: Environment, log: Log) -> None:
 
 
 def find_pages(environment: Environment, node: Node) -> tuple[str, ...]:
-    """Return the paths of up to 20 pages of any site, as its menus and texts link to them.
+    """Return the paths of up to 20 pages of any site, as its menus and content link to them.
 
     This also opens the backend once: the first time TYPO3 compiles it, which takes long.
 

@@ -104,21 +104,21 @@ def repositories(text: str | None = None) -> tuple[Repository, ...]:
     """Return the repositories of the environment variable, none for Composer's registry.
 
     Raises:
-        RedisHaError: a word is neither an address nor a folder with packages.
+        RedisHaError: an entry is neither an address nor a folder with packages.
     """
     value = os.environ.get(REPOSITORY_VARIABLE, "") if text is None else text
     return tuple(map(_repository, value.split()))
 
 
-def _repository(word: str) -> Repository:
-    if "://" in word:
-        return Repository("vcs" if word.endswith(".git") else "composer", word)
-    folder = Path(word).expanduser().resolve()
+def _repository(entry: str) -> Repository:
+    if "://" in entry:
+        return Repository("vcs" if entry.endswith(".git") else "composer", entry)
+    folder = Path(entry).expanduser().resolve()
     for pattern, kind in REPOSITORY_TYPES.items():
         if any(folder.glob(pattern)):
             return Repository(kind, str(folder), folder)
     problem = "contains no packages" if folder.is_dir() else "is not a folder"
-    raise RedisHaError(f"{REPOSITORY_VARIABLE}: {shorten(word)} {problem}")
+    raise RedisHaError(f"{REPOSITORY_VARIABLE}: {shorten(entry)} {problem}")
 
 
 def project_files(required: Mapping[str, str], sources: tuple[Repository, ...]) -> str:
@@ -197,14 +197,14 @@ def _package_conflict(
 
 
 def _composer_error(
-    sources: tuple[Repository, ...], required: Mapping[str, str], *words: str
+    sources: tuple[Repository, ...], required: Mapping[str, str], *args: str
 ) -> str | None:
     """Run Composer in a new project; return its error, None if it succeeds."""
     with TemporaryDirectory(prefix="redis-ha-composer-") as name:
         folder = Path(name)
         (folder / "composer.json").write_text(project_files(required, sources), encoding="utf-8")
         try:
-            run_composer(folder, *words, timeout_s=COMPOSER_TIMEOUT_S)
+            run_composer(folder, *args, timeout_s=COMPOSER_TIMEOUT_S)
         except CommandFailed:
             return TOO_SLOW
         except ComposerFailed as error:
@@ -231,7 +231,7 @@ def obstacle(environment: Environment) -> str | None:
     if environment.topology.table(Typo3).project:
         return project_install.obstacle(environment, node)
     site = installed_site(node)
-    if reason := _upgrade_obstacle(environment, node, site.version):
+    if reason := _upgrade_blocker(environment, node, site.version):
         return reason
     if site.digest == _site_digest(environment):  # it has its packages
         return None
@@ -397,7 +397,7 @@ def _weak_password(environment: Environment) -> str | None:
     return None
 
 
-def _upgrade_obstacle(environment: Environment, node: Node, installed: str) -> str | None:
+def _upgrade_blocker(environment: Environment, node: Node, installed: str) -> str | None:
     """Return why the site cannot get the version of the inventory, None if it can."""
     requested = _requested_version(environment)
     old, new = _major_version(installed), _major_version(requested)
@@ -431,5 +431,5 @@ def _major_version(version: str) -> int:
 def installed_site(node: Node) -> InstalledSite:
     """Return the site that a node has."""
     paths = [node.path(path) for path in (DIGEST, INSTALLED)]
-    texts = node.read(*paths)
-    return InstalledSite(*((texts[path] or "").strip() for path in paths))
+    contents = node.read(*paths)
+    return InstalledSite(*((contents[path] or "").strip() for path in paths))

@@ -22,7 +22,7 @@ from redis_ha.text import similar_name
 
 SECURE_VERSIONS = [version for version in VERSIONS.values() if version.is_secure]
 PHP_TYPES = {int: "int", bool: "bool", str: "string"}
-TYPE_WORDS = {int: "a whole number", bool: "true or false", str: "text"}
+TYPE_NAMES = {int: "a whole number", bool: "true or false", str: "text"}
 TYPE_CASTS = {int: "(int)", bool: "(bool)"}
 PATTERN = frozenset("*?[]\\")
 """Characters with a meaning in the patterns of Redis. A cache flush uses the prefix in one."""
@@ -79,7 +79,7 @@ def _refused_values(site: Site, part: RedisUse) -> dict[str, str]:
     for name, value in part.options.items():
         if name not in types:
             continue
-        words = TYPE_WORDS[types[name]]
+        expected = TYPE_NAMES[types[name]]
         lowest, highest = LIMITS.get(name, (None, None))
         if value.kind == NULL and (is_session or name == "hostname"):
             continue  # as if it was not set
@@ -87,7 +87,7 @@ def _refused_values(site: Site, part: RedisUse) -> dict[str, str]:
             if name == "password" and value.kind == "array":
                 continue  # a list of user and password
             cast = TYPE_CASTS.get(types[name]) if value.variables else None
-            refused[name] = f"{words}: `{cast}`" if cast else words
+            refused[name] = f"{expected}: `{cast}`" if cast else expected
         elif lowest is not None and not value.variables and not _is_within(value, lowest, highest):
             refused[name] = f"{lowest} to {highest}" if highest else f"{lowest} or more"
     return refused

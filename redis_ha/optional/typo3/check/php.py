@@ -62,7 +62,7 @@ class Php:
 
     @property
     def words(self) -> tuple[str, ...]:
-        """Return the command as a list of words.
+        """Return the command as a list of arguments.
 
         Raises:
             RedisHaError: a quote is not closed.
@@ -91,8 +91,8 @@ def php_on_node(node: Node, php: Php = Php()) -> Site:
         Unreachable: the node does not accept commands.
     """
     account = ("runuser", "-u", ACCOUNT, "--") if node.is_machine else ()
-    words = php.words if php.command != Php.command else (web_service.php(node),)
-    return _read(f"{node.name}: ", (*account, *words, "--", node.path(SITE)), php, node)
+    argv = php.words if php.command != Php.command else (web_service.php(node),)
+    return _read(f"{node.name}: ", (*account, *argv, "--", node.path(SITE)), php, node)
 
 
 def php_over_ssh(location: SshLocation, php: Php = Php()) -> Site:
@@ -146,7 +146,7 @@ def is_container_running(container: Container) -> bool:
 def site_program(
     variables: Mapping[str, str] | None = None, marks: Mapping[str, int] | None = None
 ) -> str:
-    """Return the PHP program as one text, with its classes and the variables to set."""
+    """Return the PHP program as one string, with its classes and the variables to set."""
     classes = {
         f"RedisHa\\Typo3\\{path.stem}": path.read_text(encoding="utf-8")
         for path in sorted(CLASSES.glob("*.php"))

@@ -74,7 +74,7 @@ def _fix(part: RedisUse, failure: Failure) -> tuple[str, str]:
 
 
 def refused_commands(site: Site) -> Iterator[Finding]:
-    """Yield errors of TYPO3 itself in its own words, for causes that no other rule covers."""
+    """Yield TYPO3's own error messages, for causes that no other rule covers."""
     for part in site.parts:
         failure = part.failure
         if not failure or not _failed_at(part, TrialStage.TYPO3) or part.depends_on(*part.options):

@@ -50,10 +50,10 @@ def _one_of_server(match: re.Match[str]) -> Iterator[Assignment]:
 
 def _several(match: re.Match[str]) -> Iterator[Assignment]:
     try:
-        words = shlex.split(match["pairs"])
+        pairs = shlex.split(match["pairs"])
     except ValueError:  # a quote is not closed
-        words = match["pairs"].split()
-    for name, sign, value in (word.partition("=") for word in words):
+        pairs = match["pairs"].split()
+    for name, sign, value in (pair.partition("=") for pair in pairs):
         if sign and re.fullmatch(NAME, name):
             yield name, value
 
@@ -200,7 +200,7 @@ def _listed_variables(node: Any) -> Iterator[Assignment]:
 
 
 def _plain_value(value: object) -> str | None:
-    """Return a value as text; None if it is missing, or a placeholder of Helm."""
+    """Return a value as a string; None if it is missing, or a Helm placeholder."""
     if isinstance(value, bool):
         return str(value).lower()
     return value if isinstance(value, str) and not re.search(r"\{\{.*\}\}", value) else None

@@ -1,4 +1,4 @@
-"""A project of one's own on the web node: its code, its database and its files.
+"""A custom project on the web node: its code, its database and its files.
 
 Everything is checked and built on this machine. The node has no access to the original.
 """
@@ -161,8 +161,8 @@ def _states(node: Node) -> dict[str, str]:
 def _source_digest(environment: Environment) -> str:
     """Return a digest of the project's settings, which decides whether `up` installs it."""
     site = environment.topology.table(Typo3)
-    words = (site.version, site.project, site.database, site.files, site.after_import)
-    return sha256(json.dumps([*words, asks_sentinels(environment.topology)]).encode()).hexdigest()
+    values = (site.version, site.project, site.database, site.files, site.after_import)
+    return sha256(json.dumps([*values, asks_sentinels(environment.topology)]).encode()).hexdigest()
 
 
 def _sources(environment: Environment) -> Sources:
@@ -194,13 +194,13 @@ def _clone(url: str, branch: str, folder: Path) -> Path:
     """Copy the newest commit of a Git repository; return its folder."""
     folder.mkdir(parents=True, exist_ok=True)
     variables = os.environ | {"GIT_TERMINAL_PROMPT": "0"}
-    for words in (
+    for args in (
         ("init", "--quiet"),
         ("fetch", "--quiet", "--depth=1", "--", url, branch),
         ("reset", "--quiet", "--hard", "FETCH_HEAD"),
         ("clean", "--quiet", "-ffdx"),
     ):
-        result = proc.run("git", *words, cwd=folder, env=variables, check=False, timeout_s=GIT_S)
+        result = proc.run("git", *args, cwd=folder, env=variables, check=False, timeout_s=GIT_S)
         if not result.ok:
             reason = shorten(last_line(result.stderr))
             raise RedisHaError(f"typo3.project: {shorten(url)}: {reason}")
