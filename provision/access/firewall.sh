@@ -13,20 +13,22 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
 # shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/layout.sh"
+# shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/packages.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/firewalld.sh"
 
-TABLE=redis_ha_firewall
-SERVICE=redis-firewall.service
+TABLE=${SET_FIREWALL}_firewall
+SERVICE=$SET_PREFIX-firewall.service
 # Each trial gets its own unit names: systemd may still be removing the last trial's units, and
 # would remove new ones of the same name too
-TIMER=redis-ha-firewall-back
+TIMER=$SET_LABEL-firewall-back
 # Records the connection that loaded the rules on trial, and their timer
-TRIAL=/run/redis-ha-firewall
-RULES=/etc/redis-ha/firewall.nft
-OPERATORS=/etc/redis-ha/firewall-operators
-PROGRAM=/usr/local/lib/redis-ha/firewall.sh
+TRIAL=/run/$SET_LABEL-firewall
+RULES=$SET_TOOL_CONFIG/firewall.nft
+OPERATORS=$SET_TOOL_CONFIG/firewall-operators
+PROGRAM=$SET_SCRIPTS/firewall.sh
 UNIT=/etc/systemd/system/$SERVICE
 SECONDS_LEFT=20
 FILES=
@@ -53,7 +55,7 @@ loaded() { nft list table inet "$TABLE" >/dev/null 2>&1; }
 
 table_installed() {
 	cmp -s "$FILES/firewall.nft" "$RULES" && cmp -s "$FILES/firewall.sh" "$PROGRAM" &&
-		cmp -s "$FILES/$SERVICE" "$UNIT" && loaded &&
+		cmp -s "$FILES/redis-firewall.service" "$UNIT" && loaded &&
 		systemctl is-enabled --quiet "$SERVICE" && systemctl is-active --quiet "$SERVICE"
 }
 
@@ -127,7 +129,7 @@ keep() {
 
 keep_table() {
 	writing "$PROGRAM" install -D -m 755 "$FILES/firewall.sh" "$PROGRAM"
-	writing "$UNIT" install -D -m 644 "$FILES/$SERVICE" "$UNIT"
+	writing "$UNIT" install -D -m 644 "$FILES/redis-firewall.service" "$UNIT"
 	writing "$RULES" install -d -m 755 "${RULES%/*}"
 	writing "$RULES" replace_file "$RULES" "$FILES/firewall.nft" -m 644
 	quietly systemctl daemon-reload

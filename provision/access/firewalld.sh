@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Functions for nodes with firewalld, where the policy redis_ha holds the rules instead of an
+# Functions for nodes with firewalld, where a policy holds the rules instead of an
 # nftables table. To be sourced.
 # A policy adds rules for some ports in all zones. A zone would also take over the other ports of its networks.
 
 # The installed rules. During a trial, the loaded policy differs from them
-POLICY_RULES=/etc/redis-ha/firewall.xml
-POLICY=/etc/firewalld/policies/redis_ha.xml
+POLICY_RULES=$SET_TOOL_CONFIG/firewall.xml
+POLICY=/etc/firewalld/policies/$SET_FIREWALL.xml
 
 firewalld_runs() { have firewall-cmd && firewall-cmd --quiet --state 2>/dev/null; }
 
 # policy_installed FILE - whether these rules are active, now and after a restart
 policy_installed() {
-	cmp -s "$1" "$POLICY_RULES" && cmp -s "$1" "$POLICY" && firewall-cmd --get-active-policies | grep -qx redis_ha
+	cmp -s "$1" "$POLICY_RULES" && cmp -s "$1" "$POLICY" && firewall-cmd --get-active-policies | grep -qx "$SET_FIREWALL"
 }
 
 # restore_policy - reset the permanent policy to the installed rules, or delete it if there are none

@@ -14,6 +14,8 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 
 PORTS=
 UNITS=
@@ -22,7 +24,7 @@ ALL_PORTS=
 SCRIPTS=
 PROC=${PROC:-/proc}
 # This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
-OURS=${OURS:-/usr/local/lib/redis-ha/mend-aof.sh}
+OURS=${OURS:-$SET_SCRIPTS/mend-aof.sh}
 FOLDERS=(/etc /var/lib)
 # The minimum free space for packages and configuration
 FREE_KIB=51200

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Give Redis the kernel settings and the open files that it asks for, now and at each boot; reports the
 # step `kernel`. Settings that are right keep their values.
-# usage: kernel.sh [--check] [--root FOLDER] [--unit UNIT]
+# usage: kernel.sh [--check] [--root FOLDER]
 # A container cannot change the kernel: there it prints what the host needs.
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/services.sh"
 
@@ -15,7 +17,7 @@ HEAD='# Managed by redis-ha.'
 SYSCTL=/etc/sysctl.d/60-redis-ha.conf
 HUGE_PAGES=/sys/kernel/mm/transparent_hugepage/enabled
 TMPFILES=/etc/tmpfiles.d/redis-ha.conf
-UNITS["redis"]=redis.service,redis-server.service
+UNITS["redis"]=$SET_REDIS_UNITS
 # maxclients is 10000, and Redis needs 32 more
 OPEN_FILES=10032
 # Redis asks for a queue of 511 connections
@@ -28,10 +30,6 @@ parse() {
 		--check) CHECK=yes ;;
 		--root)
 			ROOT=${2:?}
-			shift
-			;;
-		--unit)
-			UNITS["redis"]=${2:?}
 			shift
 			;;
 		*) die "unknown option: $1" ;;

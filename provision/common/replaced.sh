@@ -5,8 +5,10 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 
-KEPT=/var/lib/redis-ha/replaced
+KEPT=$SET_STATE/replaced
 GENERATIONS=5
 
 # The copies contain passwords, so only root may read them.

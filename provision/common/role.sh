@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Functions for the scripts of all roles: parse options, install files, run processes. To be sourced;
-# it also sources lib.sh, packages.sh and services.sh.
+# it also sources lib.sh, layout.sh, packages.sh and services.sh.
 #   --files FOLDER           the role's files, below FOLDER/files as below /, and FOLDER/files.list with
 #                            a line for each: PATH MODE OWNER GROUP THEN PROCESSES. THEN is nothing,
 #                            reload or restart; PROCESSES are separated by commas, - for none.
@@ -16,6 +16,8 @@
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
+# shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/services.sh"
@@ -27,7 +29,7 @@ PROCESSES=()
 # The pending action (restart or reload) of each process whose files have changed
 declare -gA PENDING=()
 # Pending actions are saved here, below ROOT, so that the next run can resume an interrupted one.
-DUE=/var/lib/redis-ha/due
+DUE=$SET_STATE/due
 UNIT_FOLDER=/etc/systemd/system
 
 # shellcheck disable=SC2034  # PAYLOAD is for the scripts of roles, others for services.sh
@@ -77,8 +79,8 @@ add_signal() {
 # theirs in the same folder.
 # shellcheck disable=SC2120  # the tests are optional
 server_configs() {
-	[ ! -d "$ROOT/etc/redis" ] ||
-		find "$ROOT/etc/redis/" -maxdepth 1 -type f -regextype egrep -regex '.*/(redis|sentinel(-[0-9]+)?)\.conf' "$@"
+	[ ! -d "$ROOT$SET_CONFIG" ] ||
+		find "$ROOT$SET_CONFIG/" -maxdepth 1 -type f -regextype egrep -regex '.*/(redis|sentinel(-[0-9]+)?)\.conf' "$@"
 }
 
 require_processes() { [ ${#PROCESSES[@]} -gt 0 ] || die "--process is needed"; }

@@ -9,9 +9,7 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/role.sh"
 
-DATA=/var/lib/redis
-NOTES=/var/lib/redis-ha
-PROGRAMS=/usr/local/lib/redis-ha
+DATA=$SET_DATA
 NAMES=()
 
 # stop_all - begin with the processes that do not run: systemd keeps restarting a Redis that fails,
@@ -59,13 +57,13 @@ delete_data() {
 	[ -z "$others" ] || echo "note $DATA keeps what may belong to another Redis: $others"
 }
 
-# own_configs - print the files that we have installed in /etc/redis
+# own_configs - print the configuration files that we have installed
 own_configs() {
 	local file
-	[ ! -e "$ROOT/etc/redis/guard.conf" ] || echo /etc/redis/guard.conf
+	[ ! -e "$ROOT$SET_GUARD_CONFIG" ] || echo "$SET_GUARD_CONFIG"
 	while read -r file; do
 		# Ours have stopped, so this is another Sentinel with a copy of our file
-		if [[ $file =~ -([0-9]+)\.conf$ ]] && systemd_active "redis-sentinel@${BASH_REMATCH[1]}.service"; then continue; fi
+		if [[ $file =~ -([0-9]+)\.conf$ ]] && systemd_active "$SET_PREFIX-sentinel@${BASH_REMATCH[1]}.service"; then continue; fi
 		if [ -e "$file.vendor" ] || grep -q '^# Managed by redis-ha' "$file"; then echo "${file#"$ROOT"}"; fi
 	done < <(server_configs)
 }
@@ -80,11 +78,11 @@ remove_files() {
 		rm -f "$ROOT$file"
 		[ ! -e "$ROOT$file.vendor" ] || mv "$ROOT$file.vendor" "$ROOT$file"
 	done
-	rm -rf "$ROOT/etc/redis-proxy" "$ROOT/etc/redis-commander" "$ROOT$UNIT_FOLDER/redis-guard.service"
+	rm -rf "$ROOT$SET_PROXY_CONFIG" "$ROOT/etc/redis-commander" "$ROOT$UNIT_FOLDER/$SET_PREFIX-guard.service"
 	find "$ROOT$UNIT_FOLDER" -path '*redis*.service.d/*-redis-ha*.conf' -delete
-	empty_folder "$NOTES" replaced
+	empty_folder "$SET_STATE" replaced
 	# An administrator may have made the link to Python in bin
-	empty_folder "$PROGRAMS" bin
+	empty_folder "$SET_SCRIPTS" bin
 	quietly systemctl daemon-reload
 }
 

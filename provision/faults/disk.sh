@@ -12,9 +12,11 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/layout.sh"
 
 SOURCE=redis-ha-drill
-FOLDER=/var/lib/redis/appendonlydir
+FOLDER=$SET_DATA/appendonlydir
 SIZE=16m
 # Tests replace this path
 PROC=/proc
@@ -22,7 +24,9 @@ PROC=/proc
 # redis_pid - print the process ID, 0 if Redis is not running
 # Debian has the first name only while its unit is enabled.
 redis_pid() {
-	systemctl show --property=MainPID --value redis.service redis-server.service | sort -n | tail -n 1
+	local units
+	IFS=, read -ra units <<<"$SET_REDIS_UNITS"
+	systemctl show --property=MainPID --value "${units[@]}" | sort -n | tail -n 1
 }
 
 # mounted PID
@@ -36,7 +40,7 @@ redis_folder() {
 }
 
 mount_over() {
-	local pid options="size=$SIZE,mode=750,uid=redis,gid=redis"
+	local pid options="size=$SIZE,mode=750,uid=$SET_ACCOUNT,gid=$SET_GROUP"
 	pid=$(redis_pid)
 	[ "$pid" != 0 ] || die "Redis is not running"
 	[ -d "$(redis_folder "$pid")" ] || die "$FOLDER is missing or not accessible: this needs Redis 7 or newer, and root with CAP_SYS_PTRACE"

@@ -7,7 +7,7 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
-STATE=/var/lib/redis-ha
+STATE=$SET_STATE
 PROGRAMS=/usr/bin
 # Our programs look for python3 here first, so the system's own python3 can stay as it is.
 LINKS=/usr/local/lib/redis-ha/bin

@@ -6,10 +6,10 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
-CONFIG=/etc/redis-proxy/haproxy.cfg
+CONFIG=$SET_PROXY_CONFIG/haproxy.cfg
 # The file of the running worker. The caller removes it once the new worker serves, or else puts it back.
 FORMER=$CONFIG.former
-STATUS=/usr/local/lib/redis-ha/proxy-status.sh
+STATUS=$SET_SCRIPTS/proxy-status.sh
 # Debian does not have these folders in a user's PATH
 PATH=$PATH:/usr/local/sbin:/usr/sbin
 

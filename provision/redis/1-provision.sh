@@ -25,31 +25,31 @@ packages() {
 
 # The packages create the user. This restores it if it was removed.
 users() {
-	if [ -n "$ROOT" ] || id -u redis >/dev/null 2>&1; then
+	if [ -n "$ROOT" ] || id -u "$SET_ACCOUNT" >/dev/null 2>&1; then
 		report users ok
 		return
 	fi
 	due users || return 0
-	quietly useradd --system --home-dir /var/lib/redis --shell /usr/sbin/nologin redis
+	quietly useradd --system --home-dir "$SET_DATA" --shell /usr/sbin/nologin "$SET_ACCOUNT"
 	report users changed
 }
 
 # Redis and Sentinel rewrite their files through a temporary file, so they must own the folder and the files.
 folders() {
 	local wrong folder result=ok files=()
-	wrong=$(wrong_folders "/etc/redis 2770" "/var/lib/redis 750" "/var/log/redis 2750")
+	wrong=$(wrong_folders "$SET_CONFIG 2770" "$SET_DATA 750" "/var/log/redis 2750")
 	if [ -n "$wrong" ]; then
 		due folders || return 0
 		while read -r folder; do
 			# shellcheck disable=SC2086  # words
-			make_folder $folder redis redis
+			make_folder $folder "$SET_ACCOUNT" "$SET_GROUP"
 		done <<<"$wrong"
 		result=changed
 	fi
 	mapfile -t files < <(unwritable_files)
 	if [ ${#files[@]} -gt 0 ]; then
 		due folders || return 0
-		[ -n "$ROOT" ] || writing "${files[0]}" chown redis:redis "${files[@]}"
+		[ -n "$ROOT" ] || writing "${files[0]}" chown "$SET_ACCOUNT:$SET_GROUP" "${files[@]}"
 		writing "${files[0]}" chmod u+rw "${files[@]}"
 		result=changed
 	fi
@@ -58,7 +58,7 @@ folders() {
 
 # unwritable_files - print the configuration files that their server does not own or cannot write
 unwritable_files() {
-	local user=redis
+	local user=$SET_ACCOUNT
 	[ -z "$ROOT" ] || user=$(id -un)
 	server_configs \( ! -user "$user" -o ! -perm -600 \)
 }
@@ -66,7 +66,7 @@ unwritable_files() {
 # wrong_folders "PATH MODE"... - print the directories that are missing, or have the wrong owner or
 # mode
 wrong_folders() {
-	local folder path mode user=redis
+	local folder path mode user=$SET_ACCOUNT
 	for folder in "$@"; do
 		read -r path mode <<<"$folder"
 		if [ -n "$ROOT" ]; then

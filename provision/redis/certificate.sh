@@ -6,10 +6,12 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/layout.sh"
 
 ROOT=
 ADDRESS=
-FOLDER=/etc/redis-ha/tls
+FOLDER=$SET_TOOL_CONFIG/tls
 # The command that switches to Redis's user
 AS=()
 
@@ -36,7 +38,7 @@ main() {
 	local file
 	parse "$@"
 	cd "$ROOT$FOLDER" 2>/dev/null || die "there is no directory $ROOT$FOLDER"
-	[ -n "$ROOT" ] || AS=(setpriv --reuid=redis --regid=redis --init-groups --)
+	[ -n "$ROOT" ] || AS=(setpriv --reuid="$SET_ACCOUNT" --regid="$SET_GROUP" --init-groups --)
 	for file in ca.crt node.pem; do
 		"${AS[@]}" test -r "$file" || die "Redis cannot read $PWD/$file"
 	done

@@ -6,8 +6,7 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/role.sh"
 
-GUARD=redis-guard.service
-SCRIPTS=/usr/local/lib/redis-ha
+GUARD=$SET_PREFIX-guard.service
 HEADER='^# (Managed by redis-ha|(Directives|Master) of the inventory:|.*`provision. keeps )'
 
 # remove PATH... - remove the paths that exist, and any redis-ha or drop-in directory that is left
@@ -30,9 +29,10 @@ remove_units() {
 }
 
 remove_files() {
-	remove "$ROOT$SCRIPTS"/{{block-promotion,check-data,guard,hold,info-period,mend-aof,{redis,sentinel}-address}.sh,transactions.py,redis-repair,redis_repair,redis-guard,redis_guard,bin,release}
-	remove "$ROOT"/etc/{{redis,redis-ha}/guard.conf,sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf}
-	remove "$ROOT"/var/lib/redis-ha/{guard,replication,due,inventory.json,identity,access.json,credentials}
+	remove "$ROOT$SET_SCRIPTS"/{{block-promotion,check-data,guard,hold,info-period,mend-aof,{redis,sentinel}-address}.sh,transactions.py,redis-repair,redis_repair,redis-guard,redis_guard,bin,release}
+	remove "$ROOT"{"$SET_CONFIG","$SET_TOOL_CONFIG"}/guard.conf
+	remove "$ROOT"/etc/{sysctl.d/60-redis-ha.conf,tmpfiles.d/redis-ha.conf}
+	remove "$ROOT$SET_STATE"/{guard,replication,due,inventory.json,identity,access.json,credentials}
 }
 
 # remove_headers - turn the configuration files that redis-ha rendered into ordinary ones

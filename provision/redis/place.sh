@@ -1,25 +1,22 @@
 #!/usr/bin/env bash
-# The options that tell a script where Redis is. To be sourced; it also sources ../common/lib.sh.
-#   --root FOLDER       the node is a folder, and all files belong to the current user
-#   --data FOLDER       the data folder of an adopted Redis
-#   --owner USER:GROUP  its account
-#   --programs FOLDER   the folder with its programs
+# For the scripts that work on the files of Redis. To be sourced; it also sources lib.sh and layout.sh.
+#   --root FOLDER  the node is a folder, and all files belong to the current user
 # shellcheck disable=SC2034  # the variables are for the scripts
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/layout.sh"
 
 ROOT=
-DATA=/var/lib/redis
-OWNER=redis:redis
+DATA=$SET_DATA
+OWNER=$SET_ACCOUNT:$SET_GROUP
+PATH=${SET_PROGRAMS:+$SET_PROGRAMS:}$PATH
 
 # parse_place OPTION VALUE
 parse_place() {
 	case $1 in
 	--root) ROOT=${2:?} ;;
-	--data) DATA=${2:?} ;;
-	--owner) OWNER=${2:?} ;;
-	--programs) PATH=${2:?}:$PATH ;;
 	*) die "unknown option: $1" ;;
 	esac
 }

@@ -53,7 +53,7 @@ apply() {
 vendor() {
 	local result=ok process file new
 	for process in "${PROCESSES[@]}"; do
-		file=/etc/redis/$process.conf
+		file=$SET_CONFIG/$process.conf
 		for new in "$file.dpkg-dist" "$file.rpmnew"; do
 			if [ -e "$new" ]; then
 				mv -f "$new" "$file.vendor"

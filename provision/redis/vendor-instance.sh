@@ -7,6 +7,8 @@ set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/../common/lib.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/../common/layout.sh"
 
 ROOT=
 PORT=
@@ -28,25 +30,25 @@ parse() {
 }
 
 folder() {
-	printf '%s/var/lib/redis/vendor-%s' "$ROOT" "$PORT"
+	printf '%s/vendor-%s' "$ROOT$SET_DATA" "$PORT"
 }
 
 # The server gets a copy of the file, because it may rewrite it.
 start() {
-	local folder server vendor=$ROOT/etc/redis/redis.conf.vendor as=() conf=
+	local folder server vendor=$ROOT$SET_CONFIG/redis.conf.vendor as=() conf=
 	folder=$(folder)
 	server=$(server_program)
 	rm -rf "$folder"
 	if [ -z "$ROOT" ]; then
-		install -d -o redis -g redis -m 700 "$folder"
-		as=(runuser -u redis --)
+		install -d -o "$SET_ACCOUNT" -g "$SET_GROUP" -m 700 "$folder"
+		as=(runuser -u "$SET_ACCOUNT" --)
 	else
 		mkdir -m 700 "$folder"
 	fi
 	if [ -e "$vendor" ]; then
 		conf=$folder/redis.conf
 		quietly install -m 600 "$vendor" "$conf"
-		[ -n "$ROOT" ] || quietly chown redis:redis "$conf"
+		[ -n "$ROOT" ] || quietly chown "$SET_ACCOUNT:$SET_GROUP" "$conf"
 	fi
 	# `protected-mode no`: the vendor's configuration has no password
 	quietly "${as[@]}" "$server" ${conf:+"$conf"} --port "$PORT" --bind "$ADDRESS" \

@@ -249,7 +249,8 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
         master.run("rm", "-f", master.path(CHOSEN), sudo=True)
         delete_upload(master)
     except RedisHaError as error:
-        return f"the old data are in {DATA}/*.replaced-DATE, and could not be put back: {error}"
+        data = master.path(DATA)
+        return f"the old data are in {data}/*.replaced-DATE, and could not be put back: {error}"
     try:
         if before.master:
             first_master.select(run, environment.node(before.master))
@@ -268,7 +269,7 @@ def _put_back_on(run: ScriptRun, node: Node, saved: Saved) -> None:
     options = (
         *("--folder", str(settings[stored_data.FOLDER])),
         *(word for name in sorted(saved[node.name]) for word in ("--saved", name)),
-        *stored_data.place_flags(node),
+        *node.provision_flags(),
     )
     with uploaded(node, PUT_BACK_SCRIPT) as script:
         script.run(*options)

@@ -20,7 +20,6 @@ from redis_ha.nodes import TRANSFER_S, Node
 from redis_ha.nodes.python import run_python
 from redis_ha.proc import OnLine, Result
 from redis_ha.providers.local import find_tool, locate_server
-from redis_ha.roles.redis import ACCOUNT
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import last_line
 
@@ -102,13 +101,11 @@ def load_on(
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
     """Return the options of `temporary_server` for a server like the node's own."""
-    adopted = node.servers.adopted
-    account = f"{adopted.account}:{adopted.group}" if adopted else f"{ACCOUNT}:{ACCOUNT}"
     return (
         f"--server={server_program(node)}",
         f"--config={config or node.path(node.processes.named(REDIS).config)}",
         f"--databases={databases}",
-        f"--account={account if node.is_machine else ''}",
+        f"--account={node.layout.owner if node.is_machine else ''}",
     )
 
 

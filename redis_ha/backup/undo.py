@@ -23,10 +23,11 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision.scripts import OnStep
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.text import MIB, last_line, printable, shorten
 from redis_ha.wait import now_s
 
-CONFLICTS = "/var/lib/redis-ha/conflicts"
+CONFLICTS = f"{DEFAULT_LAYOUT.state}/conflicts"
 """The folder on a node with the old values that may be only partly restored."""
 SAVED = (Outcome.MERGED, Outcome.REPLACED, Outcome.CONFLICT)
 """The results with such a value."""

@@ -16,9 +16,7 @@ from redis_ha.ports import Reachability, Route
 from redis_ha.providers import ExistingMachines
 from redis_ha.roles.connection import Outside
 
-TABLE = ("nft", "list", "table", "inet", "redis_ha_firewall")
 SET = re.compile(r"set (\w+) \{.*?elements = \{([^}]*)\}", re.DOTALL)
-POLICY = ("firewall-cmd", "--policy=redis_ha", "--list-rich-rules")
 ALLOWED = re.compile(r'family="ipv(\d)" source address="(.+?)" port port="(\d+)" .* accept')
 EVERYBODY = "everybody"
 
@@ -55,7 +53,8 @@ def firewall_checks(environment: Environment) -> Iterator[Requirement]:
 
 def _read_sets(node: Node) -> dict[str, list[str]]:
     """Return the ports and the allowed networks in the node's rules; empty without a firewall."""
-    output = node.run(*TABLE, sudo=True, check=False).stdout
+    command = ("nft", "list", "table", "inet", f"{node.layout.firewall}_firewall")
+    output = node.run(*command, sudo=True, check=False).stdout
     sets = {name: re.split(r",\s*", elements.strip()) for name, elements in SET.findall(output)}
     return sets or _read_policy(node)
 
@@ -63,7 +62,8 @@ def _read_sets(node: Node) -> dict[str, list[str]]:
 def _read_policy(node: Node) -> dict[str, list[str]]:
     """Return the ports and the allowed networks in firewalld; empty if it does not run."""
     sets: dict[str, list[str]] = defaultdict(list)
-    output = node.run(*POLICY, sudo=True, check=False).stdout
+    command = ("firewall-cmd", f"--policy={node.layout.firewall}", "--list-rich-rules")
+    output = node.run(*command, sudo=True, check=False).stdout
     for version, network, port in ALLOWED.findall(output):
         for name, element in (("ports", port), (f"allowed{version}", network)):
             if element not in sets[name]:

@@ -21,6 +21,7 @@ from redis_ha.inventory.access import Access, access_contradictions
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles import adopted
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.process import Processes
 from redis_ha.roles.redis import SHORTEST_LAG_S, Redis
 from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
@@ -145,6 +146,11 @@ class Inventory:
         return self.table(Sentinel)
 
     @property
+    def layout(self) -> Layout:
+        """Return the names that the set has on its nodes."""
+        return self.table(adopted.Adopted).layout if adopted.is_adopted(self) else DEFAULT_LAYOUT
+
+    @property
     def redis_nodes(self) -> tuple[NodeSpec, ...]:
         return self.nodes_with("redis")
 
@@ -178,7 +184,8 @@ class Inventory:
     def _processes(self) -> dict[str, Processes]:
         return {
             node.name: Processes(
-                [process for role in roles.of(node) for process in role.processes(node, self)]
+                [process for role in roles.of(node) for process in role.processes(node, self)],
+                self.layout,
             )
             for node in self.nodes
         }

@@ -24,6 +24,7 @@ from redis_ha.nodes.tls import Tls
 from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, HOSTS, Choice, Log
 from redis_ha.roles.adopted import Adopted
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -33,7 +34,7 @@ from redis_ha.roles.users import BACKUP, MONITOR, secret
 WRITE = f"`{CMD} monitor.services`"
 DAY_HOURS = 24
 SERVICES = f"the services of {WRITE}"
-ISSUED, ISSUED_ON_NODE = "credentials", "/var/lib/redis-ha/credentials"
+ISSUED, ISSUED_ON_NODE = "credentials", f"{DEFAULT_LAYOUT.state}/credentials"
 """The record of the hashes of the issued credentials, in the state folder and on the nodes."""
 
 

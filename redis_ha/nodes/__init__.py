@@ -12,6 +12,7 @@ from redis_ha.errors import CommandFailed, Diagnosis, RedisHaError
 from redis_ha.journal import Journal
 from redis_ha.nodes import start_failure
 from redis_ha.proc import LATE, Input, OnLine, Result
+from redis_ha.roles.layout import Layout
 from redis_ha.roles.process import Processes
 from redis_ha.templates import scripts
 
@@ -22,18 +23,10 @@ FOLLOW_S = 24 * 3600
 """The longest time that `Node.follow` runs a command."""
 TRANSFER_S = 24 * 3600
 """The longest time for a transfer of files of any size."""
-PREFIX = "redis-ha."
 RUNTIME, PERSISTENT, UPLOADS = "/run", "/var/lib", "/tmp"  # noqa: S108 - file names are random
 STALE_MIN = 60
 """Uploads older than this are left over: no command runs that long."""
 _OLD_UPLOAD = ("-type", "d", "-mmin", f"+{STALE_MIN}")
-_OURS = ("-maxdepth", "1", "-regex", r"[a-z/]+/redis-ha\.[0-9a-f]+")
-LIST_MARKERS = (
-    *("find", RUNTIME, PERSISTENT, UPLOADS, *_OURS),
-    *("(", "-type", "l", "-user", "root", "-printf", r"mark %f %l\n"),
-    *("-o", *_OLD_UPLOAD, "-printf", r"upload %T@ %p\n", ")"),
-)
-"""The command that lists markers and old uploads."""
 
 
 @dataclass(frozen=True)
@@ -49,28 +42,42 @@ class NodeMarks:
     uploads: Mapping[str, float] = field(default_factory=dict)
 
 
-def cleanup_command(folder: str) -> tuple[str, ...]:
+def _ours(layout: Layout) -> tuple[str, ...]:
+    """Return the tests of `find` for the markers and uploads of a set."""
+    return ("-maxdepth", "1", "-regex", rf"[a-z/]+/{layout.label}\.[0-9a-f]+")
+
+
+def list_command(layout: Layout) -> tuple[str, ...]:
+    """Return the command that lists markers and old uploads."""
+    return (
+        *("find", RUNTIME, PERSISTENT, UPLOADS, *_ours(layout)),
+        *("(", "-type", "l", "-user", "root", "-printf", r"mark %f %l\n"),
+        *("-o", *_OLD_UPLOAD, "-printf", r"upload %T@ %p\n", ")"),
+    )
+
+
+def cleanup_command(layout: Layout, folder: str) -> tuple[str, ...]:
     """Return the command that removes an upload and all old ones."""
     uploads = ("(", *_OLD_UPLOAD, "-o", "-path", folder, ")")
-    return ("find", UPLOADS, *_OURS, *uploads, "-exec", "rm", "-rf", "{}", "+")
+    return ("find", UPLOADS, *_ours(layout), *uploads, "-exec", "rm", "-rf", "{}", "+")
 
 
-def marker_path(name: str, *, survives_restart: bool) -> str:
+def marker_path(layout: Layout, name: str, *, survives_restart: bool) -> str:
     """Return the path of a marker.
 
     Args:
         survives_restart: whether the marker survives a restart of the node.
     """
-    return f"{PERSISTENT if survives_restart else RUNTIME}/{PREFIX}{name}"
+    return f"{PERSISTENT if survives_restart else RUNTIME}/{layout.label}.{name}"
 
 
 def read_markers(output: str) -> NodeMarks:
-    """Parse the output of `LIST_MARKERS`."""
+    """Parse the output of `list_command`."""
     marks, uploads = {}, {}
     for line in output.splitlines():
         match line.split(" ", 2):
             case ["mark", name, text]:
-                marks[name.removeprefix(PREFIX)] = text
+                marks[name.partition(".")[2]] = text
             case ["upload", created_s, path]:
                 uploads[path] = float(created_s)
     return NodeMarks(marks, uploads)
@@ -178,6 +185,11 @@ class Node(Protocol):
         return self.spec.name
 
     @property
+    def layout(self) -> Layout:
+        """Return the names that the set has on it."""
+        return self.processes.layout
+
+    @property
     def servers(self) -> Processes:
         """Return its Redis and Sentinel processes."""
         return self.processes.of(*roles.clustered())
@@ -232,7 +244,7 @@ class Node(Protocol):
         """
 
     def path(self, absolute: str) -> str:
-        """Return the real path of a file that machines have at `absolute`."""
+        """Return the real path of a file that the default layout has at `absolute`."""
 
     def manual_command(self, program: str) -> str:
         """Return the command that an administrator would use to run a Redis program on the node."""
@@ -338,6 +350,15 @@ def write_file(node: Node, path: str, text: str, mode: str = "600") -> None:
         node.run("install", "-D", "-m", mode, f"{folder}/file", node.path(path), sudo=True)
 
 
+def read_file(node: Node, path: str) -> str | None:
+    """Return the text of a node's file, or None if it is missing.
+
+    Args:
+        path: as on a machine.
+    """
+    return node.read(node.path(path))[node.path(path)]
+
+
 def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:
     """Return the text of a file on each node that answers; empty where it is missing.
 
@@ -347,7 +368,7 @@ def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:
 
     def read(node: Node) -> str:
         try:
-            return node.read(node.path(path))[node.path(path)] or ""
+            return read_file(node, path) or ""
         except OSError as error:  # local nodes are read directly
             raise RedisHaError(f"{path}: {error.strerror}", node=node.name) from None
 
@@ -356,6 +377,9 @@ def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:
 
 class CommandRunner(Protocol):
     """The part of a node that scripts need."""
+
+    @property
+    def layout(self) -> Layout: ...
 
     def run(
         self,
@@ -420,7 +444,8 @@ def uploaded(
         name: its path in the project, such as "provision/common/hosts.sh".
         is_resumable: Ctrl-C cancels the upload, but never the removal.
     """
+    contents = {**scripts(name), **(files or {}), **node.layout.as_upload()}
     with ExitStack() as stack:
         with interrupt.resumable() if is_resumable else nullcontext():
-            folder = stack.enter_context(node.upload({**scripts(name), **(files or {})}))
+            folder = stack.enter_context(node.upload(contents))
         yield Script(node, name, folder)

@@ -103,7 +103,8 @@ def require_not_older(node: Node, own: str, installed: str) -> None:
         raise RedisHaError(
             f"access.certificates: {node.name}.crt is older than the node's certificate, which "
             f"dates from {old.not_valid_before_utc:%Y-%m-%d}; no certificate was changed",
-            fix=f"get the current files; to roll back, first delete {NODE_CERTIFICATE} on the node",
+            fix=f"get the current files; to roll back, first delete "
+            f"{node.path(NODE_CERTIFICATE)} on the node",
         )
 
 

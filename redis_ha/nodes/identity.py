@@ -28,12 +28,13 @@ from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Provider
 from redis_ha.roles import guard, users
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.text import printable
 
 FILE = "identity"
 """The file in the folder of an environment with its names, the current one last."""
-ON_NODE = "/var/lib/redis-ha/identity"
-INVENTORY = "/var/lib/redis-ha/inventory.json"
+ON_NODE = f"{DEFAULT_LAYOUT.state}/identity"
+INVENTORY = f"{DEFAULT_LAYOUT.state}/inventory.json"
 """The record of the applied inventory on a node."""
 SHARED = (
     secrets.FILE,
@@ -257,15 +258,20 @@ def _fits(environment: Owner, node: Ownership) -> bool:
     text = "\n".join(node.configs.values())
     if f"\nuser {users.PEER} " in text and environment.phase is Phase.ONE_PASSWORD:
         return False
-    if tls.NODE_CERTIFICATE in text and not environment.tls.trusted:
+    if _has_tls(environment, node) and not environment.tls.trusted:
         return False
     is_open = not environment.secrets.redis  # an adopted Redis may have no password
     return is_open or environment.secrets.appear_in(text)
 
 
+def _has_tls(environment: Owner, node: Ownership) -> bool:
+    certificate = environment.topology.layout.path(tls.NODE_CERTIFICATE)
+    return any(certificate in text for text in node.configs.values())
+
+
 def _can_log_in(environment: Owner, node: Ownership) -> bool:
     """Return True if a node trusts a CA of the folder, and accepts the passwords of this tool."""
-    has_tls = any(tls.NODE_CERTIFICATE in text for text in node.configs.values())
+    has_tls = _has_tls(environment, node)
     trusted = environment.tls.trusted
     if trusted and not (has_tls and any(ca[0] in trusted for ca in PEM.finditer(node.trusted))):
         return False

@@ -125,7 +125,7 @@ class LocalNode(Node):
         return {**os.environ, **nodes.LOCALE, "PATH": path}
 
     def path(self, absolute: str) -> str:
-        return f"{self._folder.root}{absolute}"
+        return f"{self._folder.root}{self.layout.path(absolute)}"
 
     def manual_command(self, program: str) -> str:
         """Return the program without sudo: the files belong to this user."""
@@ -142,7 +142,7 @@ class LocalNode(Node):
     def upload(self, files: Mapping[str, bytes]) -> Iterator[str]:
         for path in self.read_marks().uploads:
             shutil.rmtree(path, ignore_errors=True)
-        folder = self._uploads / f"{nodes.PREFIX}{token_hex(8)}"
+        folder = self._uploads / f"{self.layout.label}.{token_hex(8)}"
         with self.journaled("upload", str(folder)), ExitStack() as cleanup:
             try:
                 folder.mkdir(mode=0o700)
@@ -169,16 +169,16 @@ class LocalNode(Node):
 
     def read_marks(self) -> NodeMarks:
         marks, uploads = {}, {}
-        for path in self._uploads.glob(f"{nodes.PREFIX}*"):
+        for path in self._uploads.glob(f"{self.layout.label}.*"):
             with suppress(FileNotFoundError):  # another command has just removed it
                 if path.is_symlink():
-                    marks[path.name.removeprefix(nodes.PREFIX)] = str(path.readlink())
+                    marks[path.name.partition(".")[2]] = str(path.readlink())
                 elif nodes.is_stale(path.stat().st_mtime):
                     uploads[str(path)] = path.stat().st_mtime
         return NodeMarks(marks, uploads)
 
     def _marker(self, name: str) -> Path:
-        return self._uploads / f"{nodes.PREFIX}{name}"
+        return self._uploads / f"{self.layout.label}.{name}"
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
         echo.report(self.name, argv)

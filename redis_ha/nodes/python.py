@@ -5,7 +5,6 @@ import sys
 
 from redis_ha.nodes import TRANSFER_S, Node
 from redis_ha.proc import OnLine, Result
-from redis_ha.roles.adopted import Adopted
 
 NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin", "python3")
 """The guard's Python. The first folder has a link if the system's python3 is too old."""
@@ -21,5 +20,5 @@ def run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result
 
 def manual_python(node: Node, *args: str) -> str:
     """Return the command with which an administrator runs Python as the account of Redis."""
-    as_redis = ("sudo", "-u", (node.servers.adopted or Adopted()).account, *NODE_PYTHON)
+    as_redis = ("sudo", "-u", node.layout.account, *NODE_PYTHON)
     return shlex.join((*(as_redis if node.is_machine else (sys.executable,)), *args))

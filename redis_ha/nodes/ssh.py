@@ -27,7 +27,6 @@ from redis_ha.nodes.systemd import SUDO, SystemdUnits
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
 from redis_ha.providers.ssh_login import Stream, connection_errors
-from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.process import Processes
 from redis_ha.text import endpoint, last_line
 from redis_ha.wait import poll, wait_until
@@ -278,8 +277,7 @@ class SshNode(Node):
             self.run("pkill", "--full", pattern, sudo=sudo, check=False, timeout_s=END_S)
 
     def path(self, absolute: str) -> str:
-        adopted = self.processes.adopted
-        return adopted.data if adopted and absolute == Adopted.data else absolute
+        return self.layout.path(absolute)
 
     def read(self, *paths: str) -> dict[str, str | None]:
         # One command for all files: on an emulated machine each `sudo` takes a second.
@@ -296,7 +294,7 @@ class SshNode(Node):
 
     @contextmanager
     def upload(self, files: Mapping[str, bytes]) -> Iterator[str]:
-        name = f"{nodes.PREFIX}{token_hex(8)}"
+        name = f"{self.layout.label}.{token_hex(8)}"
         folder = f"{UPLOADS}/{name}"
         entries = {name: Entry(None, 0o700)}
         entries |= {f"{name}/{path}": Entry(content) for path, content in files.items()}
@@ -317,7 +315,7 @@ class SshNode(Node):
         """
         if self._session.sudo_password and self.run("rm", "-rf", folder, check=False).ok:
             return
-        self.run(*nodes.cleanup_command(folder), sudo=True, check=False)
+        self.run(*nodes.cleanup_command(self.layout, folder), sudo=True, check=False)
 
     def _run_with_input(
         self,
@@ -343,19 +341,18 @@ class SshNode(Node):
         return self._result(argv, status, *(output.decode(errors="replace") for output in outputs))
 
     def mark(self, name: str, text: str, *, survives_restart: bool) -> None:
-        self.run(
-            "ln", "-sT", text, nodes.marker_path(name, survives_restart=survives_restart), sudo=True
-        )
+        path = nodes.marker_path(self.layout, name, survives_restart=survives_restart)
+        self.run("ln", "-sT", text, path, sudo=True)
 
     def unmark(self, name: str) -> None:
         paths = (
-            nodes.marker_path(name, survives_restart=survives_restart)
+            nodes.marker_path(self.layout, name, survives_restart=survives_restart)
             for survives_restart in (False, True)
         )
         self.run("rm", "-f", *paths, sudo=True)
 
     def read_marks(self) -> NodeMarks:
-        return nodes.read_markers(self.run(*nodes.LIST_MARKERS, check=False).stdout)
+        return nodes.read_markers(self.run(*nodes.list_command(self.layout), check=False).stdout)
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
         echo.report(self.name, argv)

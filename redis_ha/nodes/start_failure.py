@@ -8,8 +8,8 @@ from typing import Protocol
 from redis_ha.errors import CommandFailed, Diagnosis, NotStarted
 from redis_ha.places import CMD
 from redis_ha.proc import LATE, Result
-from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.aof_repair import REFUSAL
+from redis_ha.roles.layout import Layout
 from redis_ha.roles.process import PROGRAMS, Process, StartProblem
 from redis_ha.secrets import without_passwords
 
@@ -49,6 +49,9 @@ class FailedNode(Protocol):
     @property
     def name(self) -> str:
         """Return its name."""
+
+    @property
+    def layout(self) -> Layout: ...
 
     def path(self, absolute: str) -> str:
         """Return the real path of a file that machines have at `absolute`."""
@@ -90,8 +93,7 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
     line = obstacle or relevant_line(node.run(*command, check=False).stdout.splitlines())
     ending = f"its log ends with: {line}" if line else "its log is empty"
     programs = {name: node.manual_command(name) for name in PROGRAMS}
-    data = (process.adopted or Adopted()).data
-    values = {**programs, "node": node.name, "root": node.path(""), "data": data}
+    values = {**programs, "node": node.name, "root": node.path(""), "data": node.layout.data}
     troubles = (*process.troubles, DAMAGED_CONFIG)
     fixes = filter(None, (trouble.fix_for(line, values) for trouble in troubles))
     return Diagnosis(

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from redis_ha.nodes.accounts import read_step, save_step
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 FILE = "tls"
 """The file in the folder of an environment with the phase; it is missing without TLS."""
@@ -20,7 +21,7 @@ AUTHORITY = "ca.pem"
 """The file there with the CA and its key."""
 NEXT = "next-ca.pem"
 """The file there with a new CA and its key, until every program trusts it."""
-NODE_FOLDER = "/etc/redis-ha/tls"
+NODE_FOLDER = f"{DEFAULT_LAYOUT.tool_config}/tls"
 NODE_CA = f"{NODE_FOLDER}/ca.crt"
 NODE_CERTIFICATE = f"{NODE_FOLDER}/node.pem"
 """The certificate of a node with its key. One file, so that they always belong together."""

@@ -12,9 +12,10 @@ from redis_ha import state
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.kinds import Kind
 from redis_ha.places import CMD
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 FILE = "move.json"
-GATE = "/var/lib/redis-ha/moving"
+GATE = f"{DEFAULT_LAYOUT.state}/moving"
 """While this file exists on a node, its guard and its Sentinels do not start. Its Redis then stays
 a replica, also after a reboot. The file contains the address of the source."""
 PURGE = f"`{CMD} down --purge`"

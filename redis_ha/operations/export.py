@@ -21,7 +21,6 @@ from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import firewall, node_certificates
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import KERNEL, as_upload, process_flags
-from redis_ha.roles.redis import ACCOUNT
 from redis_ha.roles.role import Role
 from redis_ha.roles.users import secret
 from redis_ha.secrets import Secrets
@@ -147,7 +146,7 @@ def _machine(
         contents |= scripts(node_certificates.SCRIPT)
         commands += _certificate_commands(node)
     if rules := firewall.rules_for(environment, node):
-        contents |= firewall.installer(rules)
+        contents |= firewall.installer(node, rules)
     groups = dict.fromkeys(
         tuple(other for other in plan.with_dependencies(role.name) if other in selected)
         for role in selected
@@ -165,14 +164,14 @@ def _machine(
         words = ("bash", script, "--files", name, *process_flags(node, processes))
         commands.append(shlex.join(words))
         installed += node_files
-    return contents, MachineCommands(node, commands, installed, rules)
+    return contents | node.layout.as_upload(), MachineCommands(node, commands, installed, rules)
 
 
 def _certificate_commands(node: Node) -> Iterator[str]:
     """Yield the commands that install and check the operator's certificates."""
-    yield f"install -D -m 644 ca.crt {NODE_CA}"
+    yield f"install -D -m 644 ca.crt {node.path(NODE_CA)}"
     if node.servers:
-        yield f"install -m 640 -g {ACCOUNT} node.pem {NODE_CERTIFICATE}"
+        yield f"install -m 640 -g {node.layout.group} node.pem {node.path(NODE_CERTIFICATE)}"
         yield f"bash {node_certificates.SCRIPT} --address {node.address}"
 
 

@@ -25,7 +25,6 @@ from redis_ha.operations.lifecycle import Display
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import apply, other_instances, plan
-from redis_ha.provision.files import DATA
 from redis_ha.provision.records.keys import tables_of
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
@@ -115,7 +114,8 @@ def _advice_on_data(environment: Environment, names: list[str]) -> str:
     """Return the ways on. A purge leaves the files of a Redis that we did not install."""
     nodes = map(environment.node, names)
     if any(node.is_machine and REDIS in other_instances.not_installed(node) for node in nodes):
-        return f"move the files of that earlier Redis out of {DATA}, and repeat the command"
+        data = environment.topology.layout.data
+        return f"move the files of that earlier Redis out of {data}, and repeat the command"
     return f"`{CMD} up` starts the set with them, and {PURGE} removes them"
 
 

@@ -157,7 +157,6 @@ def _bundled_server() -> Path | None:
     return next(servers, None)
 
 
-DATA = "var/lib/redis"
 RENAMED = ".renamed"
 """The suffix of a node's folder during a rename."""
 KILLED_S = 10
@@ -264,9 +263,10 @@ class LocalProvider(Provider):
             self._shutdown(log)
         self._reset_returning_sentinels(renamed)
         self._rename(renamed, log)
+        layout = self._topology.layout
         for node in nodes:
-            for folder in ("etc/redis", "var/lib/redis", "var/log", "tmp"):
-                (node.root / folder).mkdir(parents=True, exist_ok=True, mode=0o700)
+            for folder in (layout.config, layout.data, "var/log", "tmp"):
+                (node.root / folder.lstrip("/")).mkdir(parents=True, exist_ok=True, mode=0o700)
         remember_server(self._server_record, version)
         state.write_private(self._config, self._render(nodes))
         self._owner.chown(self._folder)
@@ -326,8 +326,8 @@ class LocalProvider(Provider):
                     self._supervisor.start(process)
 
     def _render(self, nodes: Sequence[NodeProcesses]) -> str:
-        template = "supervisor/supervisord.conf.j2"
-        return render(template, folder=self._folder, socket=self._socket, nodes=nodes)
+        template, data = "supervisor/supervisord.conf.j2", self._topology.layout.data
+        return render(template, folder=self._folder, socket=self._socket, nodes=nodes, data=data)
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         if self.is_up():
@@ -357,8 +357,9 @@ class LocalProvider(Provider):
         if not self._address_file.exists():
             return ()
         addresses = json.loads(self._address_file.read_text(encoding="utf-8"))
+        manifests = f"{self._topology.layout.data.lstrip('/')}/*/*.manifest"
         nodes = (
-            ExistingNode(name, address, any((self._folder / name / DATA).glob("*/*.manifest")))
+            ExistingNode(name, address, any((self._folder / name).glob(manifests)))
             for name, address in addresses.items()
         )
         return with_applied_roles(nodes, self._folder, self._topology.table(Local).network)

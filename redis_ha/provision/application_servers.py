@@ -23,6 +23,7 @@ from redis_ha.providers import ExistingMachines
 from redis_ha.provision import inventory_changes, records
 from redis_ha.provision.access import users as acl_users
 from redis_ha.roles import users
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.role import Role
 
 LOGINS = {
@@ -32,7 +33,7 @@ LOGINS = {
     roles.COMMANDER: users.CONSOLE,
 }
 """The ACL user of each service. Any other role may have the password of any user."""
-BEHIND = "/var/lib/redis-ha/application-servers.json"
+BEHIND = f"{DEFAULT_LAYOUT.state}/application-servers.json"
 """A file on the server nodes: the inventory of each application server that missed a change."""
 _BEHIND = TypeAdapter(dict[str, str])
 

@@ -209,7 +209,7 @@ def _rewritable(snapshot: Snapshot) -> set[str]:
 
 def _highest_database(node: Node) -> int:
     with uploaded(node, DATABASE_SCRIPT) as script:
-        return int(script.run(*stored_data.place_flags(node), timeout_s=SCRIPT_TIMEOUT_S).stdout)
+        return int(script.run(*node.provision_flags(), timeout_s=SCRIPT_TIMEOUT_S).stdout)
 
 
 def rewrite_files(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:

@@ -6,7 +6,6 @@ from redis_ha.cluster.reading import acl, config_file
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, RedisHaError
 from redis_ha.nodes import Node, uploaded
-from redis_ha.provision import stored_data
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import BUILT_IN
@@ -53,7 +52,7 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
             for word in (f"--{file.target.role.name}", f"{script.folder}/{name}")
         ]
         try:
-            script.run(*options, *stored_data.place_flags(node))
+            script.run(*options, *node.provision_flags())
         except CommandFailed as error:
             reason = last_line(error.output).partition(": ")[2]
             raise RedisHaError(run.environment.secrets.masked(reason), node=node.name) from None

@@ -21,11 +21,10 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
 from redis_ha.provision import hooks
-from redis_ha.roles import guard
-from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.file import File
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.process import Process, Processes
-from redis_ha.roles.redis import ACCOUNT, DROP_IN, FOLDER, directive_lines, drop_in_of
+from redis_ha.roles.redis import DROP_IN, FOLDER, directive_lines
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -34,8 +33,8 @@ from redis_ha.secrets import Secrets, names
 from redis_ha.templates import read_source, render
 from redis_ha.version import Version, printed
 
-DATA = "/var/lib/redis"
-DUE = "/var/lib/redis-ha/due"
+DATA = DEFAULT_LAYOUT.data
+DUE = f"{DEFAULT_LAYOUT.state}/due"
 """Where provision/common/role.sh records pending restarts and reloads, one file per process."""
 MYID = "sentinel myid"
 FileTexts = dict[str, str | None]
@@ -82,6 +81,13 @@ class TargetFile:
     file: File
     path: str
     process: Process | None
+
+    def within(self, layout: Layout) -> "TargetFile":
+        """Return the file with the path and the owner that it has in a layout."""
+        owner, group = layout.ownership(self.file.owner, self.file.group)
+        process = self.process
+        path = process.config if process and process.adopted else layout.path(self.path)
+        return replace(self, file=replace(self.file, owner=owner, group=group), path=path)
 
 
 @dataclass(frozen=True)
@@ -210,28 +216,15 @@ def files_for(context: RenderContext, selected: Iterable[Role]) -> Iterator[Targ
             owners = processes if file.is_per_process else (None,)
             for process in owners:
                 path = file.path_for(process.name if process else "")
-                target, adopted = TargetFile(role, file, path, process), context.processes.adopted
-                yield _as_adopted(target, adopted) if adopted else target
-
-
-def _as_adopted(target: TargetFile, adopted: Adopted) -> TargetFile:
-    """Return a file with its path and owner adjusted for a node with adopted servers."""
-    file, process = target.file, target.process
-    if file.owner == ACCOUNT:
-        file = replace(file, owner=adopted.account, group=adopted.group)
-    paths = {
-        DROP_IN: drop_in_of(str(adopted.redis_unit)),
-        guard.CONFIG: guard.ADOPTED_CONFIG,
-    }
-    path = process.config if process and process.adopted else paths.get(target.path, target.path)
-    return replace(target, file=file, path=path)
+                yield TargetFile(role, file, path, process).within(context.processes.layout)
 
 
 def _under_real_unit(node: Node, target: TargetFile) -> TargetFile:
     """Move Redis's drop-in to the unit's real name, where it also applies to a disabled unit."""
     if target.path != DROP_IN:
         return target
-    return replace(target, path=drop_in_of(unit_files.real_name(node, node.processes.named(REDIS))))
+    unit = unit_files.real_name(node, node.processes.named(REDIS))
+    return replace(target, path=node.layout.drop_in_of(unit))
 
 
 def render_file(context: RenderContext, target: TargetFile, current: str | None = None) -> str:
@@ -535,6 +528,7 @@ def server_configs(context: RenderContext) -> dict[str, str]:
 def _inventory_variables(topology: Inventory, spec: NodeSpec) -> dict[str, Any]:
     return {
         **{name: topology.table(table.kind) for name, table in tables().items()},
+        "layout": topology.layout,
         "node": spec,
         "directive_lines": directive_lines,
         "priority": spec.priority,

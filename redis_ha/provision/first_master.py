@@ -15,7 +15,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, read_file, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, other_instances, stored_data
@@ -101,7 +101,7 @@ def _newest_snapshot(node: Node, changed_s: Mapping[str, float]) -> StraySnapsho
     """Return the newest snapshot with keys. A new package's Redis leaves an empty one behind."""
     for name in sorted(changed_s, key=changed_s.__getitem__, reverse=True):
         with uploaded(node, COUNT_SCRIPT) as script:
-            flags = stored_data.place_flags(node)
+            flags = node.provision_flags()
             count = script.run(name, *flags, timeout_s=SCRIPT_TIMEOUT_S).stdout.strip()
         if count != "0":
             path = f"{node.path(DATA)}/{name}"
@@ -258,7 +258,7 @@ def _save_earlier_data(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -
 
 def _has_earlier_data(environment: Environment, node: Node) -> bool:
     # A node is already selected if it was given a backup, or if its data were saved before.
-    is_new = REDIS in other_instances.not_installed(node) and node.read(CHOSEN)[CHOSEN] is None
+    is_new = REDIS in other_instances.not_installed(node) and read_file(node, CHOSEN) is None
     return is_new and read_stored(environment, node).exists
 
 

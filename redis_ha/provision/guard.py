@@ -14,6 +14,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
 from redis_ha.roles.guard import OLD_NOTE, STATE
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.users import DEFAULT, GUARD
 
 CONFIG_NAME = "guard.conf"
@@ -131,5 +132,5 @@ def _kept_hours(config: str | None) -> int:
 
 def remove_old_files(node: Node) -> None:
     """Remove the scripts and the guard's note that earlier releases left behind."""
-    scripts = (f"/usr/local/lib/redis-ha/{name}" for name in OLD_SCRIPTS)
+    scripts = (f"{DEFAULT_LAYOUT.scripts}/{name}" for name in OLD_SCRIPTS)
     node.run("rm", "-f", *map(node.path, (*scripts, OLD_NOTE)), sudo=True)

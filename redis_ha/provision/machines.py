@@ -24,7 +24,6 @@ from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import other_instances, plan, stored_data
 from redis_ha.provision.access import firewall
-from redis_ha.provision.files import DATA
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -244,8 +243,9 @@ def _lone_redis_routes(node: Node, server: str, *, uses_tls: bool) -> Iterator[s
     port = server.rpartition(":")[2] if ":" in server else "PORT"
     url = f"{'rediss' if uses_tls else 'redis'}://{endpoint(node.address, port)}"
     if node.processes.of(REDIS):
+        data = node.layout.data
         yield (
-            f"With an outage during the installation: have it save its data in {DATA}, stop and "
+            f"With an outage during the installation: have it save its data in {data}, stop and "
             f"disable it, and run `{CMD} up --data-from {node.name}`."
         )
     yield (
@@ -296,7 +296,7 @@ def stop_services(nodes: Sequence[Node], log: Log) -> None:
 
 
 def _purge(environment: Environment, node: Node, how: Down, log: Log) -> None:
-    if any(node.read(*firewall.RULES).values()):
+    if firewall.installed_rules(node):
         with uploaded(node, firewall.SCRIPT) as script:
             script.run("remove")
     names = _data_names(environment, node) if node.processes.of(REDIS) else []

@@ -19,7 +19,6 @@ from redis_ha.provision import stored_data
 from redis_ha.provision.files import DATA
 from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.roles.redis import drop_in_of
 
 SCRIPT = "provision/redis/other-instances.sh"
 UNKNOWN_NAMES = "."
@@ -78,19 +77,19 @@ def foreign_units(node: Node) -> list[Diagnosis]:
 def not_installed(node: Node) -> tuple[str, ...]:
     """Return the servers of a node that have neither our configuration nor our drop-in."""
     servers = [process for process in node.servers if not process.adopted]
-    paths = [path for process in servers for path in (process.config, *_drop_ins(process))]
+    paths = [path for process in servers for path in (process.config, *_drop_ins(node, process))]
     texts = node.read(*paths) if paths else {}
     return tuple(
         process.name
         for process in servers
         if MANAGED not in (texts[process.config] or "")
-        and all(texts[path] is None for path in _drop_ins(process))
+        and all(texts[path] is None for path in _drop_ins(node, process))
     )
 
 
-def _drop_ins(process: Process) -> list[str]:
+def _drop_ins(node: Node, process: Process) -> list[str]:
     """Return the possible paths of our drop-in for the unit of a server, or for its template."""
-    return [drop_in_of(re.sub(r"@\d+", "@", unit)) for unit in process.units]
+    return [node.layout.drop_in_of(re.sub(r"@\d+", "@", unit)) for unit in process.units]
 
 
 def used_names(environment: Environment, node: Node) -> dict[str, str]:
@@ -100,5 +99,5 @@ def used_names(environment: Environment, node: Node) -> dict[str, str]:
     redis = node.processes.named(REDIS)
     flags = ("--config", redis.config, "--units", ",".join(redis.units))
     with uploaded(node, SCRIPT) as script:
-        lines = script.run(*flags, *stored_data.place_flags(node)).stdout.splitlines()
+        lines = script.run(*flags, *node.provision_flags()).stdout.splitlines()
     return dict(line.split("\t", 1) for line in lines)

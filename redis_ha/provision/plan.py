@@ -169,7 +169,8 @@ class Stage:
 
 
 def _is_guard_code(file: NodeFile) -> bool:
-    return file.path == guard.PROGRAM or file.path.startswith(f"{guard.PACKAGE}/")
+    path = file.target.file.path
+    return path == guard.PROGRAM or path.startswith(f"{guard.PACKAGE}/")
 
 
 def has_new_port(file: NodeFile) -> bool:

@@ -2,12 +2,11 @@
 
 import re
 from collections.abc import Mapping
-from pathlib import PurePosixPath
 
 from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import hooks
-from redis_ha.roles.redis import DROP_IN, NAME
+from redis_ha.roles.redis import NAME
 
 UNIT = "unit"
 """The name of the fact that holds the text of Redis's unit and all its drop-ins."""
@@ -30,19 +29,21 @@ def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
     """Return the unit's own stop commands, and the names of the append-only files."""
-    del node
     # systemd reads quotes as Redis does, but it expands specifiers and variables.
     names = " ".join(environment.topology.redis.aof_names).replace("%", "%%").replace("$", "$$")
-    return {"stop_commands": stop_commands(files.get(UNIT) or ""), "aof_names": names}
+    return {
+        "stop_commands": stop_commands(files.get(UNIT) or "", node.layout.drop_in),
+        "aof_names": names,
+    }
 
 
-def stop_commands(unit: str) -> list[str]:
+def stop_commands(unit: str, own_name: str) -> list[str]:
     """Return the `ExecStop` values that are in effect when systemd reaches our drop-in.
 
     Args:
         unit: the output of `systemctl cat`. systemd reads drop-ins in the order of their names.
+        own_name: the name of our drop-in.
     """
-    own_name = PurePosixPath(DROP_IN).name
     starts = (header.start() for header in DROP_IN_HEADER.finditer(unit) if header[1] >= own_name)
     earlier = unit[: next(starts, len(unit))]
     text = re.sub(r"^[ \t]*[#;].*\n", "", earlier, flags=re.MULTILINE).replace("\\\n", " ")

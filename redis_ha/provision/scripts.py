@@ -173,8 +173,7 @@ class ScriptRun:
             own_roles = [role for role in own_roles if not role.is_clustered]
             if adopted.kernel and node.processes.of(REDIS):
                 with uploaded(node, KERNEL, is_resumable=True) as kernel:
-                    unit = ("--unit", node.processes.named(REDIS).unit)
-                    self._run_script(node, "machine", kernel, unit, _new_settings)
+                    self._run_script(node, "machine", kernel, (), _new_settings)
         if names := _preparing_scripts(own_roles):
             with uploaded(node, KERNEL, scripts(*names), is_resumable=True) as kernel:
                 changed = self._run_preparing(node, kernel, names)

@@ -76,9 +76,9 @@ def _leave_gap_notice(run: ScriptRun, node: Node) -> None:
 
 def manifest_path(environment: Environment, node: Node) -> PurePosixPath:
     """Return the path that the inventory gives the manifest of a node's append-only files."""
-    settings, adopted = environment.topology.redis, node.servers.adopted
+    settings = environment.topology.redis
     folder, name = (_file_name("\n".join(settings.lines), key) for key in FILE_SETTINGS)
-    return PurePosixPath(node.path(adopted.data if adopted else DATA), folder, f"{name}.manifest")
+    return PurePosixPath(node.path(DATA), folder, f"{name}.manifest")
 
 
 def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
@@ -155,12 +155,6 @@ def stop_processes(run: ScriptRun, node: Node, names: Sequence[str]) -> None:
     run.has_changed = True
 
 
-def place_flags(node: Node) -> tuple[str, ...]:
-    """Return the flags of provision/redis/place.sh."""
-    adopted = node.servers.adopted
-    return adopted.flags if adopted else node.provision_flags()
-
-
 def own_names(environment: Environment, node: Node) -> list[str]:
     """Return the names our Redis uses in the data directory, from the inventory and its file."""
     settings, path = environment.topology.redis, node.path(node.processes.named(redis.NAME).config)
@@ -187,7 +181,7 @@ def save_data(
         as_copy: also leave them where Redis loads them.
     """
     names = name_flags(own_names(run.environment, node))
-    flags = (*names, *(("--without-room", "fail") if is_required else ()), *place_flags(node))
+    flags = (*names, *(("--without-room", "fail") if is_required else ()), *node.provision_flags())
     with uploaded(node, KEEP_SCRIPT) as script:
         copy = ("--copy", "yes") if as_copy else ()
         result = script.run(*flags, *copy, timeout_s=provision_scripts.SCRIPT_TIMEOUT_S)
@@ -229,7 +223,7 @@ def _run_load_script(
             *options,
             *(("--manifest", f"{script.folder}/manifest") if manifest else ()),
             *names,
-            *place_flags(node),
+            *node.provision_flags(),
             timeout_s=provision_scripts.SCRIPT_TIMEOUT_S,
         )
     run.has_changed = True

@@ -19,13 +19,13 @@ from redis_ha.places import CMD
 from redis_ha.providers import HOSTS, Log
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import run_script
-from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.guard import CANDIDATE
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 
 LEAVE = "provision/redis/leave.sh"
-REPLACED = "/var/lib/redis-ha/replaced"
+REPLACED = f"{DEFAULT_LAYOUT.state}/replaced"
 """The copies of the files that `provision` has replaced."""
 
 
@@ -52,7 +52,7 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
             flags = ("--check",) if is_check else ()
             run_script(node, script, flags, lambda _: None, log)
     for node in environment.redis_nodes:
-        _remove_history(environment, node, log, is_check=is_check)
+        _remove_history(node, log, is_check=is_check)
     log(f"removes the function library {mark.LIBRARY} from the data")
     if is_check:
         return
@@ -81,7 +81,7 @@ def _remove_mark(environment: Environment) -> None:
 
 def irreversible(environment: Environment) -> Iterator[str]:
     """Yield the effects of `leave` that cannot be undone."""
-    if any(_histories(environment, node) for node in environment.redis_nodes):
+    if any(_histories(node) for node in environment.redis_nodes):
         yield "the history is deleted for good, so no earlier mistake can be undone"
     if environment.tls.is_used:
         yield f"redis-ha cannot manage this set again, because `{CMD} adopt` does not support TLS"
@@ -92,11 +92,11 @@ def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
     for node in environment.nodes.values():
         if others := [role for role in node.spec.roles if role not in (REDIS, SENTINEL)]:
             yield f"{node.name} keeps {', '.join(others)}: clients may depend on it"
-        if not opens_ports and any(node.read(*firewall.RULES).values()):
+        if not opens_ports and firewall.installed_rules(node):
             yield f"{node.name} keeps its firewall; `{CMD} leave --open-ports` removes it"
     for node in environment.redis_nodes:
-        if names := [name for name in _data_files(environment, node) if ".replaced-" in name]:
-            yield f"{node.name} keeps replaced data in {_data(environment)}: {', '.join(names)}"
+        if names := [name for name in _data_files(node) if ".replaced-" in name]:
+            yield f"{node.name} keeps replaced data in {node.layout.data}: {', '.join(names)}"
     if environment.phase is not Phase.ONE_PASSWORD:
         yield "the ACL users stay, including the ones that redis-ha created"
     if environment.tls.is_used:
@@ -107,28 +107,25 @@ def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
         ]
         when = f" before {min(ends):%Y-%m-%d}" if ends else ""
         yield f"TLS stays on: renew the certificates yourself{when}"
-    yield f"each machine keeps {audit.LOG}, and earlier files with passwords in {REPLACED}"
+    replaced = environment.topology.layout.path(REPLACED)
+    yield f"each machine keeps {audit.LOG}, and earlier files with passwords in {replaced}"
     yield f"the passwords stay in {environment.folder / secrets.FILE}"
 
 
-def _data(environment: Environment) -> str:
-    return environment.topology.table(Adopted).data
-
-
-def _data_files(environment: Environment, node: Node) -> list[str]:
+def _data_files(node: Node) -> list[str]:
     """Return the names in a node's data directory."""
-    return node.run("ls", _data(environment), sudo=True, check=False).stdout.splitlines()
+    return node.run("ls", node.layout.data, sudo=True, check=False).stdout.splitlines()
 
 
-def _remove_history(environment: Environment, node: Node, log: Log, *, is_check: bool) -> None:
+def _remove_history(node: Node, log: Log, *, is_check: bool) -> None:
     """Remove the history: it contains deleted data, and nothing prunes it without the guard."""
-    for name in _histories(environment, node):
-        path = f"{_data(environment)}/{name}"
+    for name in _histories(node):
+        path = f"{node.layout.data}/{name}"
         log(f"{node.name}: removes {path}")
         if not is_check:
             node.run("rm", "-rf", path, sudo=True)
 
 
-def _histories(environment: Environment, node: Node) -> list[str]:
+def _histories(node: Node) -> list[str]:
     """Return the directories that hold a node's history and the files of an unfinished undo."""
-    return sorted({history.FOLDER, history.UNDO_FOLDER} & {*_data_files(environment, node)})
+    return sorted({history.FOLDER, history.UNDO_FOLDER} & {*_data_files(node)})

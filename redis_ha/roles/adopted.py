@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Annotated, Any
 
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.values import Contradiction, TextPattern, Word, table
 
 _PATH = r"(/[A-Za-z0-9._@+-]+)+"
@@ -49,10 +50,16 @@ class Adopted:
         return {"redis": self.redis_user, "sentinel": self.sentinel_user}
 
     @property
-    def flags(self) -> tuple[str, ...]:
-        """Return the flags for `parse_place` of provision/redis/place.sh."""
-        owner = f"{self.account}:{self.group}"
-        return ("--data", self.data, "--owner", owner, "--programs", self.programs)
+    def layout(self) -> Layout:
+        """Return the names of the adopted servers. Their directory does not get our files."""
+        return Layout(
+            guard_config=f"{DEFAULT_LAYOUT.tool_config}/guard.conf",
+            data=self.data,
+            programs=self.programs,
+            account=self.account,
+            group=self.group,
+            redis_units=(str(self.redis_unit),),
+        )
 
 
 def is_adopted(topology: Any) -> bool:

@@ -5,9 +5,10 @@ import sys
 from pathlib import Path
 
 from redis_ha.roles.file import File, copies
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.templates import read_source
 
-FOLDER = "/usr/local/lib/redis-ha"
+FOLDER = DEFAULT_LAYOUT.scripts
 PACKAGE = "redis_repair"
 SOURCES, MODULES = Path(__file__).parents[1] / "backup", ("aof.py", "repair.py", "transactions.py")
 PROGRAM = File("redis/redis-repair", f"{FOLDER}/redis-repair")
@@ -18,8 +19,12 @@ FILES = (
 )
 NOTICE, REFUSAL = ".gap", "Redis must not start: "
 """As in `backup.repair`, which imports nothing from here because it runs on nodes."""
-WRAPPER = (os.path.realpath(sys.executable), "-ES", f"{{root}}{PROGRAM.path}", "start")
-"""Local nodes have no unit to run the repair, so the repair program itself starts their Redis."""
+
+
+def wrapper(layout: Layout) -> tuple[str, ...]:
+    """Return the command that starts a local node's Redis, which has no unit to run the repair."""
+    program = f"{{root}}{layout.path(PROGRAM.path)}"
+    return (os.path.realpath(sys.executable), "-ES", program, "start")
 
 
 def as_folder() -> dict[str, bytes]:

@@ -7,40 +7,37 @@ from pathlib import Path
 from redis_ha import __version__, guard
 from redis_ha.guard import disk, rules
 from redis_ha.roles import redis, sentinel
-from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, copies, unit
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.role import Role, Spec, Topology
 
 NAME = "guard"
-CONFIG = f"{redis.FOLDER}/guard.conf"
-ADOPTED_CONFIG = "/etc/redis-ha/guard.conf"
+CONFIG = DEFAULT_LAYOUT.guard_config
 CANDIDATE = rules.CANDIDATE
 """The `replica-priority` of all replicas that Sentinel may promote. They share one value, so that
 Sentinel selects the replica with the newest data."""
-PROGRAM = "/usr/local/lib/redis-ha/redis-guard"
+PROGRAM = f"{DEFAULT_LAYOUT.scripts}/redis-guard"
 LOCAL_PYTHON = (os.path.realpath(sys.executable), "-ES")
-PACKAGE = "/usr/local/lib/redis-ha/redis_guard"
-RELEASE = "/usr/local/lib/redis-ha/release"
+PACKAGE = f"{DEFAULT_LAYOUT.scripts}/redis_guard"
+RELEASE = f"{DEFAULT_LAYOUT.scripts}/release"
 """Holds the redis-ha version that installed the node, the same for all commits of a release."""
-OLD_SCRIPT = "/usr/local/lib/redis-ha/guard.sh"
-STATE = "/var/lib/redis-ha/guard"
+OLD_SCRIPT = f"{DEFAULT_LAYOUT.scripts}/guard.sh"
+STATE = f"{DEFAULT_LAYOUT.state}/guard"
 NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
-OLD_NOTE = "/var/lib/redis-ha/replication"
+OLD_NOTE = f"{DEFAULT_LAYOUT.state}/replication"
 """The note that guards of earlier releases wrote."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the guard of a node."""
     del spec
-    config = ADOPTED_CONFIG if is_adopted(topology) else CONFIG
-    program = Program((f"{{root}}{PROGRAM}", f"{{root}}{CONFIG}"), wrapper=LOCAL_PYTHON)
-    return (
-        Process(
-            role=NAME, name=NAME, units=("redis-guard.service",), config=config, program=program
-        ),
-    )
+    layout = topology.layout
+    config, units = layout.guard_config, (layout.unit(NAME),)
+    argv = (f"{{root}}{layout.path(PROGRAM)}", f"{{root}}{config}")
+    program = Program(argv, wrapper=LOCAL_PYTHON)
+    return (Process(role=NAME, name=NAME, units=units, config=config, program=program),)
 
 
 ROLE = Role(

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, overload
 
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
+
 if TYPE_CHECKING:  # slow to import
     from redis_ha.roles.adopted import Adopted
 
@@ -112,10 +114,10 @@ class Process:
 
 
 class Processes(Sequence[Process]):
-    """The processes of a node, in the order in which they start."""
+    """The processes of a node, in the order in which they start, and the names of their set."""
 
-    def __init__(self, processes: Sequence[Process] = ()) -> None:
-        self._processes = tuple(processes)
+    def __init__(self, processes: Sequence[Process] = (), layout: Layout = DEFAULT_LAYOUT) -> None:
+        self._processes, self.layout = tuple(processes), layout
 
     @overload
     def __getitem__(self, index: int) -> Process: ...
@@ -147,11 +149,11 @@ class Processes(Sequence[Process]):
 
     def of(self, *roles: str) -> Processes:
         """Return the processes of these roles."""
-        return Processes([process for process in self if process.role in roles])
+        return Processes([process for process in self if process.role in roles], self.layout)
 
     def on_local_node(self) -> Processes:
         """Return the processes that a local node has."""
-        return Processes([process for process in self if not process.only_machines])
+        return Processes([process for process in self if not process.only_machines], self.layout)
 
     def named(self, name: str) -> Process:
         """Return the process with this name.

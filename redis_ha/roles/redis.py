@@ -12,6 +12,7 @@ from redis_ha.roles import aof_repair
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
@@ -126,16 +127,15 @@ def directive_contradictions(
 
 
 NAME = "redis"
-ACCOUNT = "redis"
+ACCOUNT = DEFAULT_LAYOUT.account
 """The account of Redis and Sentinel."""
-FOLDER = "/etc/redis"
+FOLDER = DEFAULT_LAYOUT.config
 CONFIG = f"{FOLDER}/{{process}}.conf"
 STARTS_HELD = ("--replica-priority", "0", "--masteruser", BLOCKED_USER, "--replicaof", *NO_MASTER)
 """With these options a server cannot be master, be promoted, or sync from another server."""
-DROP_IN = "/etc/systemd/system/redis.service.d/10-redis-ha.conf"
+UNITS = DEFAULT_LAYOUT.redis_units
+DROP_IN = DEFAULT_LAYOUT.drop_in_of(UNITS[0])
 """On a node, the folder has the real name of the unit."""
-UNITS = ("redis.service", "redis-server.service")
-"""Debian has `redis-server` with the alias `redis`, Enterprise Linux has `redis`."""
 SHORTEST_LAG_S = 1
 """With this `min-replicas-max-lag`, Redis alone is quick enough to stop a cut-off master."""
 
@@ -279,14 +279,9 @@ DAMAGED_DATA = (
 """The known kinds of damage to the append-only file and its base file."""
 
 
-def drop_in_of(unit: str) -> str:
-    """Return the path of our drop-in for the unit of a server."""
-    return DROP_IN.replace(UNITS[0], unit)
-
-
 def address_script(role: str) -> File:
     """Return the script with which the servers of a role wait for their address at boot."""
-    path = f"/usr/local/lib/redis-ha/{role}-address.sh"
+    path = f"{DEFAULT_LAYOUT.scripts}/{role}-address.sh"
     return File("redis/wait-address.sh", path, mode=0o755, only_machines=True, needed=is_own)
 
 
@@ -307,18 +302,19 @@ def configuration(source: str, needed: Callable[[Any], bool] = is_own) -> File:
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the Redis of a node."""
     del spec
-    adopted = topology.table(Adopted)
-    config = adopted.redis_config
+    adopted, layout = topology.table(Adopted), topology.layout
+    config = layout.path(adopted.redis_config)
     return (
         Process(
             role=NAME,
             name=NAME,
-            units=(adopted.redis_unit,) if adopted.redis_unit else UNITS,
+            units=layout.redis_units,
             port=topology.table(Redis).port,
             port_key="redis.port",
             config=config,
             program=Program(
-                ("redis-server", f"{{root}}{config}", *STARTS_HELD), wrapper=aof_repair.WRAPPER
+                ("redis-server", f"{{root}}{config}", *STARTS_HELD),
+                wrapper=aof_repair.wrapper(layout),
             ),
             troubles=DAMAGED_DATA,
             adopted=adopted if adopted.redis_unit else None,
@@ -374,7 +370,7 @@ ROLE = Role(
         configuration("adopted/redis.conf.j2", is_adopted),
         *aof_repair.FILES,
         address_script(NAME),
-        File("adopted/hold.sh", "/usr/local/lib/redis-ha/hold.sh", mode=0o755, needed=is_adopted),
+        File("adopted/hold.sh", f"{DEFAULT_LAYOUT.scripts}/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf.j2", DROP_IN, only_machines=True, needed=is_own),
         File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),
     ),

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from redis_ha.roles.connection import ConnectionFunction, no_connections
 from redis_ha.roles.file import File
+from redis_ha.roles.layout import Layout
 from redis_ha.roles.process import Process, Processes
 from redis_ha.tool import Tool
 
@@ -33,6 +34,9 @@ class Topology(Protocol):
 
     @property
     def nodes(self) -> Sequence[Spec]: ...
+
+    @property
+    def layout(self) -> Layout: ...
     def table(self, kind: type[Table]) -> Table:
         """Return the table of this class."""
 

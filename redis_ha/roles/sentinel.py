@@ -12,13 +12,19 @@ from redis_ha import input_files
 from redis_ha.roles import redis
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
-from redis_ha.roles.file import File
+from redis_ha.roles.file import UNITS, File
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.redis import ACCOUNT, FOLDER
 from redis_ha.roles.role import Role, Spec, Topology
-from redis_ha.templates import read_source
+from redis_ha.templates import read_source, render
 from redis_ha.values import HOUR_MS, Contradiction, Directives, Positive, ScriptPath, Word, table
 
+UNIT_CONFIGS = {
+    DEFAULT_LAYOUT.unit("sentinel"): "sentinel.conf",
+    DEFAULT_LAYOUT.unit("sentinel@"): "sentinel-%i.conf",
+}
+"""The unit of a node's first Sentinel and the template for the others, with their files."""
 SCRIPT_NAMES = {
     "notification_script": "notification.sh",
     "client_reconfig_script": "client-reconfig.sh",
@@ -35,7 +41,7 @@ def script_text(key: str, topology: Any) -> str | None:
 def timeout_drop_in(topology: Any) -> str | None:
     """Return the systemd setting that allows scripts, None if there are none."""
     has_scripts = any(_script_path(topology, key) for key in SCRIPT_NAMES)
-    return read_source("sentinel/20-scripts.conf") if has_scripts else None
+    return render("sentinel/20-scripts.conf.j2", layout=topology.layout) if has_scripts else None
 
 
 SCRIPT_FILES = (
@@ -46,11 +52,11 @@ SCRIPT_FILES = (
     *(
         File(
             "",
-            f"/etc/systemd/system/{unit}.service.d/20-scripts.conf",
+            f"{UNITS}/{unit}.d/20-scripts.conf",
             only_machines=True,
             made=timeout_drop_in,
         )
-        for unit in ("redis-sentinel", "redis-sentinel@")
+        for unit in UNIT_CONFIGS
     ),
 )
 
@@ -158,7 +164,10 @@ class Sentinel:
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the Sentinels of a node. All but the first have the port in their names."""
-    own = tuple(_process(port, is_first=not number) for number, port in enumerate(spec.sentinels))
+    own = tuple(
+        _process(topology.layout, port, is_first=not number)
+        for number, port in enumerate(spec.sentinels)
+    )
     if is_own(topology):
         return own
     adopted = topology.table(Adopted)
@@ -169,13 +178,13 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     )
 
 
-def _process(port: int, *, is_first: bool) -> Process:
+def _process(layout: Layout, port: int, *, is_first: bool) -> Process:
     name = NAME if is_first else f"{NAME}-{port}"
-    config = redis.CONFIG.format(process=name)
+    config = layout.path(redis.CONFIG.format(process=name))
     return Process(
         role=NAME,
         name=name,
-        units=("redis-sentinel.service" if is_first else f"redis-sentinel@{port}.service",),
+        units=(layout.unit(NAME if is_first else f"{NAME}@{port}"),),
         port=port,
         port_key="nodes.sentinels",
         config=config,
@@ -183,14 +192,12 @@ def _process(port: int, *, is_first: bool) -> Process:
     )
 
 
-DROP_IN = "sentinel/10-redis-ha.conf"
+DROP_IN = "sentinel/10-redis-ha.conf.j2"
 PERIODS_SCRIPT = "sentinel/info-period.sh"
 
 
-def _drop_in(unit: str, _topology: Any) -> str:
-    """Return the drop-in of a unit; only a template has the port in the name of its file."""
-    text = read_source(DROP_IN)
-    return text if unit.endswith("@") else text.replace("sentinel-%i.conf", "sentinel.conf")
+def _drop_in(config: str, topology: Any) -> str:
+    return render(DROP_IN, layout=topology.layout, config=config)
 
 
 def _periods_script(topology: Any) -> str:
@@ -238,7 +245,7 @@ ROLE = Role(
         redis.address_script(NAME),
         File(
             PERIODS_SCRIPT,
-            "/usr/local/lib/redis-ha/info-period.sh",
+            f"{DEFAULT_LAYOUT.scripts}/info-period.sh",
             mode=0o755,
             only_machines=True,
             made=_periods_script,
@@ -247,12 +254,12 @@ ROLE = Role(
         *(
             File(
                 DROP_IN,
-                f"/etc/systemd/system/{unit}.service.d/10-redis-ha.conf",
+                DEFAULT_LAYOUT.drop_in_of(unit),
                 only_machines=True,
-                made=partial(_drop_in, unit),
+                made=partial(_drop_in, config),
                 needed=is_own,
             )
-            for unit in ("redis-sentinel", "redis-sentinel@")
+            for unit, config in UNIT_CONFIGS.items()
         ),
     ),
     prepare=redis.ROLE.prepare,

@@ -12,7 +12,7 @@ from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment, opened
-from redis_ha.roles.redis import STARTS_HELD, drop_in_of
+from redis_ha.roles.redis import STARTS_HELD
 from tests import periods
 from tests.soak.nodes import GUARD, REDIS, SENTINEL, Nodes, Setup, started
 
@@ -83,7 +83,7 @@ def _release(environment: Environment, node: Node) -> None:
 
 def _change_units(node: Node) -> None:
     edits = (f"--expression=s/{text}//" for text in (HELD_OPTIONS, GUARD_UNIT))
-    drop_in = drop_in_of(unit_files.real_name(node, node.processes.named(REDIS)))
+    drop_in = node.layout.drop_in_of(unit_files.real_name(node, node.processes.named(REDIS)))
     node.run("sed", "--in-place", *edits, drop_in, sudo=True)
     node.run("systemctl", "disable", GUARD_UNIT, sudo=True)
     node.run("systemctl", "daemon-reload", sudo=True)

@@ -190,7 +190,7 @@ start_redis() {
 	stub umount ": >'$proc/$1/mountinfo'"
 	stub dd 'for word; do [[ $word != of=* ]] || touch "${word#of=}"; done; exit 1'
 	sed -e "s|^PROC=.*|PROC=$proc|" -e "s|^FOLDER=.*|FOLDER=$real|" \
-		-e "s|^\. .*|. '$faults/../common/lib.sh'|" "$faults/disk.sh" >"$BATS_TEST_TMPDIR/disk.sh"
+		-e "s|^\. .*/common/|. \"$faults/../common/|" "$faults/disk.sh" >"$BATS_TEST_TMPDIR/disk.sh"
 }
 
 disk() {

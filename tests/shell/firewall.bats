@@ -14,7 +14,7 @@ setup() {
 	mkdir -p "$machine"/{run,etc/systemd/system} "$files"
 	cp -r "$BATS_TEST_DIRNAME/../../provision" "$BATS_TEST_TMPDIR"
 	script=$BATS_TEST_TMPDIR/provision/access/firewall.sh
-	sed -E -i "s#^([A-Z_]+)=/(run|etc|usr)/#\1=$machine/\2/#" "$script" "${script%/*}/firewalld.sh"
+	sed -E -i "s#^([A-Z_]+)=/(run|etc|usr)/#\1=$machine/\2/#" "$script" "${script%/*}"/{firewalld,../common/layout}.sh
 	rules=$machine/etc/redis-ha/firewall.nft
 	for name in firewall.sh redis-firewall.service; do echo "$name" >"$files/$name"; done
 	echo first >"$files/firewall.nft"

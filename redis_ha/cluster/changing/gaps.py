@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from pathlib import PurePosixPath
 
 from redis_ha.cluster.changing import data_files
-from redis_ha.cluster.judging.processes import as_redis
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard import disk
 from redis_ha.nodes import Node
@@ -64,5 +63,5 @@ def close(environment: Environment, node: Node, log: Log) -> None:
 
 def leave_notice(node: Node, manifest: PurePosixPath) -> None:
     """Have the next start of a stopped Redis parse its files, and remove a gap or fail."""
-    account = as_redis(node) if node.is_machine else ()
+    account = node.layout.as_redis if node.is_machine else ()
     node.run(*account, "touch", str(manifest.with_suffix(aof_repair.NOTICE)), sudo=True)

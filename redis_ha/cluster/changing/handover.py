@@ -15,7 +15,6 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.handover_switch import is_configured
 from redis_ha.places import CMD
 from redis_ha.roles import guard
-from redis_ha.roles.adopted import Adopted
 from redis_ha.version import Version
 from redis_ha.wait import now_s
 
@@ -41,7 +40,7 @@ def is_drilled(version: Version) -> bool:
     return numbers in DRILLED.get(product, ())
 
 
-def request(environment: Environment, master: Node, successor: str) -> HandoverResult:
+def request(master: Node, successor: str) -> HandoverResult:
     """Have a master's guard hand its role over to the replica with this address.
 
     Raises:
@@ -49,9 +48,7 @@ def request(environment: Environment, master: Node, successor: str) -> HandoverR
         RedisHaError: its program cannot be run.
     """
     _require_installed(master)
-    owner = environment.topology.table(Adopted)
-    as_guard = ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups")
-    program = as_guard if master.is_machine else guard.LOCAL_PYTHON
+    program = master.layout.as_redis if master.is_machine else guard.LOCAL_PYTHON
     files = map(master.path, (guard.PROGRAM, master.processes.named(guard.NAME).config))
     reply = json.loads(master.run(*program, *files, "hand-over", successor, sudo=True).stdout)
     if "paused_s" in reply:

@@ -238,7 +238,7 @@ def _switch_by_sentinel(environment: Environment, before: Snapshot, new: RedisSt
 def _switch_by_guard(environment: Environment, before: Snapshot, new: RedisState) -> Timing:
     """Switch by a hand-over. The guard reports its times by its own node's clock."""
     old = before.masters[0]
-    result = handover.request(environment, environment.node(old.name), new.address)
+    result = handover.request(environment.node(old.name), new.address)
     at_s = now_s() - result.held_s if old.clock_s is None else result.at_s - old.clock_s
     is_named = _wait_announced(environment, before, new) is not None
     return Timing(at_s, result.held_s, result.held_s if is_named else None, by_handover=True)

@@ -17,7 +17,7 @@ from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.roles.adopted import Adopted, is_adopted
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.redis import NAME
 from redis_ha.version import Version
 from redis_ha.wait import poll
@@ -260,12 +260,6 @@ def _copy_problem(
     return Diagnosis(problem, name, name, kind=Kind.COPY) if cause else None
 
 
-def as_redis(node: Node) -> tuple[str, ...]:
-    """Return the prefix that runs a command as the system user of a machine's servers."""
-    owner = node.servers.adopted or Adopted()
-    return ("setpriv", f"--reuid={owner.account}", f"--regid={owner.group}", "--init-groups", "--")
-
-
 def unwritable_on(node: Node) -> tuple[str, ...]:
     """Return the configuration folder and files of a node that its servers cannot write.
 
@@ -276,14 +270,14 @@ def unwritable_on(node: Node) -> tuple[str, ...]:
     folders = (file.rpartition("/")[0] for file in files)
     paths = {node.path(path): path for path in (*folders, *files)}
     find = ("find", *paths, "-maxdepth", "0", "!", "-writable")
-    command = (*as_redis(node), *find) if node.is_machine else find
+    command = (*node.layout.as_redis, *find) if node.is_machine else find
     output = node.run(*command, sudo=node.is_machine, check=False).stdout
     return tuple(paths[path] for path in output.splitlines() if path in paths)
 
 
 def diagnose_files(environment: Environment) -> list[Diagnosis]:
     """Return a problem for each node with files that its servers cannot write."""
-    account = environment.topology.table(Adopted).account
+    account = environment.topology.layout.account
     fix = f"`{CMD} provision` restores their ownership"
     if is_adopted(environment.topology):
         fix = f"fix that with `chown {account}`"

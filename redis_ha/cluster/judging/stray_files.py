@@ -12,7 +12,6 @@ from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.roles.adopted import Adopted
 from redis_ha.text import printable
 
 TEMPORARY = re.compile(r"/temp-(?:rewriteaof-(?:bg-)?|\d+\.)?(?P<pid>\d+)\.(?:aof|rdb)$")
@@ -28,7 +27,7 @@ def diagnose(environment: Environment) -> list[Diagnosis]:
 
 
 def _warnings(node: Node) -> Iterator[Diagnosis]:
-    folder = node.path((node.servers.adopted or Adopted()).data)
+    folder = node.path(node.layout.data)
     names = ("-name", "*.cut", "-o", "-name", "temp-*", "-mmin", f"+{RENAMED_MINUTES}")
     paths = sorted(_find(node, f"{folder}/", "-maxdepth", "2", "-type", "f", "(", *names, ")"))
     if cut := [path for path in paths if path.endswith(".cut")]:

@@ -47,7 +47,7 @@ MAX_IDLE_S = 24 * 24 * 3600
 """HAProxy's longest timeout. Without a timeout, it warns at each start."""
 OLD_WORKER_MS = 1000
 """How long connections remain open after a reload."""
-SOCKETS = "unix@/run/redis-proxy/"
+SOCKETS = "unix@/run/{}-proxy/"
 SOCKETS_IN_FOLDER = "unix@"
 """Relative to the folder of the process: an absolute path may be too long for a socket."""
 IS_FULL = "-ERR max number of clients"
@@ -78,7 +78,7 @@ def variables(
     topology = environment.topology
     return {
         "listen": proxy_service.address(node),
-        "sockets": SOCKETS if node.is_machine else SOCKETS_IN_FOLDER,
+        "sockets": SOCKETS.format(node.layout.prefix) if node.is_machine else SOCKETS_IN_FOLDER,
         "servers": _servers(environment),
         "sentinels": _sentinels(environment),
         "kinds": proxy_service.kinds(environment.tls),

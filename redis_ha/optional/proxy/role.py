@@ -9,17 +9,18 @@ from pydantic import AfterValidator, Field
 from redis_ha import roles
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, unit
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.tool import Tool
 from redis_ha.values import PORTS, Contradiction, Port, table
 
 NAME = roles.PROXY
-ACCOUNT = "haproxy"
-CONFIG = "/etc/redis-proxy/haproxy.cfg"
+ACCOUNT = DEFAULT_LAYOUT.proxy_account
+CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/haproxy.cfg"
 FORMER_CONFIG = f"{CONFIG}.former"
 """provision/proxy/2-configure.sh keeps the running file here, until the new one has worked."""
-STATUS = "/usr/local/lib/redis-ha/proxy-status.sh"
+STATUS = f"{DEFAULT_LAYOUT.scripts}/proxy-status.sh"
 
 
 def _one_address(text: str) -> str:
@@ -63,16 +64,17 @@ class Proxy:
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
     """Return the proxy of a node."""
     del spec
+    config = topology.layout.path(CONFIG)
     return (
         Process(
             role=NAME,
             name=NAME,
-            units=("redis-proxy.service",),
+            units=(topology.layout.unit(NAME),),
             port=topology.table(Proxy).port,
             port_key="proxy.port",
-            config=CONFIG,
+            config=config,
             program=Program(
-                ("haproxy", "-W", "-f", f"{{root}}{CONFIG}"),
+                ("haproxy", "-W", "-f", f"{{root}}{config}"),
                 ready_s=0,  # its status page is read after the start
             ),
         ),
@@ -99,7 +101,7 @@ ROLE = Role(
     files=(
         File("proxy/haproxy.cfg.j2", CONFIG, mode=0o640, group=ACCOUNT, then=Then.RELOAD),
         File("proxy/status.sh", STATUS, mode=0o755),
-        unit("proxy/redis-proxy.service"),
+        unit("proxy/redis-proxy.service.j2"),
     ),
     prepare=("provision/proxy/1-provision.sh",),
     in_image=True,

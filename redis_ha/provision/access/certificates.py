@@ -156,7 +156,9 @@ def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
         process.name: node.path(process.config) for process in node.processes.of(SENTINEL, PROXY)
     }
     texts = node.read(node.path(NODE_CA), node.path(NODE_CERTIFICATE), *configs.values())
-    names = [name for name, path in configs.items() if NODE_CA in (texts[path] or "")]
+    names = [
+        name for name, path in configs.items() if node.layout.path(NODE_CA) in (texts[path] or "")
+    ]
     users = tuple(sorted(node.units.active(*names))) if names else ()
     sentinels = tuple(name for name in users if name in node.processes.of(SENTINEL).names)
     trusted = CA if sentinels else CLIENT_CA
@@ -172,7 +174,7 @@ def _file(
     node: Node, file: File, text: str, texts: dict[str, str | None], processes: tuple[str, ...]
 ) -> NodeFile:
     current = texts[node.path(file.path)]
-    target = TargetFile(ROLE, file, file.path, None)
+    target = TargetFile(ROLE, file, file.path, None).within(node.layout)
     return NodeFile(target, text, current, processes_to_restart=processes)
 
 

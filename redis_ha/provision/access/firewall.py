@@ -15,19 +15,20 @@ from redis_ha import ports
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, Script, identity, read_from_all, uploaded, write_file
+from redis_ha.nodes import Node, Script, identity, read_file, read_from_all, uploaded, write_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import NO_FIREWALL, ExistingMachines, Log
 from redis_ha.provision import records
 from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.connection import Outside
+from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.role import Role
 from redis_ha.templates import read_source, render, scripts
 from redis_ha.wait import now_s, poll
 
 Network = IPv4Network | IPv6Network
 SCRIPT = "provision/access/firewall.sh"
-RULES = ("/etc/redis-ha/firewall.nft", "/etc/redis-ha/firewall.xml")
+RULES = (f"{DEFAULT_LAYOUT.tool_config}/firewall.nft", f"{DEFAULT_LAYOUT.tool_config}/firewall.xml")
 """The files with the installed rules, for nftables and for firewalld."""
 INSTALLED = re.compile(r'(?:flags interval\s+elements = \{ |<source address=")([^"}]*[^"} ])')
 """Matches the allowed networks in either format."""
@@ -35,9 +36,8 @@ CLOSED = re.compile(r'(?:inet_service\s+elements = \{ |<port port=")([\d, ]+)')
 """Matches the closed ports in either format."""
 LISTENING = re.compile(r"^ *\d+: \w+:(\w+) \S+ 0A ", re.MULTILINE)
 """Matches the hexadecimal port of a listening socket in /proc/net/tcp."""
-OPERATORS = "/etc/redis-ha/firewall-operators"
+OPERATORS = f"{DEFAULT_LAYOUT.tool_config}/firewall-operators"
 """Lists the operators who have applied the inventory, one `ADDRESS NAME` per line."""
-FILES = ("firewall.sh", "redis-firewall.service")
 TEMPLATES = {"firewall.nft": "firewall.nft.j2", "firewall.xml": "firewalld.xml.j2"}
 STEP = "firewall"
 ROLLBACK_S = 20
@@ -58,7 +58,7 @@ class Rules:
     closed: Sequence[int]
     allowed: Sequence[Network]
 
-    def files(self) -> dict[str, str]:
+    def files(self, layout: Layout) -> dict[str, str]:
         """Return the rules for nftables and for firewalld, by file name."""
         by_version = {
             version: [
@@ -67,7 +67,7 @@ class Rules:
             for version in (4, 6)
         }
         return {
-            name: render(f"access/{template}", ports=self.closed, allowed=by_version)
+            name: render(f"access/{template}", layout=layout, ports=self.closed, allowed=by_version)
             for name, template in TEMPLATES.items()
         }
 
@@ -153,20 +153,20 @@ def _examine(
 ) -> _Wanted:
     old_ports = _old_ports(environment, node)
     if not (present := rules_for(environment, node, recorded.values(), old_ports)):
-        return _Wanted(None, "due" if _installed(node) is not None else "")
+        return _Wanted(None, "due" if installed_rules(node) is not None else "")
     is_shared = isinstance(environment.provider, ExistingMachines)
     if is_planned and is_shared and _result(node, present) == "ok":
         return _Wanted(present, "ok", has_old_ports=bool(old_ports))
     operators = {**recorded, records.operator(environment): _own_address(node)}
     rules = rules_for(environment, node, operators.values(), old_ports)
     lines = "".join(f"{address} {name}\n" for name, address in operators.items())
-    is_new = is_shared and lines != node.read(OPERATORS)[OPERATORS]
+    is_new = is_shared and lines != read_file(node, OPERATORS)
     return _Wanted(rules, _result(node, rules), lines if is_new else "", bool(old_ports))
 
 
-def _installed(node: Node) -> str | None:
+def installed_rules(node: Node) -> str | None:
     """Return the rules that are installed on a node, or None if there are none."""
-    texts = [text for text in node.read(*RULES).values() if text is not None]
+    texts = [text for text in node.read(*map(node.path, RULES)).values() if text is not None]
     return " ".join(texts) if texts else None
 
 
@@ -175,7 +175,7 @@ def _old_ports(environment: Environment, node: Node) -> set[int]:
     if not environment.topology.table(Access).allow_from:
         return set()
     wanted = ports.closed_ports(environment, node)
-    numbers = " ".join(CLOSED.findall(_installed(node) or "")).replace(",", " ")
+    numbers = " ".join(CLOSED.findall(installed_rules(node) or "")).replace(",", " ")
     old = {*map(int, numbers.split())}.difference(wanted)
     if old:
         sockets = node.run("cat", "/proc/net/tcp", "/proc/net/tcp6", check=False).stdout
@@ -228,7 +228,7 @@ def _describe(node: Node, rules: Rules | None) -> str:
     """Describe what the new rules allow, and which networks lose their access."""
     if rules is None:
         return "the firewall is removed"
-    installed = _installed(node) or ""
+    installed = installed_rules(node) or ""
     names = (name for entry in INSTALLED.findall(installed) for name in entry.split(", "))
     with suppress(ValueError):  # the file is damaged
         networks = {*map(ip_network, names)}
@@ -273,21 +273,30 @@ def _own_address(node: Node) -> str:
 
 def _result(node: Node, rules: Rules | None) -> str:
     """Return `ok` if the node has these rules, else `due`."""
-    with uploaded(node, SCRIPT, installer(rules)) as script:
+    with uploaded(node, SCRIPT, installer(node, rules)) as script:
         output = script.run("check", "--files", f"{script.folder}/files").stdout
     return output.split()[-1]
 
 
-def installer(rules: Rules | None) -> dict[str, bytes]:
+def installer(node: Node, rules: Rules | None) -> dict[str, bytes]:
     """Return the files to upload: the script, and the rules and their service under `files/`."""
-    texts = {name: read_source(f"access/{name}") for name in FILES}
+    layout = node.layout
+    texts = {
+        "firewall.sh": read_source("access/firewall.sh").replace(
+            DEFAULT_LAYOUT.firewall, layout.firewall
+        ),
+        "redis-firewall.service": render("access/redis-firewall.service.j2", layout=layout),
+    }
     if rules:
-        texts |= rules.files()
+        texts |= rules.files(layout)
     return {**scripts(SCRIPT), **{f"files/{name}": text.encode() for name, text in texts.items()}}
 
 
 def _change(node: Node, rules: Rules | None) -> None:
-    with node.journaled("provision", STEP), uploaded(node, SCRIPT, installer(rules)) as script:
+    with (
+        node.journaled("provision", STEP),
+        uploaded(node, SCRIPT, installer(node, rules)) as script,
+    ):
         if rules:
             _replace(node, script, rules)
         else:

@@ -17,9 +17,10 @@ from redis_ha.inventory.load import restore_inventory
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.provision.records.diff import Difference
 from redis_ha.provision.records.keys import Table, Tables, redacted
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 ACCESS = "access"
-ACCESS_FILE = "/var/lib/redis-ha/access.json"
+ACCESS_FILE = f"{DEFAULT_LAYOUT.state}/access.json"
 Model = TypeVar("Model", bound=BaseModel)
 
 

@@ -6,6 +6,7 @@ from redis_ha import nodes
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Script, uploaded
 from redis_ha.proc import Result
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.unit.nodes.doubles import RecordingNode
 
 OUTPUT = """\
@@ -25,8 +26,8 @@ def test_empty_output_has_no_markers() -> None:
 
 
 def test_permanent_marker_is_in_var_lib() -> None:
-    assert nodes.marker_path("1", survives_restart=False) == "/run/redis-ha.1"
-    assert nodes.marker_path("1", survives_restart=True) == "/var/lib/redis-ha.1"
+    assert nodes.marker_path(DEFAULT_LAYOUT, "1", survives_restart=False) == "/run/redis-ha.1"
+    assert nodes.marker_path(DEFAULT_LAYOUT, "1", survives_restart=True) == "/var/lib/redis-ha.1"
 
 
 def test_script_is_uploaded_with_its_library_and_runs_as_root() -> None:

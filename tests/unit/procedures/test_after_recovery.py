@@ -5,8 +5,8 @@ import pytest
 from redis_ha import secrets
 from redis_ha.monitor import credentials
 from redis_ha.operations import rotation, secrets_recovery
-from redis_ha.roles.guard import ADOPTED_CONFIG
 from tests.unit.procedures import sets
+from tests.unit.procedures.fake.guard import ADOPTED_CONFIG
 from tests.unit.procedures.state_folders import folder_of, lose_folder, recover
 
 pytestmark = pytest.mark.slow

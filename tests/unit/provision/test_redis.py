@@ -27,7 +27,7 @@ CASES = {
 
 @pytest.mark.parametrize(("unit", "commands"), CASES.values(), ids=CASES)
 def test_stop_commands_are_those_before_our_drop_in(unit: str, commands: list[str]) -> None:
-    assert redis.stop_commands(unit) == commands
+    assert redis.stop_commands(unit, "10-redis-ha.conf") == commands
 
 
 def test_systemd_expands_nothing_in_the_names_of_append_only_files(tmp_path) -> None:

@@ -12,9 +12,10 @@ from redis_ha.guard.loop import Guard
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.rules import Step
 from redis_ha.guard.storage import StorageReport
-from redis_ha.roles.guard import ADOPTED_CONFIG, CHOSEN, CONFIG, REPLACED, STATE
+from redis_ha.roles.guard import CHOSEN, CONFIG, REPLACED, STATE
 from tests.unit.procedures.fake.world import Refused
 
+ADOPTED_CONFIG = "/etc/redis-ha/guard.conf"
 GUARD_CONFIGS = (CONFIG, ADOPTED_CONFIG)
 WAIT_S = 0.25
 """The fake reacts at once. So each wait of a guard counts as this long, to end its loops soon."""

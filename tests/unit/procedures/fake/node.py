@@ -175,7 +175,7 @@ class FakeNode(Node):
                 yield f"{machine.written_s} {path}"
 
     def path(self, absolute):
-        return absolute
+        return self.layout.path(absolute)
 
     def read(self, *paths):
         return {path: self.machine.text(path) for path in paths}

@@ -17,6 +17,7 @@ from redis_ha.ports import Reachability
 from redis_ha.proc import Result as Output
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import StepResult
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.unit import builders
 
 OPERATOR = "10.213.7.1"
@@ -108,11 +109,11 @@ def test_rules_allow_the_nodes_this_machine_and_the_networks(tmp_path: Path) -> 
     assert found
     nodes = ", ".join(f"10.213.7.{host}" for host in (1, 11, 12, 13, 21))
     assert str(found) == f"only {nodes}, 192.0.2.0/24, fd00::/64 reach the ports 6379, 26379"
-    text = " ".join(found.files()["firewall.nft"].split())
+    text = " ".join(found.files(DEFAULT_LAYOUT)["firewall.nft"].split())
     assert "elements = { 6379, 26379 }" in text
     assert "type ipv6_addr; flags interval elements = { fd00::/64 }" in text
     assert text.endswith("ip6 saddr @allowed6 accept tcp dport @ports reject with tcp reset } }")
-    assert "ip6" not in str(rules(tmp_path, "192.0.2.0/24").files()["firewall.nft"])  # type: ignore[union-attr]
+    assert "ip6" not in str(rules(tmp_path, "192.0.2.0/24").files(DEFAULT_LAYOUT)["firewall.nft"])  # type: ignore[union-attr]
 
 
 def test_only_nodes_with_closed_ports_have_rules(tmp_path: Path) -> None:
@@ -146,7 +147,7 @@ def test_networks_that_lose_their_access_are_named(tmp_path: Path, name: str) ->
     assert old
     built, nodes = machines(tmp_path, [], "192.0.2.0/24")
     nodes["redis1"].read = lambda *paths: {
-        path: old.files()[name] if path.endswith(name) else None for path in paths
+        path: old.files(DEFAULT_LAYOUT)[name] if path.endswith(name) else None for path in paths
     }
     _, (first, second, _) = apply(built, is_check=True)
     assert first.endswith("; no longer allowed: 198.51.100.7, fd00::/64")
