@@ -20,6 +20,7 @@ from rich.table import Table
 from redis_ha.nodes.environment import opened
 from redis_ha.operations import benchmark, lifecycle
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard
 
 WITHOUT, SHIPPED, HISTORY = "no-guard", "guard", "history"
@@ -62,7 +63,10 @@ def running(folder: Path, name: str, network: int) -> Iterator[Callable[[], floa
     with opened(str(inventory), "local") as environment, ExitStack() as stack:
         stack.callback(lifecycle.down, environment, "purge")
         result = lifecycle.up(
-            environment, lambda _: None, request=ProvisionRequest(confirm=bool), only_required=True
+            ScriptRun.for_servers(
+                environment, lambda _: None, request=ProvisionRequest(confirm=bool)
+            ),
+            only_required=True,
         )
         master = environment.node(str(result.snapshot.master))
         if name == WITHOUT:

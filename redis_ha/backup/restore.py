@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 
 from redis_ha.backup import source, trial
@@ -19,7 +20,7 @@ from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, first_master, plan, stored_data
+from redis_ha.provision import apply, first_master, stored_data
 from redis_ha.provision.access import team
 from redis_ha.provision.files import DATA
 from redis_ha.provision.request import ProvisionRequest
@@ -57,7 +58,7 @@ def planned(
     name, master = environment.topology.name, _master(environment, query.read_snapshot(environment))
 
     def apply(on_step: OnStep, log: Log) -> Done:
-        run = ScriptRun(environment, plan.required_roles(), on_step, log)
+        run = ScriptRun.for_servers(environment, on_step, log)
         snapshot = replace_data(run, master, backup_loader(run, master, file))
         return Done(f"{name} has the data of {source.name(file)}", snapshot)
 
@@ -198,7 +199,7 @@ def _start_with(
         _start_all(environment)
     delete_upload(master)
     request = ProvisionRequest(data_from=master.name)
-    return apply.provision_required(environment, run.on_step, run.log, request)
+    return apply.provision_required(replace(run, request=request))
 
 
 def _save_data(run: ScriptRun, node: Node) -> set[str]:
@@ -257,7 +258,7 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
         if all_follow(before, master):
             _start_all(environment)
         request = ProvisionRequest(data_from=before.master)
-        apply.provision_required(environment, run.on_step, run.log, request)
+        apply.provision_required(replace(run, request=request))
     except RedisHaError as error:
         return f"it has its old data again, but: {error}"
     return "it runs with its old data again"

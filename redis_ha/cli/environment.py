@@ -134,7 +134,6 @@ def up(
     from redis_ha.encryption import Key
     from redis_ha.nodes.release import downgrading
     from redis_ha.operations import lifecycle, move_in
-    from redis_ha.provision.plan import required_roles
     from redis_ha.provision.request import ProvisionRequest
     from redis_ha.provision.scripts import ScriptRun
 
@@ -148,7 +147,7 @@ def up(
     )
     backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ and not is_move else None
     steps, summary = output.Steps(), None
-    run = ScriptRun(environment, required_roles(), steps.add, progress, request)
+    run = ScriptRun.for_servers(environment, steps.add, progress, request)
     with (
         move.explaining_exit(environment),
         downgrading(is_wanted=downgrade),
@@ -159,9 +158,7 @@ def up(
             summary = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)
         elif data_from and not backup:
             move.keep_copy(run, steps)
-        result = lifecycle.up(
-            environment, steps.add, progress, request, backup=backup, display=steps
-        )
+        result = lifecycle.up(run, backup=backup, display=steps)
         if is_move:  # the master may fail as soon as this command exits
             wait.wait_settled(environment)
         next_steps = summary() if summary else []

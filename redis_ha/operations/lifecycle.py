@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 
@@ -35,7 +35,7 @@ from redis_ha.provision import (
 from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team, tls
 from redis_ha.provision.replacement import PreviousSet, Removal
-from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
+from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 
 Display = AbstractContextManager[object]
@@ -82,11 +82,59 @@ class UpResult:
             raise CheckFailed(f"{cause}: {problems[0]}", fix=fix)
 
 
+@dataclass
+class _Changes:
+    """What `up` has changed so far.
+
+    Args:
+        on_step: also receives each step.
+        updated: the nodes that a provisioning step has changed.
+        others: the changes that are not provisioning steps.
+    """
+
+    on_step: OnStep
+    updated: set[str] = field(default_factory=set)
+    others: list[str] = field(default_factory=list)
+
+    def add_step(self, step: StepResult) -> None:
+        if step.result == "changed":
+            self.updated.add(step.node)
+        self.on_step(step)
+
+    @contextmanager
+    def reported(self, environment: Environment) -> Iterator[None]:
+        """On an error, report what has changed in an existing set and what is still running."""
+        is_installed = bool(records.applied_here(environment))
+        try:
+            yield
+        except RedisHaError as error:
+            lines = [f"  {change}" for change in self.others]
+            if is_installed and self.updated:
+                lines.append(f"  updated {', '.join(sorted(self.updated))}")
+            if lines:
+                running = _still_running(environment)
+                error.details = [*error.details, "changed so far:", *lines, running]
+            raise
+
+
+@dataclass(frozen=True)
+class _StartedNodes:
+    """What `up` has learned by the time that the nodes run.
+
+    Args:
+        run: the run for the usable nodes.
+        unusable: why application servers cannot be used, by name.
+        is_undone: whether all leftovers of killed commands are reverted. Some need running servers.
+    """
+
+    run: ScriptRun
+    unusable: Mapping[str, str]
+    removal: Removal
+    is_undone: bool
+
+
 def up(
-    environment: Environment,
-    on_step: OnStep,
-    log: Log = no_log,
-    request: ProvisionRequest = DEFAULT_REQUEST,
+    run: ScriptRun,
     *,
     backup: tuple[Path, Key] | None = None,
     only_required: bool = False,
@@ -101,36 +149,39 @@ def up(
     Raises:
         RedisHaError: the set is not up; `apply.provision` lists the reasons.
     """
-    if backup and request.data_from:
-        raise RedisHaError("name only one of `--from` and `--data-from`")
-    request = replace(request, confirm=cache(request.confirm))  # each question is asked once
-    run = ScriptRun(environment, plan.required_roles(), on_step, log, request)
+    environment, changes = run.environment, _Changes(run.on_step)
+    request = replace(run.request, confirm=cache(run.request.confirm))  # ask each question once
+    run = replace(run, on_step=changes.add_step, request=request)
     _check_start(run, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
-    with opened as file, environment.changing(), display, _reporting_changes(run) as changes:
-        unusable = _check_machines(run, file)
-        run.environment = environment.without(unusable)
-        _check_inventory(run, file)
-        with replacement.previous_set(run.environment) as previous:
-            _check_running_set(run, previous, only_required=only_required)
-            removal = _change_nodes(run, previous, changes)
-        snapshot = _provision_servers(run, file, removal)
+    with opened as file, environment.changing(), display, changes.reported(environment):
+        nodes = _start_nodes(run, file, changes.others, only_required=only_required)
+        snapshot = _provision_servers(nodes, file)
         if only_required:
             new_set.finish(environment)
-            return UpResult(snapshot, {}, [], unusable)
-        return _provision_services(run, snapshot, unusable)
+            return UpResult(snapshot, {}, [], nodes.unusable)
+        return _provision_services(nodes.run, snapshot, nodes.unusable)
 
 
-def start_nodes(run: ScriptRun) -> None:
-    """Run the steps of `up` that come before provisioning. The caller holds the lock."""
+def start_nodes(run: ScriptRun) -> ScriptRun:
+    """Do what `up` does before provisioning; return the run for that. The caller holds the lock."""
     _check_start(run, only_required=False)
-    run.environment = run.environment.without(_check_machines(run, None))
-    _check_inventory(run, None)
-    with replacement.previous_set(run.environment) as previous:
-        _check_running_set(run, previous, only_required=False)
-        _change_nodes(run, previous, [])
-    recover.undo(run.environment, run.log, may_postpone=True)
-    run.environment = run.environment.with_handover_of_nodes()
+    return _start_nodes(run, None, [], only_required=False).run
+
+
+def _start_nodes(
+    run: ScriptRun, file: Source | None, changes: list[str], *, only_required: bool
+) -> _StartedNodes:
+    """Run the checks, change the nodes, and revert the leftovers of killed commands."""
+    unusable = _check_machines(run, file)
+    usable = replace(run, environment=run.environment.without(unusable))
+    _check_inventory(usable, file)
+    with replacement.previous_set(usable.environment) as previous:
+        request = _check_running_set(usable, previous, only_required=only_required)
+        removal = _change_nodes(usable, previous, changes)
+    is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
+    started = replace(run, environment=usable.environment.with_handover_of_nodes(), request=request)
+    return _StartedNodes(started, unusable, removal, is_undone)
 
 
 def _check_start(run: ScriptRun, *, only_required: bool) -> None:
@@ -175,12 +226,13 @@ def _check_inventory(run: ScriptRun, file: Source | None) -> None:
 
 def _check_running_set(
     run: ScriptRun, previous: PreviousSet | None, *, only_required: bool
-) -> None:
-    """Run the checks that need live servers and cannot wait until provisioning."""
+) -> ProvisionRequest:
+    """Run the checks that need the servers as they are now; return the request with the result."""
     if not only_required:
         _confirm_impact(run, previous)
-    if previous:
-        run.request = replace(run.request, keys_fit=apply.check_previous(run, previous))
+    if not previous:
+        return run.request
+    return replace(run.request, keys_fit=apply.check_previous(run, previous))
 
 
 def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
@@ -201,38 +253,10 @@ def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
         tls.confirm_clients(current.environment, current.read_snapshot(), request.confirm_tls)
 
 
-@contextmanager
-def _reporting_changes(run: ScriptRun) -> Iterator[list[str]]:
-    """On an error, report what has changed in an existing set and what is still running.
-
-    Yields:
-        A list for the changes that are not provisioning steps.
-    """
-    changes: list[str] = []
-    updated: set[str] = set()
-    on_step, is_installed = run.on_step, bool(records.applied_here(run.environment))
-
-    def record(step: StepResult) -> None:
-        if step.result == "changed":
-            updated.add(step.node)
-        on_step(step)
-
-    run.on_step = record
+def _still_running(environment: Environment) -> str:
     try:
-        yield changes
-    except RedisHaError as error:
-        if is_installed and updated:
-            changes.append(f"updated {', '.join(sorted(updated))}")
-        if changes:
-            changed = (f"  {change}" for change in changes)
-            error.details = [*error.details, "changed so far:", *changed, _still_running(run)]
-        raise
-
-
-def _still_running(run: ScriptRun) -> str:
-    try:
-        running = run.environment.provider.running()
-        snapshot = query.read_snapshot(run.environment, running, requires_password=False)
+        running = environment.provider.running()
+        snapshot = query.read_snapshot(environment, running, requires_password=False)
     except RedisHaError:
         return f"`{CMD} status` shows what still runs"
     servers = [server.name for server in snapshot.nodes if not server.is_down]
@@ -263,20 +287,19 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     return removal
 
 
-def _provision_servers(run: ScriptRun, file: Source | None, removal: Removal) -> Snapshot:
-    """Revert the leftovers of killed commands, then provision Redis and the Sentinels."""
-    log, request = run.log, run.request
-    is_undone = recover.undo(run.environment, log, may_postpone=True)
-    environment = run.environment = run.environment.with_handover_of_nodes()
+def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
+    """Provision Redis and the Sentinels, and finish the change of nodes."""
+    run = nodes.run
+    environment, log, request = run.environment, run.log, run.request
     if file:
         request = replace(request, data_from=new_set.place(run, file))
     else:
         new_set.require_finished(environment)
     log("provisioning Redis and Sentinel")
-    snapshot = apply.provision_required(environment, run.on_step, log, request)
-    if not is_undone:
+    snapshot = apply.provision_required(replace(run, request=request))
+    if not nodes.is_undone:
         recover.undo(environment, log)
-    snapshot = replacement.finish(environment, removal, snapshot, log)
+    snapshot = replacement.finish(environment, nodes.removal, snapshot, log)
     if names := environment.provider.pending_restarts().after:
         rollout.restart_nodes(run, environment.provider, names)
         snapshot = wait.wait_healthy(environment)
@@ -294,7 +317,7 @@ def _provision_services(
     request = replace(run.request, data_from=None)  # the servers have their data by now
     if plan.optional_roles(environment):
         run.log("provisioning the other services")
-    missing = apply.provision_optional(environment, run.on_step, run.log, snapshot, request)
+    missing = apply.provision_optional(replace(run, request=request), snapshot)
     new_set.finish(environment)
     credentials.report_outdated(environment, run.log)
     snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime

@@ -53,7 +53,9 @@ def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, displa
             return
         switch.reopen_source(environment, lambda: source, run.log)
         with display:
-            record, info = _install(run, source, wanted)
+            info = _check_source(run, source, wanted)
+            run = lifecycle.start_nodes(run)
+            record = _install(run, source, wanted, info)
         _copy_and_switch(run, source, record, info, ask)
 
 
@@ -69,13 +71,17 @@ def _repeat(
             _start_with_copy(run, record)
 
 
-def _install(run: ScriptRun, source: Source, wanted: MoveRecord) -> tuple[MoveRecord, Info]:
-    """Check the source, and install the set without starting its guards and Sentinels."""
+def _check_source(run: ScriptRun, source: Source, wanted: MoveRecord) -> Info:
+    """Check that the source can be copied to these nodes, and say what that means for it."""
     info = checks.require_suitable(run.environment, source, wanted, may_evict=run.request.may_evict)
     _require_new(run.environment)
     run.log(checks.sync_cost(source, info))
     _log_differences(run, source)
-    lifecycle.start_nodes(run)
+    return info
+
+
+def _install(run: ScriptRun, source: Source, wanted: MoveRecord, info: Info) -> MoveRecord:
+    """Install the set without starting its guards and Sentinels."""
     environment, folder = run.environment, run.environment.folder
     _require_new(environment)  # stopped nodes could not be checked earlier
     checks.require_route(replication.first_node(environment), source)
@@ -87,7 +93,7 @@ def _install(run: ScriptRun, source: Source, wanted: MoveRecord) -> tuple[MoveRe
         _provision(run)
         record = record.save(folder, inventory=digest)
     checks.require_compatible(info, replication.wait_for_nodes(environment))
-    return record, info
+    return record
 
 
 def _log_differences(run: ScriptRun, source: Source) -> None:
@@ -214,7 +220,7 @@ def keep_copy(run: ScriptRun, record: MoveRecord, display: Display) -> None:
 
 def _start_with_copy(run: ScriptRun, record: MoveRecord) -> None:
     """Leave the choice of the master to the guards, which `lifecycle.up` starts."""
-    lifecycle.start_nodes(run)
+    run = lifecycle.start_nodes(run)
     with suppress(Unreachable):  # it forgets the source when it starts again
         replication.detach(run.environment)
     switch.open_gates(run.environment)

@@ -91,7 +91,7 @@ def provision(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node did not get back in sync after its change.
     """
-    run = _start_run(environment, roles, on_step, log, request)
+    run = _start_run(ScriptRun(environment, roles, on_step, log, request))
     only_logs = request.is_check or request.is_planned  # a reviewer has approved the saved plan
     team.require_agreement(
         run.environment, log, _log_and_agree(log) if only_logs else request.confirm
@@ -158,17 +158,11 @@ def _kept_nodes(environment: Environment, previous: Environment) -> set[str]:
     return {node.name for node in previous.server_nodes if node.address in addresses}
 
 
-def _start_run(
-    environment: Environment,
-    roles: Sequence[Role],
-    on_step: OnStep,
-    log: Log,
-    request: ProvisionRequest,
-) -> ScriptRun:
-    """Check the request and the state folder, and return the run."""
-    _check_request(environment, roles, request)
-    environment = environment.with_handover_of_nodes().accepting_expired()  # this run replaces them
-    run = ScriptRun(environment, roles, on_step, log, request)
+def _start_run(run: ScriptRun) -> ScriptRun:
+    """Check the request and the state folder, and return the run with what the nodes report."""
+    _check_request(run.environment, run.roles, run.request)
+    # This run replaces expired certificates.
+    run = replace(run, environment=run.environment.with_handover_of_nodes().accepting_expired())
     if _uses_state(run):
         _require_own(run)
     return run
@@ -428,12 +422,7 @@ def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
     run.has_changed = True
 
 
-def provision_required(
-    environment: Environment,
-    on_step: OnStep,
-    log: Log = no_log,
-    request: ProvisionRequest = DEFAULT_REQUEST,
-) -> Snapshot:
+def provision_required(run: ScriptRun) -> Snapshot:
     """Provision the required roles, and return the state of the set once it is healthy.
 
     The Sentinels then forget unexpected servers that have stopped. Running ones are left alone.
@@ -443,36 +432,31 @@ def provision_required(
         RedisHaError: a script failed, or a password was rejected.
         TimedOut: all servers are running, but the set is not healthy.
     """
-    run = _start_run(environment, plan.required_roles(), on_step, log, request)
-    snapshot = _apply(run, changes_tls=False)  # `provision_optional` does that
-    return restart.reset_sentinels(environment, wait_healthy(environment, snapshot=snapshot), log)
+    snapshot = _apply(_start_run(run), changes_tls=False)  # `provision_optional` does that
+    snapshot = wait_healthy(run.environment, snapshot=snapshot)
+    return restart.reset_sentinels(run.environment, snapshot, run.log)
 
 
-def provision_optional(
-    environment: Environment,
-    on_step: OnStep,
-    log: Log,
-    snapshot: Snapshot,
-    request: ProvisionRequest,
-) -> dict[str, str]:
+def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, str]:
     """Provision the optional roles. Return the error of each one that failed, by role name.
 
     Raises:
         ConfirmationNeeded: a change that affects users was not confirmed.
     """
-    failures = {}
-    tls.confirm_clients(environment, snapshot, request.confirm_tls)
+    environment, failures = run.environment, {}
+    tls.confirm_clients(environment, snapshot, run.request.confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            _apply(_start_run(environment, [role], on_step, log, request), snapshot)
+            _apply(_start_run(replace(run, roles=[role])), snapshot)
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:
             failures[role.name] = f"{error}; retry with `{CMD} provision.{role.name}`"
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
-        _finish_changes(run := ScriptRun(environment, available, on_step, log))
-        _record(run)
+        complete = replace(run, roles=available, request=DEFAULT_REQUEST)
+        _finish_changes(complete)
+        _record(complete)
     return failures
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any
+from typing import Any, Self
 
 from redis_ha import interrupt
 from redis_ha.concurrency import for_each
@@ -14,7 +14,7 @@ from redis_ha.providers import Log, no_log
 from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.hooks import Payload
-from redis_ha.provision.plan import Stage, Task, optional_roles, role_obstacle
+from redis_ha.provision.plan import Stage, Task, optional_roles, required_roles, role_obstacle
 from redis_ha.provision.request import DEFAULT_REQUEST, ProvisionRequest
 from redis_ha.roles.process import Program
 from redis_ha.roles.redis import NAME as REDIS
@@ -121,6 +121,17 @@ class ScriptRun:
     request: ProvisionRequest = DEFAULT_REQUEST
     only_on: frozenset[str] | None = None
     has_changed: bool = field(default=False, init=False)
+
+    @classmethod
+    def for_servers(
+        cls,
+        environment: Environment,
+        on_step: OnStep,
+        log: Log = no_log,
+        request: ProvisionRequest = DEFAULT_REQUEST,
+    ) -> Self:
+        """Return a run of the required roles: Redis, Sentinel and the guard."""
+        return cls(environment, required_roles(), on_step, log, request)
 
     @property
     def is_check(self) -> bool:

@@ -17,6 +17,7 @@ from redis_ha.operations import lifecycle
 from redis_ha.providers import PROVIDERS
 from redis_ha.provision import apply
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from tests import periods
 from tests.contract.inv import Inv
 from tests.suites.support.other_machine import CLIENT, OUTSIDER, Container
@@ -55,7 +56,8 @@ def environment(request: pytest.FixtureRequest) -> Iterator[Environment]:
         was_up = environment.provider.is_up()
         try:
             lifecycle.up(
-                environment, print, print, ProvisionRequest(confirm=bool), only_required=True
+                ScriptRun.for_servers(environment, print, print, ProvisionRequest(confirm=bool)),
+                only_required=True,
             )
             with environment.changing():
                 yield environment

@@ -14,6 +14,7 @@ from redis_ha.errors import NotStarted
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.apply import provision_required
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.wait import now_s, pause_until, poll
 from tests.suites.conftest import SaveRecord
 from tests.suites.support import FILES
@@ -150,7 +151,7 @@ def run_rounds(
 
         def fault_and_repair(master: Node, number: int) -> None:
             strike(master, number)
-            provision_required(environment, lambda _: None)  # as `up` does
+            provision_required(ScriptRun.for_servers(environment, lambda _: None))  # as `up` does
 
         action = partial(fault_and_repair, current_master(environment), number)
         writes = under_load(

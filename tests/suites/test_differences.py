@@ -16,6 +16,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import LocalNode
 from redis_ha.providers import local
 from redis_ha.provision.apply import provision_required
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.verdict import differences
 from tests.suites.support import FILES
 
@@ -69,7 +70,7 @@ def test_provision_removes_a_user_that_a_crash_would_restore(
     send_to(environment, master, "ACL", "DELUSER", "temp")
     deletions = persist.unsaved_deletions(environment, query.read_snapshot(environment))
     assert deletions == {master.name: {"temp"}}
-    provision_required(environment, lambda _: None)
+    provision_required(ScriptRun.for_servers(environment, lambda _: None))
     assert persist.unsaved_deletions(environment, query.read_snapshot(environment)) == {}
     master.units.crash("redis")
     wait.wait_settled(environment)

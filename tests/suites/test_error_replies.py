@@ -15,6 +15,7 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.apply import provision_required
+from redis_ha.provision.scripts import ScriptRun
 from tests.contract.inv import Inv
 from tests.suites.support import server_errors
 from tests.suites.support.server_errors import CauseError
@@ -77,7 +78,7 @@ def status(environment: Environment, _: Path) -> None:
 
 
 def up(environment: Environment, _: Path) -> None:
-    provision_required(environment, print)
+    provision_required(ScriptRun.for_servers(environment, print))
 
 
 def change_master(environment: Environment, _: Path) -> None:
@@ -160,7 +161,7 @@ def test_provision_waits_for_a_replica_that_loads_its_data(environment: Environm
         problems = "; ".join(health.problems(query.read_snapshot(environment)))
         assert f"{name} is loading its data" in problems
         assert not is_reported_down(name, problems)
-        assert health.diagnose(provision_required(environment, print)) == []
+        assert health.diagnose(provision_required(ScriptRun.for_servers(environment, print))) == []
 
 
 def test_a_write_to_a_replica_is_explained(environment: Environment) -> None:

@@ -14,6 +14,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import drift
 from redis_ha.provision.apply import provision_required
+from redis_ha.provision.scripts import ScriptRun
 
 DETECTION_S = 10.0
 """The time in which a Sentinel detects that it cannot use a server."""
@@ -50,7 +51,7 @@ def send_to_sentinel(environment: Environment, node: Node, *words: str) -> str:
 
 def provision_and_check(environment: Environment) -> None:
     """Provision, and check that there are no problems afterwards."""
-    assert health.problems(provision_required(environment, print)) == []
+    assert health.problems(provision_required(ScriptRun.for_servers(environment, print))) == []
 
 
 @contextmanager

@@ -17,6 +17,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files
 from redis_ha.provision.apply import provision_required
+from redis_ha.provision.scripts import ScriptRun
 from tests.suites.support import FILES
 from tests.suites.support.server_settings import (
     differing_nodes,
@@ -69,7 +70,7 @@ def down_and_up(environment: Environment, log: list[str]) -> None:
     persist.persist_all(environment, log.append)
     environment.provider.down(purge=False)
     environment.provider.up(print)
-    provision_required(environment, print)
+    provision_required(ScriptRun.for_servers(environment, print))
 
 
 RESTARTS: dict[str, Restart] = {

@@ -14,7 +14,7 @@ from redis_ha.operations import lifecycle, rotation
 from redis_ha.operations.status import read_status
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import Proxy
-from redis_ha.provision.scripts import StepResult
+from redis_ha.provision.scripts import ScriptRun, StepResult
 from tests.suites.support.proxy_writers import KEY, NEW, Connection, forwarded, writing
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("quick_sentinels")]
@@ -26,7 +26,7 @@ def environment(request: pytest.FixtureRequest) -> Iterator[Environment]:
     option = request.config.getoption
     with opened(option("--inventory"), option("--provider")) as environment:
         try:
-            lifecycle.up(environment, print, print).require_complete()
+            lifecycle.up(ScriptRun.for_servers(environment, print, print)).require_complete()
             yield environment
         finally:
             lifecycle.down(environment, "purge")
@@ -77,7 +77,7 @@ def test_up_follows_a_master_that_changes_while_it_provisions_the_proxy(
             masters.append(switchover.switch_over(environment).new_master)
 
     wait.wait_settled(environment)
-    result = lifecycle.up(environment, switch_over, print)
+    result = lifecycle.up(ScriptRun.for_servers(environment, switch_over, print))
     result.require_complete()
     assert [result.snapshot.master] == masters
     assert read_status(environment).problems == []

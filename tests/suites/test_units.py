@@ -15,6 +15,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 
@@ -124,7 +125,7 @@ def test_deleted_files_are_rewritten_before_a_stop(environment: Environment, mon
     lifecycle.down(environment)
     for node in environment.nodes.values():
         node.close()
-    lifecycle.up(environment, print, print, only_required=True)
+    lifecycle.up(ScriptRun.for_servers(environment, print, print), only_required=True)
     master = environment.node(str(wait.wait_healthy(environment).master))
     with redis_client(environment, master) as client:
         assert client.getdel("kept") == "1"

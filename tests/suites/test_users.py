@@ -20,7 +20,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import rotation
 from redis_ha.operations.rotation import Rotation
 from redis_ha.provision.apply import provision_required
-from redis_ha.provision.scripts import OnStep, StepResult
+from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 from redis_ha.roles import users
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
@@ -53,7 +53,7 @@ def changed(environment: Environment) -> Result:
     with_users = environment.with_tables(Access(users=(shop,))).with_secrets()
 
     def change() -> None:
-        provision_required(with_users, print)
+        provision_required(ScriptRun.for_servers(with_users, print))
         kill_master(with_users)
 
     assert environment.phase is Phase.ONE_PASSWORD
@@ -74,7 +74,9 @@ def test_no_login_and_no_command_was_refused(changed: Result) -> None:
 
 def test_second_run_changes_nothing(changed: Result) -> None:
     steps: list[str] = []
-    provision_required(changed.environment, lambda step: steps.append(step.result))
+    provision_required(
+        ScriptRun.for_servers(changed.environment, lambda step: steps.append(step.result))
+    )
     assert {*steps} == {"ok"}
 
 
@@ -193,7 +195,7 @@ def test_missing_rights_are_named_and_restored(changed: Result) -> None:
         send(client, "ACL", "SETUSER", "replica", "-psync", "-replconf")
     assert {("sentinel_rights", node.name), ("server_rights", node.name)} <= problems()
     assert "replica_login" in dict(problems())
-    provision_required(environment, print)
+    provision_required(ScriptRun.for_servers(environment, print))
     wait_until(problems, accept=lambda found: not found, what="no problem", timeout_s=60)
 
 
@@ -267,7 +269,11 @@ def test_way_back_loses_no_write(changed: Result) -> None:
     back = changed.environment.with_tables(Access(users=False))
     acl_log(back, "RESET")
     with_password = back.planned(Phase.ONE_PASSWORD)  # clients that send only a password
-    writes = under_load(with_password, lambda: provision_required(back, print), "one-password")
+    writes = under_load(
+        with_password,
+        lambda: provision_required(ScriptRun.for_servers(back, print)),
+        "one-password",
+    )
     assert back.phase is Phase.ONE_PASSWORD
     assert (writes.acknowledged > 0, writes.lost) == (True, 0)
     assert acl_log(back) == []
@@ -283,5 +289,5 @@ def test_only_password_changes_without_a_lost_write(
     assert [*first.waiting] == ["default"]
     assert second == Rotation(("default",))
     steps: list[str] = []
-    provision_required(with_password, lambda step: steps.append(step.result))
+    provision_required(ScriptRun.for_servers(with_password, lambda step: steps.append(step.result)))
     assert {*steps} == {"ok"}

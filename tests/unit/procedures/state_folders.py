@@ -5,6 +5,7 @@ import shutil
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.nodes import identity
 from redis_ha.operations import lifecycle, rotation, secrets_recovery
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 
 FOREIGN = (
@@ -34,7 +35,7 @@ def as_earlier_release(fake):
 
 
 def up(fake):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log)
+    return lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
 
 
 def recover(fake):

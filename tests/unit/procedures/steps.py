@@ -9,6 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from redis_ha.monitor import source
 from redis_ha.monitor.exporter import Exporter
 from redis_ha.operations import lifecycle
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.fake.fake_set import FakeProvider
 
 
@@ -85,7 +86,7 @@ NODES = ("redis1", "redis2", "redis3")
 
 
 def up(fake):
-    lifecycle.up(fake.environment, fake.on_step, fake.log).require_complete()
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log)).require_complete()
 
 
 def damage(fake, names, process, change):

@@ -11,6 +11,7 @@ from redis_ha.encryption import Key
 from redis_ha.inventory.access import Access
 from redis_ha.operations import lifecycle, renewal, rotation
 from redis_ha.provision import uninstall, upgrade
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
 from tests.unit.procedures.fake.fake_set import FakeSet, three_nodes
@@ -60,7 +61,10 @@ def with_backup(fake):
 
 
 def up_from_backup(fake):
-    lifecycle.up(fake.environment, fake.on_step, fake.log, backup=(backup().path, Key()))
+    lifecycle.up(
+        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log),
+        backup=(backup().path, Key()),
+    )
 
 
 def leave(fake, *, is_check=False):
@@ -79,7 +83,7 @@ def adopt_and_provision(fake):
 
 def down_and_up(fake):
     lifecycle.down(fake.environment)
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
 
 
 def with_updates(fake):

@@ -19,6 +19,7 @@ from redis_ha.operations.status import heal
 from redis_ha.provision import application_servers, uninstall
 from redis_ha.provision.access import certificates, firewall
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.builders import changed
 from tests.unit.procedures import sets
 from tests.unit.procedures.steps import Machines, change_redis
@@ -41,7 +42,9 @@ def run(fake, procedure, *arguments, **options):
 
 
 def up(fake, **options):
-    return lifecycle.up(opened(fake), fake.on_step, fake.log, ProvisionRequest(**options))
+    return lifecycle.up(
+        ScriptRun.for_servers(opened(fake), fake.on_step, fake.log, ProvisionRequest(**options))
+    )
 
 
 def rotate(fake, only="", **options):

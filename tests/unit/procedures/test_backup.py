@@ -13,6 +13,7 @@ from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.inventory.model import Backup
 from redis_ha.operations import lifecycle
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb as snapshots
 from tests.unit.procedures.sets import KEYS
@@ -237,7 +238,8 @@ def test_set_that_takes_writes_keeps_the_restored_data(fake, backup):
 
 def up_from(fake, backup):
     return lifecycle.up(
-        fake.environment, fake.on_step, fake.log, backup=(backup.path, encryption.Key())
+        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log),
+        backup=(backup.path, encryption.Key()),
     )
 
 
@@ -269,10 +271,10 @@ def test_plain_up_stops_after_an_interrupted_up_from(empty, backup, event):
     with pytest.raises(KeyboardInterrupt):
         up_from(empty, backup)
     with pytest.raises(RedisHaError, match=rf"up --from {backup.path}` finishes it.*`rm "):
-        lifecycle.up(empty.environment, empty.on_step, empty.log)
+        lifecycle.up(ScriptRun.for_servers(empty.environment, empty.on_step, empty.log))
     assert not [machine for machine in empty.world.machines.values() if machine.running]
     up_from(empty, backup)
-    lifecycle.up(empty.environment, empty.on_step, empty.log)
+    lifecycle.up(ScriptRun.for_servers(empty.environment, empty.on_step, empty.log))
     assert empty.keys() == [OLDER] * 3
 
 
@@ -281,9 +283,9 @@ def test_second_way_after_an_unfinished_up_from_starts_an_empty_set(empty, backu
     with pytest.raises(RedisHaError, match="cannot load"):
         up_from(empty, backup)
     with pytest.raises(RedisHaError, match="has not finished") as error:
-        lifecycle.up(empty.environment, empty.on_step, empty.log)
+        lifecycle.up(ScriptRun.for_servers(empty.environment, empty.on_step, empty.log))
     Path(re.findall("`rm (.*?)`", str(error.value))[0]).unlink()
-    lifecycle.up(empty.environment, empty.on_step, empty.log)
+    lifecycle.up(ScriptRun.for_servers(empty.environment, empty.on_step, empty.log))
     assert (empty.keys(), empty.problems()) == ([{}] * 3, [])
 
 

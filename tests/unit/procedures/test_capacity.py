@@ -7,6 +7,7 @@ import pytest
 from redis_ha.errors import NotApplicable
 from redis_ha.operations import lifecycle
 from redis_ha.provision import capacity
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import Redis
 from tests.unit.procedures.fake import redis_server, scripts
 from tests.unit.procedures.sets import KEYS
@@ -69,7 +70,7 @@ def test_stopped_set_stays_stopped_after_a_refusal(fake, report, settings, reaso
 def test_stopped_set_gets_settings_that_fit(fake):
     stop(fake)
     change_redis(fake, databases=8, maxmemory="9mb")
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
     assert (fake.keys(), limits(fake)) == ([KEYS] * 3, {9})
     assert not [event for event in fake.events if "BGREWRITEAOF" in event]
 

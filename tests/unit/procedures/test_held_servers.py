@@ -12,6 +12,7 @@ from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import guard, uninstall
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import NOTE, OLD_NOTE, STATE
 from redis_ha.templates import read_source
 from tests.unit.procedures import sets
@@ -25,7 +26,9 @@ BASE = f"{DATA}/appendonlydir/appendonly.aof.1.base.rdb"
 
 
 def up(fake, **options):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
+    return lifecycle.up(
+        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
+    )
 
 
 def verdict(fake):

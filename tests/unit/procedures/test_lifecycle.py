@@ -15,6 +15,7 @@ from redis_ha.operations import lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import inventory_changes, upgrade
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import Machines
 
@@ -23,7 +24,9 @@ SWITCHOVER = ["redis2", "redis3", "promotes redis2", "redis1"]
 
 
 def up(fake, **options):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
+    return lifecycle.up(
+        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
+    )
 
 
 def test_up_starts_a_set_and_then_changes_nothing(empty):
@@ -39,7 +42,11 @@ def test_up_starts_a_set_and_then_changes_nothing(empty):
 
 def test_up_logs_a_line_before_it_installs_the_servers(empty):
     lines_at_step = []
-    lifecycle.up(empty.environment, lambda _: lines_at_step.append([*empty.lines]), empty.log)
+    lifecycle.up(
+        ScriptRun.for_servers(
+            empty.environment, lambda _: lines_at_step.append([*empty.lines]), empty.log
+        )
+    )
     assert "provisioning Redis and Sentinel" in lines_at_step[0]
 
 
@@ -127,7 +134,7 @@ def test_up_logs_in_before_its_display_and_needs_every_server(fake, machines):
     state.remember(fake.topology.name, fake.provider)
     fake.machine("redis3").is_reachable = False
     with pytest.raises(CheckFailed, match=r"^redis3: no SSH; then repeat"):
-        lifecycle.up(machines, fake.on_step, display=display())
+        lifecycle.up(ScriptRun.for_servers(machines, fake.on_step), display=display())
     assert fake.events == ["log in", "display"]
     assert machines.provider.problems == {}  # or the task would print them again
 

@@ -8,6 +8,7 @@ from redis_ha.monitor import metrics, reading
 from redis_ha.monitor.check import Check, State
 from redis_ha.operations import lifecycle, maintenance
 from redis_ha.operations.status import read_status
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import lose
 
@@ -33,7 +34,7 @@ def test_maintenance_moves_the_master_and_survives_a_reboot_and_up(fake):
     begin(fake, "redis1")
     lose(fake, "redis1")
     fake.write(order="paid")
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
     assert verdict(fake) == "healthy: redis2 is master; in maintenance: redis1"
     with pytest.raises(CheckFailed, match="redis1 is in maintenance"):
         switchover.switch_over(fake.environment, "redis1")
@@ -60,7 +61,7 @@ def test_the_other_nodes_have_to_take_writes(fake, take_out):
 
 def test_pause_lasts_until_it_is_ended(fake):
     begin(fake, "all")
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
     assert verdict(fake).endswith("redis1 is master; automatic failover is paused for maintenance")
     lose(fake, "redis1")
     fake.sleep(30)
@@ -68,7 +69,7 @@ def test_pause_lasts_until_it_is_ended(fake):
     end(fake, "all")
     fake.sleep(10)
     assert masters(fake) == ["redis2"]
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
     (warning,) = read_status(fake.environment).found.warnings
     assert (warning.node, "maintenance all off" in warning.fix) == ("redis1", True)
 

@@ -28,6 +28,7 @@ from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision import apply, machines, plan, records
 from redis_ha.provision.access import firewall
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard
 from redis_ha.templates import PROJECT
 from tests.unit.procedures import earlier_release, sets
@@ -95,7 +96,8 @@ class Operator:
 
     def up(self, **options):
         has_proxy = bool(self.topology.nodes_with("proxy"))  # a fake machine cannot run one
-        self.run(lifecycle.up, request=ProvisionRequest(**options), only_required=has_proxy)
+        run = self.run(ScriptRun.for_servers, request=ProvisionRequest(**options))
+        lifecycle.up(run, only_required=has_proxy)
 
     def provision(self, **options):
         roles = plan.available_roles(self.environment)

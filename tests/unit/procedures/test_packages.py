@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.provision import apply
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.fake.world import Refused
 
 PACKAGES = "redis1 install the proxy's packages"
@@ -20,7 +21,7 @@ def new(empty):
 
 
 def provision_required(fake):
-    apply.provision_required(fake.environment, fake.on_step, fake.log)
+    apply.provision_required(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
 
 
 def test_packages_of_an_optional_role_come_before_redis(new):

@@ -13,6 +13,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.faults import loading
 from redis_ha.journal import FOLDER, SURVIVES_RESTART, Change
 from redis_ha.operations import lifecycle
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.sets import KEYS
 
 LONG_AGO = "2026-01-02T03:04:05+00:00"
@@ -221,7 +222,7 @@ def test_up_repairs_a_server_that_cannot_start_and_then_undoes_its_change(fake, 
     machine = fake.machine("redis1")
     machine.stop(process)
     del machine.files[machine.config_path(process)]
-    lifecycle.up(fake.environment, lambda _: None)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, lambda _: None))
     assert not marks(fake)
     assert (fake.problems(), fake.master.keys) == ([], KEYS)
 

@@ -8,6 +8,7 @@ from redis_ha.nodes.release import downgrading
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard
 from tests.unit.builders import kinds
 from tests.unit.procedures import sets
@@ -25,7 +26,7 @@ def findings(fake):
 
 
 def up(fake):
-    lifecycle.up(fake.environment, fake.on_step, fake.log)
+    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
 
 
 def test_record_has_no_commit(fake):

@@ -11,6 +11,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 from tests.unit.procedures.sets import KEYS
@@ -26,7 +27,7 @@ def existing_machines(monkeypatch, empty):
 
 
 def up(fake):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log)
+    return lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
 
 
 def swap(fake, *names):
@@ -108,7 +109,7 @@ def test_later_failure_says_what_has_changed_and_what_still_runs(fake):
         r"\n  still running: Redis on redis2 \(master\), redis3, and 2 of 3 Sentinels$"
     )
     with pytest.raises(RedisHaError, match=report):
-        lifecycle.up(environment, fake.on_step, fake.log)
+        lifecycle.up(ScriptRun.for_servers(environment, fake.on_step, fake.log))
 
 
 def test_master_stays_if_no_node_can_take_over(fake):
@@ -162,7 +163,11 @@ def move_all(fake):
 
 
 def up_confirmed(fake):
-    return lifecycle.up(fake.environment, fake.on_step, fake.log, ProvisionRequest(confirm=bool))
+    return lifecycle.up(
+        ScriptRun.for_servers(
+            fake.environment, fake.on_step, fake.log, ProvisionRequest(confirm=bool)
+        )
+    )
 
 
 @pytest.mark.parametrize("command", [up, up_confirmed, FakeSet.provision])

@@ -4,7 +4,7 @@ import pytest
 
 from redis_ha.errors import CommandFailed
 from redis_ha.provision import apply
-from redis_ha.provision.scripts import StepResult
+from redis_ha.provision.scripts import ScriptRun, StepResult
 from tests.unit.procedures.fake.scripts import DUE
 
 
@@ -46,7 +46,7 @@ def test_servers_get_a_second_query_only_after_packages_have_changed(fake, has_p
     answer = sentinel.answer
     sentinel.answer = lambda client, words: queries.append(words) or answer(client, words)
     fake.machine("redis2").has_packages = has_packages
-    apply.provision_required(fake.environment, fake.on_step)
+    apply.provision_required(ScriptRun.for_servers(fake.environment, fake.on_step))
     assert sum("CKQUORUM" in words for words in queries) == (1 if has_packages else 3)
 
 

@@ -23,6 +23,7 @@ from redis_ha.operations.status import read_status
 from redis_ha.provision import apply, inventory_changes, plan, records
 from redis_ha.provision.access import firewall
 from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
 from tests.unit.procedures.steps import Machines
@@ -329,7 +330,7 @@ def test_old_inventory_needs_a_confirmation(team, empty, keys, difference):
         with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: {difference}; nothing was"):
             command()
     with pytest.raises(ConfirmationNeeded, match=difference):
-        ben.run(lifecycle.up)
+        lifecycle.up(ben.run(ScriptRun.for_servers))
     with pytest.raises(CheckFailed, match=r"the table \[access\] on the nodes"):
         old_plan.require_same(ben.plan())
     assert {*empty.events} == {"log in"}
@@ -370,7 +371,7 @@ def test_up_says_if_it_has_outdated_the_credentials(team, empty, tmp_path, keys,
     anna, _ = team
     anna.write_services(tmp_path)
     anna.edit(**keys)
-    anna.run(lifecycle.up)
+    lifecycle.up(anna.run(ScriptRun.for_servers))
     assert any("need new credentials" in line for line in empty.lines) is is_outdated
 
 
