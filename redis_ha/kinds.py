@@ -223,6 +223,7 @@ class Kind(StrEnum):
     FOREIGN_UNIT = "foreign_unit", WARNING, "a handwritten unit replaces that of the package", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
+    OLD_PROGRAM = "old_program", WARNING, "a neighbour has upgraded the Redis package", SSH
     RELEASE = "release", WARNING, "the nodes run a different release of redis-ha", SSH
     BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"
     BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed (only `monitor`)"

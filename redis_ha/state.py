@@ -23,6 +23,8 @@ OWNER = "inventory"
 """The file with the path of the inventory that owns a folder."""
 APPLIED = "applied.json"
 """The file in the folder of an environment with the inventory that was applied last."""
+INSTANCE = "instance"
+"""The file in the folder of an environment with the inventory key of this name."""
 PROVIDER = "provider"
 """The file with the provider of the existing nodes."""
 
@@ -192,6 +194,6 @@ def forget(inventory: str, provider: str) -> None:
     parent = STATE / inventory
     if last_used(inventory) == provider:
         (parent / PROVIDER).unlink()
-    # `status` creates folders as well, which have only a lock.
-    if not [path for path in parent.glob("*/*") if path.name != LOCK]:
+    # `status` creates folders as well, which have only these files.
+    if not [path for path in parent.glob("*/*") if path.name not in (LOCK, INSTANCE)]:
         (parent / OWNER).unlink(missing_ok=True)

@@ -85,10 +85,14 @@ end_trial() {
 	rm -f "$TRIAL"
 }
 
+no_trial() { [ -z "$(systemctl list-units --no-legend --state=waiting 'redis-*-firewall-back-*.timer')" ]; }
+
 try() {
 	require try
 	end_trial
 	if firewalld_runs; then
+		# The reload at the end of a neighbour's trial would also end this one
+		within $((2 * SECONDS_LEFT)) no_trial || die "the firewall of another set is on trial: repeat the command later"
 		begin_trial "{ cp $POLICY_RULES $POLICY || rm -f $POLICY; }; firewall-cmd --reload"
 		try_policy "$FILES/firewall.xml"
 		return

@@ -9,6 +9,7 @@
 #   clock SECONDS              the time of this machine (epoch)
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
+#   enterprise                 a named set cannot be installed on this distribution
 #   selinux COMMAND            SELinux would block a server; this command allows what it needs
 set -euo pipefail
 
@@ -120,6 +121,7 @@ main() {
 	parse "$@"
 	address
 	echo "clock $(date +%s)"
+	[ -z "$SET_INSTANCE" ] || have apt-get || echo enterprise
 	unwritable
 	selinux
 	[ -e "$OURS" ] || [ -e "${OURS%/*}/info-period.sh" ] || servers

@@ -55,6 +55,8 @@ needed() {
 	[ "${value:-$QUEUE}" -ge "$QUEUE" ] || echo "$SYSCTL net.core.somaxconn = 1024"
 	# Otherwise a fork copies 2 MiB for each changed key
 	! grep -qsF '[always]' "$ROOT$HUGE_PAGES" || echo "$TMPFILES w $HUGE_PAGES - - - - madvise"
+	# The unit of a named set has its limit, and may not be installed yet
+	[ -z "$SET_INSTANCE" ] || return 0
 	value=$(systemctl show --property=LimitNOFILE --value "$UNIT" 2>/dev/null || true)
 	[[ ! $value =~ ^[0-9]+$ || $value -ge $OPEN_FILES ]] || echo "$LIMITS LimitNOFILE=65536"
 }

@@ -3,6 +3,7 @@
 # These are the defaults. Each upload replaces this file with the names of its set.
 # shellcheck disable=SC2034  # the variables are for the scripts
 
+SET_INSTANCE=''
 SET_CONFIG=/etc/redis
 SET_TOOL_CONFIG=/etc/redis-ha
 SET_GUARD_CONFIG=/etc/redis/guard.conf

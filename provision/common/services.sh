@@ -96,7 +96,9 @@ systemd_restart() {
 		grep -q 'timed out. Killing' || report "$2" killed
 }
 
-systemd_stop() { quietly systemctl stop "$1"; }
+systemd_stop() { quietly stop_unit "$1"; }
+# stop_unit UNIT - status 5 means that there is no such unit: a named set gets its units with its files
+stop_unit() { systemctl stop "$1" || [ $? = 5 ]; }
 systemd_reload() { quietly systemctl reload "$1"; }
 
 # started_or_die start|restart UNIT - if it fails, print the end of the unit's log

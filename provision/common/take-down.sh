@@ -78,8 +78,13 @@ remove_files() {
 		rm -f "$ROOT$file"
 		[ ! -e "$ROOT$file.vendor" ] || mv "$ROOT$file.vendor" "$ROOT$file"
 	done
-	rm -rf "$ROOT$SET_PROXY_CONFIG" "$ROOT/etc/redis-commander" "$ROOT$UNIT_FOLDER/$SET_PREFIX-guard.service"
-	find "$ROOT$UNIT_FOLDER" -path '*redis*.service.d/*-redis-ha*.conf' -delete
+	rm -rf "$ROOT$SET_PROXY_CONFIG" "$ROOT$UNIT_FOLDER/$SET_PREFIX-guard.service"
+	if [ -n "$SET_INSTANCE" ]; then
+		rm -f "$ROOT$UNIT_FOLDER/$SET_PREFIX"-{server,sentinel,sentinel@,proxy}.service{,.d/"$SET_DROP_IN",.d/20-scripts.conf}
+	else
+		rm -rf "$ROOT/etc/redis-commander"
+		find "$ROOT$UNIT_FOLDER" -path '*redis*.service.d/*-redis-ha*.conf' -delete
+	fi
 	empty_folder "$SET_STATE" replaced
 	# An administrator may have made the link to Python in bin
 	empty_folder "$SET_SCRIPTS" bin

@@ -47,6 +47,7 @@ main() {
 	[ -z "$ROOT" ] || PATH=$PATH:/usr/local/sbin:/usr/sbin
 	check_installed
 	packages
+	[ -z "$SET_INSTANCE" ] || account "$SET_PROXY_ACCOUNT" /nonexistent
 }
 
 main "$@"

@@ -9,6 +9,8 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/enterprise.sh"
 
+NAMED_CONFIGS='/etc/redis-sets/*/redis/*.conf'
+
 packages() {
 	local family
 	if [ -n "$ROOT" ]; then
@@ -17,13 +19,30 @@ packages() {
 		return
 	fi
 	family=$(package_family)
-	case $family in
-	apt) install_packages redis-server redis-sentinel redis-tools openssl ;;
-	dnf) install_enterprise ;;
-	esac
+	if [ -n "$SET_INSTANCE" ]; then
+		[ "$family" = apt ] || die "\`instance\` needs Debian or Ubuntu, not Enterprise Linux"
+		require_no_upgrade redis-server
+		# The package's own unit would take port 6379 at the next boot
+		install_idle redis-server.service redis-server redis-tools openssl
+	elif [ "$family" = apt ]; then
+		if compgen -G "$NAMED_CONFIGS" >/dev/null; then require_no_upgrade redis-sentinel; fi
+		install_packages redis-server redis-sentinel redis-tools openssl
+	else
+		install_enterprise
+	fi
 }
 
-# The packages create the user. This restores it if it was removed.
+# require_no_upgrade PACKAGE - refuse if its installation would replace the program of another Redis.
+# That program is in redis-tools, of which each package needs its own version.
+require_no_upgrade() {
+	local newer
+	[ -z "$CHECK" ] && [ -z "$(apt_installed "$1")" ] && apt_knows redis-tools || return 0
+	[ -n "$(apt_installed redis-server redis-sentinel)" ] || return 0
+	newer=$(newer_packages redis-tools)
+	[ -z "$newer" ] || die "installing $1 would also upgrade the other Redis on this machine: upgrade that one first"
+}
+
+# The packages create only the user redis.
 users() {
 	if [ -n "$ROOT" ] || id -u "$SET_ACCOUNT" >/dev/null 2>&1; then
 		report users ok
@@ -36,8 +55,9 @@ users() {
 
 # Redis and Sentinel rewrite their files through a temporary file, so they must own the folder and the files.
 folders() {
-	local wrong folder result=ok files=()
-	wrong=$(wrong_folders "$SET_CONFIG 2770" "$SET_DATA 750" "/var/log/redis 2750")
+	local wrong folder result=ok files=() wanted=("$SET_CONFIG 2770" "$SET_DATA 750")
+	[ -n "$SET_INSTANCE" ] || wanted+=("/var/log/redis 2750")
+	wrong=$(wrong_folders "${wanted[@]}")
 	if [ -n "$wrong" ]; then
 		due folders || return 0
 		while read -r folder; do

@@ -366,6 +366,8 @@ def upgrade(environment: Environment) -> None:
     with environment.changing():
         with output.spinner("looking for newer packages"):
             pending = provision_upgrade.pending(environment)
+        for line in provision_upgrade.neighbour_warnings(environment, pending):
+            note(line)
         for node, packages in pending.items():
             say(f"{node}: {packages}")
         unfinished_undo.confirm(environment, pending)

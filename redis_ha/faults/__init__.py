@@ -11,6 +11,7 @@ from functools import partial
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.faults import disk, loading, network, planned, processes
 from redis_ha.faults.target import REDIS, SENTINEL, Target
+from redis_ha.nodes import neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.text import unknown_name
@@ -39,6 +40,7 @@ class Fault:
         setup: a context manager around all rounds; undoes what they leave.
         has_one_round: a second round would have nothing to do.
         is_planned: an operator's command, not a failure.
+        hits_machine: it acts on the network, the disk, the power or the packages of a machine.
     """
 
     summary: str
@@ -55,11 +57,17 @@ class Fault:
     setup: Callable[[Environment], AbstractContextManager[object]] = nullcontext
     has_one_round: bool = False
     is_planned: bool = False
+    hits_machine: bool = False
 
 
 NODE, SENTINELS = frozenset({REDIS, SENTINEL}), frozenset({SENTINEL})
 PARTITION = partial(
-    Fault, affects=NODE, is_silent=True, is_partition=True, obstacle=network.obstacle
+    Fault,
+    affects=NODE,
+    is_silent=True,
+    is_partition=True,
+    obstacle=network.obstacle,
+    hits_machine=True,
 )
 """Common properties of network partitions."""
 PLANNED = partial(Fault, is_planned=True, obstacle=planned.planned_obstacle)
@@ -106,6 +114,7 @@ FAULTS: dict[str, Fault] = {
         is_silent=True,
         cuts_power=True,
         obstacle=processes.power_obstacle,
+        hits_machine=True,
     ),
     "cold-start": Fault(
         "all nodes go down and start again in another order",
@@ -144,6 +153,7 @@ FAULTS: dict[str, Fault] = {
         SENTINELS,
         is_silent=True,
         obstacle=network.obstacle,
+        hits_machine=True,
     ),
     "loss": Fault(
         f"{network.LOST_PERCENT} % of the packets between the node and the others are lost",
@@ -151,12 +161,14 @@ FAULTS: dict[str, Fault] = {
         NODE,
         leads_to="either",
         obstacle=network.obstacle,
+        hits_machine=True,
     ),
     "disk-full": Fault(
         "the disk of the append-only file is full: Redis refuses writes and PING",
         disk.full,
         is_silent=True,
         obstacle=disk.obstacle,
+        hits_machine=True,
     ),
     "switchover": PLANNED(
         "a planned change of master", planned.switch_over_now, leads_to="switchover"
@@ -181,6 +193,7 @@ FAULTS: dict[str, Fault] = {
         planned.upgrade_now,
         leads_to="switchover",
         obstacle=planned.upgrade_obstacle,
+        hits_machine=True,
         has_one_round=True,
     ),
     "restore": PLANNED(
@@ -225,6 +238,14 @@ def inject(name: str, target: Target) -> AbstractContextManager[float]:
         NotApplicable: the fault is not possible on this target.
     """
     fault = named(name)
+    environment = target.environment
+    if fault.hits_machine and (
+        others := neighbours.describe(environment, environment.nodes.values())
+    ):
+        raise NotApplicable(
+            f"`{name}` is not possible here: it would also hit {others}",
+            fix="rehearse it with `--provider docker`",
+        )
     if fault.obstacle and (reason := fault.obstacle(target)):
         raise NotApplicable(f"`{name}` is not possible here: {reason}")
     return fault.inject(target)

@@ -24,7 +24,7 @@ from redis_ha.inventory.files import (
     inheritance_chain,
 )
 from redis_ha.inventory.hosts import with_host_numbers
-from redis_ha.inventory.model import Inventory, find_contradictions, tables
+from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles.redis import SENTINEL_KEYS, Redis
 from redis_ha.roles.sentinel import Sentinel
@@ -98,6 +98,8 @@ def _keys_beside(table: Any, loc: Loc) -> list[str]:
 def _key_hint(loc: Loc, allowed: list[str]) -> str:
     """Return what an unknown key may stand for: a key of this or another table, or a directive."""
     word, homes = str(loc[-1]), _tables_by_key()
+    if word in TOP_LEVEL:
+        return "; it belongs at the top of the file, before the first table"
     if loc[:-1] == ("sentinel",):
         word = SENTINEL_KEYS.get(f"sentinel {word}", word).removeprefix("sentinel.") or word
     if word in allowed or (word not in homes and similar_name(word, allowed)):
@@ -206,6 +208,7 @@ def _has_value(parent: Any, key: str | int) -> bool:
 
 
 NodeTables = Annotated[tuple[NodeSpec, ...], Field(min_length=1)]
+TOP_LEVEL = [item.name for item in fields(TopLevel)]
 FILE_NAME = "the file's name"
 
 
@@ -229,10 +232,23 @@ def load(name: str) -> Inventory:
     values = {
         kind: kind() if result.value is None else result.value for kind, result in results.items()
     }
-    inventory = Inventory(file_name.value, nodes.value or (), MappingProxyType(values), merged.path)
+    top = read_table(
+        {key: merged.data[key] for key in TOP_LEVEL if key in merged.data}, TopLevel, ()
+    )
+    inventory = Inventory(
+        file_name.value,
+        nodes.value or (),
+        MappingProxyType(values),
+        merged.path,
+        instance=top.value.instance or "",
+    )
     problems = [
         *_unknown_tables(merged.data),
-        *(item for result in (*results.values(), nodes, file_name) for item in result.problems),
+        *(
+            item
+            for result in (top, *results.values(), nodes, file_name)
+            for item in result.problems
+        ),
     ]
     errors = [*_file_errors(problems, sources, merged)]
     # A contradiction may be a consequence of a line with a syntax error, or of a missing file.
@@ -278,7 +294,7 @@ def _contradictions(
 
 
 def _unknown_tables(data: Document) -> list[Problem]:
-    names = [NODES, *INHERITANCE_HEADER, *tables()]
+    names = [NODES, *INHERITANCE_HEADER, *TOP_LEVEL, *tables()]
     allowed = ", ".join(sorted(names))
     return [
         Problem((key,), f"unknown key{_key_hint((key,), names)}; valid keys are {allowed}")

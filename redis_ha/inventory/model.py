@@ -21,7 +21,7 @@ from redis_ha.inventory.access import Access, access_contradictions
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.roles import adopted
-from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
+from redis_ha.roles.layout import INSTANCE, Layout
 from redis_ha.roles.process import Processes
 from redis_ha.roles.redis import SHORTEST_LAG_S, Redis
 from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
@@ -47,6 +47,24 @@ ClientOption = Literal[
     "socket_timeout",
     "timeout",
 ]
+
+
+InstanceName = Annotated[
+    str,
+    TextPattern(
+        INSTANCE.pattern,
+        "up to 12 lowercase letters and digits, a letter first; not `ha`, `web` or `commander`",
+    ),
+]
+
+
+@table
+class TopLevel:
+    """The keys before the first table that describe the set itself."""
+
+    instance: InstanceName | None = None
+    """Gives the set its own units, directories and system user, so that it can share servers with
+    other sets. It cannot change once the set is installed."""
 
 
 @table
@@ -106,6 +124,7 @@ class Inventory:
         path: the file of the inventory.
         default_lag_s: the value that stands in for `redis.min_replicas_max_lag`; None if the file
             has that key.
+        instance: the key of that name; empty for a set without one.
     """
 
     name: str
@@ -113,6 +132,7 @@ class Inventory:
     tables: Mapping[type[Any], Any]
     path: Path = field(default=Path(), compare=False)
     default_lag_s: int | None = field(default=None, compare=False)
+    instance: str = ""
 
     def table(self, kind: type[Kind]) -> Kind:
         """Return the table of this class."""
@@ -148,7 +168,9 @@ class Inventory:
     @property
     def layout(self) -> Layout:
         """Return the names that the set has on its nodes."""
-        return self.table(adopted.Adopted).layout if adopted.is_adopted(self) else DEFAULT_LAYOUT
+        if adopted.is_adopted(self):
+            return self.table(adopted.Adopted).layout
+        return Layout.of(self.instance)
 
     @property
     def redis_nodes(self) -> tuple[NodeSpec, ...]:
@@ -267,6 +289,21 @@ def find_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
             yield from map(_as_contradiction, definition.contradictions(inventory))
     for node in inventory.nodes:
         yield from _duplicate_ports(inventory, node)
+    if inventory.instance:
+        yield from _instance_contradictions(inventory)
+
+
+def _instance_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
+    """Refuse what has only one name on a machine."""
+    if adopted.is_adopted(inventory):
+        yield Contradiction("instance", "not for adopted servers, which keep their own names")
+    for node in inventory.nodes:
+        if others := [role for role in node.roles if role not in (*roles.CORE, roles.PROXY)]:
+            yield Contradiction(
+                "instance",
+                "a named set has only Redis, Sentinel and the proxy: remove "
+                f"{', '.join(others)} from the `roles` of {node.name}",
+            )
 
 
 def _as_contradiction(item: Contradiction | str) -> Contradiction:

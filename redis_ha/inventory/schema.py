@@ -17,13 +17,14 @@ from pydantic import TypeAdapter
 from pydantic.json_schema import GenerateJsonSchema
 
 from redis_ha.inventory.files import NODES, InheritanceHeader
-from redis_ha.inventory.model import tables
+from redis_ha.inventory.model import TopLevel, tables
 from redis_ha.inventory.node import NodeSpec
 
 Schema = dict[str, Any]
 DRAFT = "https://json-schema.org/draft/2020-12/schema"
 MODE: Final = "validation"
-HEAD = "the top of the file"
+HEADS = {"inheritance": InheritanceHeader, "top level": TopLevel}
+"""The classes with the keys at the top of the file."""
 NUMBER_OR_ADDRESS = ("host", "address")
 """A node needs one of these keys."""
 
@@ -33,7 +34,7 @@ def schema() -> Schema:
     kinds = {
         **{table.name: table.kind for table in tables().values()},
         NODES: NodeSpec,
-        HEAD: InheritanceHeader,
+        **HEADS,
     }
     schemas, shared = TypeAdapter.json_schemas(
         [(name, MODE, TypeAdapter(kind)) for name, kind in kinds.items()],
@@ -44,8 +45,10 @@ def schema() -> Schema:
     required = {
         name: keys for name in kinds if (keys := classes[class_names[name]].pop("required", []))
     }
-    head = classes.pop(class_names[HEAD])
-    properties = {name: schemas[name, MODE] for name in kinds if name != HEAD}
+    head: Schema = {}
+    for name in HEADS:
+        head |= classes.pop(class_names[name])["properties"]
+    properties = {name: schemas[name, MODE] for name in kinds if name not in HEADS}
     properties[NODES] = {
         "description": classes[class_names[NODES]]["description"],
         "type": "array",
@@ -56,7 +59,7 @@ def schema() -> Schema:
         "title": "An inventory of redis-ha",
         "type": "object",
         "additionalProperties": False,
-        "properties": {**head["properties"], **properties},
+        "properties": {**head, **properties},
         **_required_unless_extending(required),
         "$defs": classes,
     }

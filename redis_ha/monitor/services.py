@@ -83,6 +83,8 @@ def write_services(
         text = templates.render(f"monitor/{unit}.j2", hours=own.monitor.backup_hours, **context)
         state.write_private(path, text, PUBLIC)
     log(f"the units run {machine.program} (--program) as the user {machine.account} (--account)")
+    if environment.topology.instance:
+        log(f"the metrics are served on {machine.listen} (--listen); each set needs its own port")
     monitor, backup, timer = (path.name for path in units.values())
     commands = (
         ("install", "-o", machine.account, "-m", "600", file, installed),

@@ -68,7 +68,9 @@ def operator() -> str:
 
 def _lock_all(nodes: Sequence[Node]) -> None:
     time = datetime.now(UTC).isoformat(timespec="microseconds")
-    facts = (time, operator(), printable(command_line()))
+    # All sets of a machine share the lock and the log.
+    instance = next((f" # {node.layout.instance}" for node in nodes if node.layout.instance), "")
+    facts = (time, operator(), printable(command_line() + instance))
     results = run_each(nodes, lambda node: _lock(cast("SshNode", node), facts))
     errors = [error for error in results.values() if error]
     for error in errors:

@@ -12,7 +12,15 @@ from redis_ha.concurrency import Once
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Journal
-from redis_ha.nodes import Node, audit, handover_switch, identity, release, unfinished_move
+from redis_ha.nodes import (
+    Node,
+    audit,
+    handover_switch,
+    identity,
+    neighbours,
+    release,
+    unfinished_move,
+)
 from redis_ha.nodes.accounts import Account, Accounts, Phase, read_phase
 from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
@@ -320,6 +328,7 @@ class Environment:
                 stack.enter_context(audit.locked(nodes))
                 if is_owner:
                     identity.require_own(self)
+                    neighbours.require_own_name(self)
             if not only_here:
                 self.require_not_newer()
             yield
@@ -344,6 +353,7 @@ def opened(inventory_name: str, provider: str) -> Iterator[Environment]:
     choice = providers.choose(provider, topology.name, topology)
     selected = providers.make_provider(choice.name, topology)
     folder = state.folder(topology.name, choice.name)
+    identity.bind_instance(topology, folder)
     state.claim(topology.name, topology.path)
     is_assumed = topology.sentinel.handover is None
     topology = handover_switch.assume(topology, folder)

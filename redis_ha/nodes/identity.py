@@ -9,6 +9,7 @@ recognized because it does not contain the name on the nodes.
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -177,12 +178,12 @@ def require_no_other_set(environment: Owner) -> None:
     """
     if not isinstance(environment.provider, ExistingMachines):
         return
-    origins = {"", *(Name.parse(name).origin for name in known_names(environment.folder))}
+    own = {"", *origins(environment.folder)}
     nodes = _read_all(
         environment, (node for node in environment.nodes.values() if not node.servers)
     )
-    if names := [name for name in nodes if Name.parse(nodes[name].identity).origin not in origins]:
-        raise _second_set(names, "")
+    if names := [name for name in nodes if Name.parse(nodes[name].identity).origin not in own]:
+        raise second_set(environment.topology, names)
 
 
 def require_same_set(environment: Owner, nodes: Mapping[str, Ownership]) -> None:
@@ -196,7 +197,8 @@ def require_same_set(environment: Owner, nodes: Mapping[str, Ownership]) -> None
         for name, node in nodes.items()
     }
     if names := [name for name in found if found[name]]:
-        raise _second_set(names, f" ({', '.join(found[names[0]])})")
+        advice = "; if it is the same set, give the inventory these values"
+        raise second_set(environment.topology, names, f" ({', '.join(found[names[0]])})", advice)
 
 
 def _differences(environment: Owner, node: Node, found: Ownership) -> Iterator[str]:
@@ -217,13 +219,44 @@ def _differences(environment: Owner, node: Node, found: Ownership) -> Iterator[s
             yield f"port {port}"
 
 
-def _second_set(names: Sequence[str], details: str) -> RedisHaError:
-    same = "; if it is the same set, give the inventory these values" if details else ""
+def second_set(
+    topology: Inventory, names: Sequence[str], details: str = "", advice: str = ""
+) -> RedisHaError:
+    """Return the error for nodes on which another set has the inventory's instance."""
     return RedisHaError(
         f"another set is installed on {', '.join(names)}{details}, and a machine can host only one "
-        "set; nothing was changed",
-        fix=f"use other machines{same}",
+        f"set {_with_instance(topology.instance)}; nothing was changed",
+        fix=f"give a new set its own `instance` and ports (docs/several-sets.md){advice}",
     )
+
+
+def changed_instance(topology: Inventory, installed: str) -> RedisHaError:
+    """Return the error for an inventory whose set is installed under another instance."""
+    return RedisHaError(
+        f"`{topology.name}` was installed {_with_instance(installed)}, and that key cannot change; "
+        "nothing was changed",
+        fix=f"revert it in {topology.path}; a second set needs an inventory with another name",
+    )
+
+
+def _with_instance(instance: str) -> str:
+    return f'with `instance = "{instance}"`' if instance else "without `instance`"
+
+
+def bind_instance(topology: Inventory, folder: Path) -> None:
+    """Record the instance in a state folder, or compare it once the folder has passwords.
+
+    Raises:
+        RedisHaError: it has changed, so a command would act on the files of another set.
+    """
+    file = folder / state.INSTANCE
+    recorded = file.read_text(encoding="utf-8").strip() if file.exists() else ""
+    if recorded == topology.instance:
+        return
+    if (folder / secrets.FILE).exists():
+        raise changed_instance(topology, recorded)
+    if os.access(folder, os.W_OK):  # not in a read-only workspace
+        state.write_private(file, topology.instance)
 
 
 def _accepts(environment: Owner, node: Ownership, *, is_reading: bool) -> bool:
@@ -244,6 +277,11 @@ def known_names(folder: Path) -> list[str]:
     """Return the identities of a folder. Without the passwords they do not count."""
     is_complete = (folder / FILE).exists() and (folder / secrets.FILE).exists()
     return (folder / FILE).read_text(encoding="utf-8").split() if is_complete else []
+
+
+def origins(folder: Path) -> list[str]:
+    """Return the origin of each identity of a folder."""
+    return [Name.parse(name).origin for name in known_names(folder)]
 
 
 def _digest(folder: Path) -> str:
@@ -315,8 +353,7 @@ def _is_current(environment: Owner, node: Ownership) -> bool:
 
 def is_newer(identity: str, known: Sequence[str]) -> bool:
     """Return True if an identity belongs to this environment, and is newer than all known ones."""
-    origins = {Name.parse(identity).origin for identity in known}
-    is_related = Name.parse(identity).origin in origins
+    is_related = Name.parse(identity).origin in {Name.parse(name).origin for name in known}
     return is_related and identity not in known and not is_older(identity, known)
 
 

@@ -37,11 +37,17 @@ class Installed:
 
     @property
     def is_newer(self) -> bool:
-        return _numbers(self.release) > _numbers(__version__)
+        return is_before(__version__, self.release)
+
+
+def is_before(release: str, other: str) -> bool:
+    """Return True if a release is earlier than another one."""
+    return _numbers(release) < _numbers(other)
 
 
 def _numbers(release: str) -> list[int]:
-    return [int(part) for part in release.split(".") if part]
+    number = NUMBER.match(release)
+    return [*map(int, number[0].split("."))] if number else []
 
 
 def read_others(nodes: Iterable[Node]) -> dict[str, Installed]:

@@ -29,10 +29,12 @@ def write(environment: Environment, *, local: bool) -> Iterator[str]:
         RedisHaError: this machine's hosts file is not writable.
     """
     block = "".join(f"{line}\n" for line in lines(environment)).encode()
+    instance = environment.topology.instance
 
     def write_on(node: Node) -> None:
         with uploaded(node, SCRIPT, {"block": block}) as script:
-            script.run("--block", f"{script.folder}/block", "--name", "nodes")
+            name = f"nodes of {instance}" if instance else "nodes"
+            script.run("--block", f"{script.folder}/block", "--name", name)
 
     yield from for_each([node for node in environment.nodes.values() if node.is_machine], write_on)
     if local:

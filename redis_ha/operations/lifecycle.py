@@ -16,7 +16,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
 from redis_ha.monitor import credentials
-from redis_ha.nodes import identity
+from redis_ha.nodes import identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
@@ -208,6 +208,7 @@ def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
     replacement.require_known_machines(environment, bool if file else run.request.confirm)
     if not isinstance(environment.provider, ExistingMachines):
         return {}
+    neighbours.require_room(environment)
     problems = _take_login_problems(environment)
     return machines.check_machines(environment, problems, run.on_step, run.log)
 

@@ -16,11 +16,13 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.guard.disk import MAINTENANCE
 from redis_ha.guard.view import ALL
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, neighbours
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.neighbours import Registration
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.roles.guard import STATE
+from redis_ha.roles.layout import Layout
 from redis_ha.text import unknown_name
 from redis_ha.wait import wait_until
 
@@ -39,7 +41,10 @@ def begin(environment: Environment, target: str, log: Log) -> str:
     entry = _entry(environment, target)
     names = [node.name for node in environment.whole.redis_nodes if target in (ALL, node.name)]
     _require_running(environment, names)
+    steps = []
     if target != ALL:
+        node = environment.node(target)
+        steps = [_step_for(node, other) for other in neighbours.on_node(environment, node)]
         _move_master(environment, target, log)
     was_on = _is_stored(environment, names[0], entry)
     _store(environment, entry, is_on=True)
@@ -52,7 +57,35 @@ def begin(environment: Environment, target: str, log: Log) -> str:
         raise CheckFailed("became master in the meantime", target, fix="repeat the command")
     if target == ALL:
         return f"{PAUSED}: no replica replaces a master that fails"
+    if steps:
+        result = f"{target} is in maintenance for this set, but the machine is shared"
+        return "\n  ".join([f"{result}. Before you stop it:", *steps])
     return f"{target} is in maintenance: it may be stopped, and is never promoted"
+
+
+def _step_for(node: Node, neighbour: Registration) -> str:
+    """Return what to run for a neighbour. Without its passwords, its health is unknown here.
+
+    Raises:
+        CheckFailed: it has approved another machine, and stopping both could stop both sets.
+    """
+    theirs = _in_maintenance(node, Layout.of(neighbour.instance))
+    is_prepared = neighbour.address in theirs
+    if not is_prepared and (others := theirs - _in_maintenance(node, node.layout)):
+        raise CheckFailed(
+            f"{neighbour} shares {node.name}, and has {', '.join(sorted(others))} in maintenance; "
+            "nothing was changed",
+            fix=f"first end that with {neighbour.command('maintenance NODE off')}",
+        )
+    if neighbour.data and not is_prepared:
+        return f"run {neighbour.command(f'maintenance {neighbour.node} on')}"
+    return f"check that {neighbour.command('status')} shows no problem on its other machines"
+
+
+def _in_maintenance(node: Node, layout: Layout) -> set[str]:
+    """Return the addresses that a set of this machine has in maintenance."""
+    folder = layout.path(f"{STATE}/{MAINTENANCE}")
+    return {*node.run("ls", folder, sudo=True, check=False).stdout.split()} - {ALL}
 
 
 def end(environment: Environment, target: str) -> str:

@@ -72,6 +72,8 @@ def take_over(environment: Environment, source: Path, key: encryption.Key) -> li
             f"{record['provider']}: name them with `--inventory` and `--provider`"
         )
     files: Files = record["files"]
+    if (instance := files.get(state.INSTANCE, "")) != environment.topology.instance:
+        raise identity.changed_instance(environment.topology, instance)
     _require_not_older(source, environment.folder, files)
     _replace(environment.folder, files)
     state.remember(*names)

@@ -20,7 +20,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
-from redis_ha.nodes import Node, identity
+from redis_ha.nodes import Node, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
@@ -92,6 +92,9 @@ def provision(
         TimedOut: a node did not get back in sync after its change.
     """
     run = _start_run(ScriptRun(environment, roles, on_step, log, request))
+    if request.is_check:  # other runs have checked it with their lock
+        neighbours.require_own_name(environment)
+    neighbours.require_room(environment)
     only_logs = request.is_check or request.is_planned  # a reviewer has approved the saved plan
     team.require_agreement(
         run.environment, log, _log_and_agree(log) if only_logs else request.confirm
@@ -195,6 +198,8 @@ def _apply(
         change = _plan_change(run, snapshot)
         if uses_state and not run.is_check:
             identity.publish(run.environment)
+        if not run.is_check:
+            neighbours.register(run.environment)
         _make_change(run, change)
         _admit_servers(run, change)
     if is_complete:
@@ -260,6 +265,7 @@ def _record(run: ScriptRun) -> None:
     is_shared = isinstance(run.environment.provider, ExistingMachines)
     if run.is_check or not is_shared:
         return
+    neighbours.register(run.environment)  # old ports are free by now
     application_servers.record_current(run.environment, run.roles)
     if not run.has_servers:
         records.finish_tables(run.environment, [role.name for role in run.roles])
@@ -426,7 +432,8 @@ def provision_required(run: ScriptRun) -> Snapshot:
     """Provision the required roles, and return the state of the set once it is healthy.
 
     The Sentinels then forget unexpected servers that have stopped. Running ones are left alone.
-    The caller must call `team.require_agreement` first, and record the inventory afterwards.
+    The caller must first call `team.require_agreement` and `neighbours.require_room`, and record
+    the inventory afterwards.
 
     Raises:
         RedisHaError: a script failed, or a password was rejected.

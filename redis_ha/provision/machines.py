@@ -18,7 +18,7 @@ from redis_ha.errors import (
     Unwritable,
 )
 from redis_ha.guard import history
-from redis_ha.nodes import Node, identity, read_from_all, uploaded
+from redis_ha.nodes import Node, identity, neighbours, read_from_all, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
@@ -86,6 +86,7 @@ def require_no_other_redis(environment: Environment) -> None:
     """Refuse existing machines on which another Redis is in the way, as `check_machines` does."""
     if isinstance(environment.provider, ExistingMachines):
         running = environment.provider.running()
+        neighbours.require_room(environment)
         nodes = [node for node in environment.server_nodes if node.name in running]
         _refuse_wrong_machines(run_each(nodes, partial(_examine, environment)).values())
 
@@ -159,6 +160,9 @@ def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
     match fact:
         case ["addresses", *addresses]:
             return WrongMachine(_address_text(node, " ".join(addresses)))
+        case ["enterprise"]:
+            problem = "`instance` needs Debian or Ubuntu, not Enterprise Linux; nothing was changed"
+            return WrongMachine(problem, node=node.name, fix="give this set machines of its own")
         case ["unwritable", folder, *reason]:
             return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
         case ["clock", time_s] if abs(int(time_s) - now_s) > MAX_CLOCK_SKEW_S:
@@ -185,19 +189,29 @@ def _address_text(node: Node, addresses: str) -> str:
 
 
 def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
-    """Yield a warning if machines have too little memory for `maxmemory` and a rewrite."""
+    """Yield a warning if machines have too little memory for all their sets and a rewrite."""
     redis = environment.topology.redis
     nodes = [node for node in environment.redis_nodes if node.is_machine]
-    sizes = run_each(nodes, _memory_bytes)
-    needed = REWRITE_FACTOR * redis.maxmemory_bytes
-    small = {name: size for name, size in sizes.items() if isinstance(size, int) and size < needed}
+    rooms = run_each(nodes, partial(_memory_room, environment)).values()
+    small = [room for room in rooms if isinstance(room, tuple) and room[0] < redis.maxmemory_bytes]
     if small:
-        machines = ", ".join(f"{name} ({size >> 20} MiB)" for name, size in small.items())
+        machines, limit_mib = ", ".join(text for _, text in small), min(small)[0] >> 20
+        fix = f"set at most {limit_mib}mb" if limit_mib > 0 else "lower it for all sets"
         yield Diagnosis(
             f"`redis.maxmemory` of {redis.maxmemory} does not fit into {machines} with room for a "
             "rewrite, so the kernel may kill Redis",
-            fix=f"set at most {min(small.values()) // REWRITE_FACTOR >> 20}mb, or add memory",
+            fix=f"{fix}, or add memory",
         )
+
+
+def _memory_room(environment: Environment, node: Node) -> tuple[int, str] | None:
+    """Return the largest `maxmemory` that fits a machine, and a description of its memory."""
+    if not (size := _memory_bytes(node)):
+        return None
+    others = [entry for entry in neighbours.on_node(environment, node) if entry.maxmemory_bytes]
+    shares = "".join(f", {entry.maxmemory_bytes >> 20} MiB for {entry}" for entry in others)
+    room = size // REWRITE_FACTOR - sum(entry.maxmemory_bytes for entry in others)
+    return room, f"{node.name} ({size >> 20} MiB{shares})"
 
 
 def _memory_bytes(node: Node) -> int | None:
@@ -223,7 +237,7 @@ def _other_redis_error(node: Node, found: list[tuple[str, str]]) -> WrongMachine
     uses_tls = any(has_tls(text) for text in configs if text)
     keep, routes = f"adopt it (`{CMD} adopt --sentinels {node.address} --write FILE`)", []
     if not any(_is_sentinel(node, *entry) for entry in found):
-        keep = "bring its data along as follows (docs/moving.md)"
+        keep = "migrate its data as follows (docs/moving.md)"
         routes = [*_lone_redis_routes(node, found[0][1], uses_tls=uses_tls)]
     elif uses_tls:
         keep = (
@@ -252,6 +266,10 @@ def _lone_redis_routes(node: Node, server: str, *, uses_tls: bool) -> Iterator[s
         f"With a short pause: take {node.name} out of the inventory, and run "
         f"`{CMD} up --from {url}`. Then stop and disable the old Redis, add {node.name} again, and "
         f"run `{CMD} up`. Until then, two servers cannot fail over."
+    )
+    yield (
+        "Beside it, on other ports: give the inventory an `instance` (docs/several-sets.md), and "
+        f"run `{CMD} up --from {url}`."
     )
     if not uses_tls:
         yield f"If it has Sentinels, adopt it: `{CMD} adopt --sentinels ADDRESS --write FILE`."
@@ -301,6 +319,7 @@ def _purge(environment: Environment, node: Node, how: Down, log: Log) -> None:
             script.run("remove")
     names = _data_names(environment, node) if node.processes.of(REDIS) else []
     _run(node, (how, *stored_data.name_flags(names)), node.processes.names, log)
+    neighbours.deregister(node)
 
 
 def _data_names(environment: Environment, node: Node) -> list[str]:

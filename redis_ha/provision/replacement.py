@@ -18,7 +18,7 @@ from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.load import restore_inventory
-from redis_ha.nodes import Node, identity
+from redis_ha.nodes import Node, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of
@@ -345,6 +345,7 @@ def _stop(nodes: Sequence[Node], log: Log) -> None:
         log(f"{_label(node)}: its services stop and stay down; its data remain")
     machines.stop_services(nodes, log)
     for node in nodes:
+        neighbours.deregister(node)
         node.close()
 
 

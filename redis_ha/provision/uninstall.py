@@ -12,7 +12,7 @@ from redis_ha.cluster.state import RedisState
 from redis_ha.concurrency import for_each
 from redis_ha.guard import history, mark
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, audit, uploaded
+from redis_ha.nodes import Node, audit, neighbours, uploaded
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -48,9 +48,7 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
         access = replace(environment.topology.table(Access), allow_from=())
         firewall.apply(environment.with_tables(access), lambda _: None, log, is_check=is_check)
     for node in environment.server_nodes:
-        with uploaded(node, LEAVE) as script:
-            flags = ("--check",) if is_check else ()
-            run_script(node, script, flags, lambda _: None, log)
+        _remove_files(environment, node, log, is_check=is_check)
     for node in environment.redis_nodes:
         _remove_history(node, log, is_check=is_check)
     log(f"removes the function library {mark.LIBRARY} from the data")
@@ -61,6 +59,14 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
     _remove_mark(environment)
     (environment.folder / state.APPLIED).unlink(missing_ok=True)
     state.forget(environment.topology.name, HOSTS)
+
+
+def _remove_files(environment: Environment, node: Node, log: Log, *, is_check: bool) -> None:
+    shared = ("--keep-shared",) if neighbours.on_node(environment, node) else ()
+    with uploaded(node, LEAVE) as script:
+        run_script(node, script, (*shared, "--check") if is_check else shared, lambda _: None, log)
+    if not is_check:
+        neighbours.deregister(node)
 
 
 def _release(environment: Environment, state: RedisState) -> None:

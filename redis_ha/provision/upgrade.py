@@ -1,12 +1,13 @@
 """Upgrade the packages of the Redis nodes, one node at a time, without losing a write."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import persist, restart
 from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, neighbours, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
@@ -79,6 +80,16 @@ def pending(environment: Environment) -> Todo:
     """
     changes = for_each(environment.server_nodes, _check)
     return {name: change for name, change in changes.items() if change}
+
+
+def neighbour_warnings(environment: Environment, todo: Todo) -> Iterator[str]:
+    """Yield a warning if the new packages also replace the program of other sets."""
+    nodes = [environment.nodes[name] for name, change in todo.items() if change.changes]
+    if others := neighbours.describe(environment, nodes):
+        yield (
+            f"warning: the packages are shared with {others}, whose servers keep running the old "
+            f"version; afterwards, run `{CMD} upgrade` for each other set"
+        )
 
 
 def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None:

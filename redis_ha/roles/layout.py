@@ -11,6 +11,10 @@ from dataclasses import asdict, dataclass
 from redis_ha.roles.file import UNITS
 
 SCRIPT = "provision/common/layout.sh"
+INSTANCE = re.compile(r"^(?!(ha|web|commander)$)[a-z][a-z0-9]{0,11}$")
+"""The names of instances. The exceptions are taken, and firewalld limits the length."""
+INSTANCES = "/var/lib/redis-sets"
+"""The directory with an entry for each named set of a machine."""
 DIRECTORIES = ("config", "tool_config", "proxy_config", "state", "scripts")
 UNIT_PATH = re.compile(rf"{UNITS}/redis-(?P<service>\w+@?)\.service(?P<drop_in>\.d/.+)?")
 
@@ -20,6 +24,7 @@ class Layout:
     """The names of one set. The defaults follow the distribution's packages.
 
     Args:
+        instance: the inventory key of that name; empty for the set without a name.
         config: the directory with the files of Redis and Sentinel.
         tool_config: the directory with the certificates and the firewall rules.
         state: the directory with the records of redis-ha and of the guard.
@@ -33,6 +38,7 @@ class Layout:
         firewall: the name of the firewalld policy, and the start of that of the nftables table.
     """
 
+    instance: str = ""
     config: str = "/etc/redis"
     tool_config: str = "/etc/redis-ha"
     guard_config: str = "/etc/redis/guard.conf"
@@ -49,6 +55,34 @@ class Layout:
     drop_in: str = "10-redis-ha.conf"
     label: str = "redis-ha"
     firewall: str = "redis_ha"
+
+    @classmethod
+    def of(cls, instance: str) -> "Layout":
+        """Return the names of an instance.
+
+        None matches what a purge or `leave` of the set without a name deletes, in any release.
+        """
+        if not instance:
+            return cls()
+        name, etc = f"redis-{instance}", f"/etc/redis-sets/{instance}"
+        return cls(
+            instance=instance,
+            config=f"{etc}/redis",
+            tool_config=etc,
+            guard_config=f"{etc}/redis/guard.conf",
+            proxy_config=f"{etc}/proxy",
+            data=f"{INSTANCES}/{instance}/data",
+            state=f"{INSTANCES}/{instance}/state",
+            scripts=f"/usr/local/lib/redis-sets/{instance}",
+            account=name,
+            group=name,
+            proxy_account=f"{name}-proxy",
+            prefix=name,
+            redis_units=(f"{name}-server.service",),
+            drop_in="10-redis-set.conf",
+            label=name,
+            firewall=f"redis_{instance}",
+        )
 
     @property
     def owner(self) -> str:

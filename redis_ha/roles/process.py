@@ -88,6 +88,7 @@ class Process:
         only_machines: not on local nodes.
         adopted: where it is installed, if another tool installed it.
         logfile: its log on a machine; empty for the journal.
+        other_ports: more ports on which it listens, each with its inventory key.
     """
 
     role: str
@@ -101,6 +102,7 @@ class Process:
     only_machines: bool = False
     adopted: Adopted | None = None
     logfile: str = ""
+    other_ports: tuple[tuple[int, str], ...] = ()
 
     @property
     def unit(self) -> str:
@@ -136,6 +138,12 @@ class Processes(Sequence[Process]):
     def names(self) -> tuple[str, ...]:
         """Return the names of the processes."""
         return tuple(process.name for process in self)
+
+    @property
+    def ports(self) -> dict[int, str]:
+        """Return the inventory key of each port."""
+        main = {process.port: process.port_key for process in self if process.port}
+        return main | {port: key for process in self for port, key in process.other_ports}
 
     @property
     def adopted(self) -> Adopted | None:

@@ -11,11 +11,13 @@ from redis_ha.places import CMD
 from redis_ha.roles import aof_repair
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
+from redis_ha.roles.file import UNITS as UNIT_FOLDER
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
+from redis_ha.templates import render
 from redis_ha.values import Contradiction, Directives, Natural, Port, Purpose, Size, Unique, table
 
 DirectiveValues = Mapping[str, bool | int | str]
@@ -285,6 +287,19 @@ def address_script(role: str) -> File:
     return File("redis/wait-address.sh", path, mode=0o755, only_machines=True, needed=is_own)
 
 
+def unit_of_instance(name: str, config: str) -> File:
+    """Return what a named set has in place of a unit of the package."""
+    return File(
+        "",
+        f"{UNIT_FOLDER}/{name}",
+        only_machines=True,
+        made=lambda topology: render(
+            "redis/server.service.j2", layout=topology.layout, config=config
+        ),
+        needed=lambda topology: bool(topology.instance),
+    )
+
+
 def configuration(source: str, needed: Callable[[Any], bool] = is_own) -> File:
     """Return the configuration file of Redis or Sentinel, which the server rewrites."""
     return File(
@@ -370,6 +385,7 @@ ROLE = Role(
         configuration("adopted/redis.conf.j2", is_adopted),
         *aof_repair.FILES,
         address_script(NAME),
+        unit_of_instance(DEFAULT_LAYOUT.unit("server"), "redis.conf"),
         File("adopted/hold.sh", f"{DEFAULT_LAYOUT.scripts}/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf.j2", DROP_IN, only_machines=True, needed=is_own),
         File("adopted/10-redis-ha.conf.j2", DROP_IN, needed=is_adopted),

@@ -13,6 +13,7 @@ from redis_ha.cluster.judging import (
     old_votes,
     processes,
     rights,
+    shared_machines,
     storage,
     stray_files,
     units,
@@ -152,6 +153,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
         checks.append(pool.submit(stray_files.diagnose, environment))
         checks.append(pool.submit(units.diagnose, environment))
+        checks.append(pool.submit(shared_machines.diagnose, environment))
         snapshot, others = read_snapshot(), releases.result()
         stops = pool.submit(processes.diagnose_stops, environment, snapshot)
         guardless = {name for name, installed in others.items() if not installed.has_guard}

@@ -4,23 +4,17 @@ The tests build on each other: from bare machines, through a set of 0.7.0, to it
 """
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
-from redis_ha import state
-from redis_ha.places import PROJECT
-from tests.contract import places
 from tests.contract.inv import Inv
 from tests.suites.support.local_set import succeeded
-from tests.suites.support.machines import NAME, Machines, machines
+from tests.suites.support.machines import NAME, Machines, install_release, machines
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.week, pytest.mark.timeout(1200)]
 
-RELEASE = "f7bfd72a"
-"""The last release that installed its drop-ins under the alias."""
 UNITS = "/etc/systemd/system"
 HANDWRITTEN = f"{UNITS}/redis.service"
 UNIT_TEXT = """\
@@ -54,14 +48,6 @@ def unit_findings(inv: Inv) -> set[tuple[str, str]]:
     """Return the node and the unit of each warning about one."""
     warnings = "\n".join(inv("status", "--json").record["warnings"])
     return {*re.findall(r"^(\w+): (\S+\.service) ", warnings, re.MULTILINE)}
-
-
-def install_release(inv: Inv, root: Path) -> None:
-    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", RELEASE))
-    subprocess.run(("tar", "-xC", root), input=archive, check=True)
-    places.make_venv(root)
-    (root / ".state").symlink_to(state.STATE)
-    subprocess.run((root / "inv", "up", *inv.options), cwd=root, check=True)
 
 
 def test_first_up_refuses_a_handwritten_unit(inv: Inv, machines: Machines) -> None:

@@ -17,23 +17,12 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import upgrade
 from redis_ha.provision.scripts import StepResult
 from tests.suites.conftest import SaveRecord
-from tests.suites.support import FILES
+from tests.suites.support.machines import repack
 from tests.suites.support.server_settings import file_differences, query_all
 from tests.suites.support.writes_under_load import under_load
 
 pytestmark = [pytest.mark.night, pytest.mark.usefixtures("quick_sentinels")]
 USER = "application"
-REPACK = FILES / "repack.sh"
-TIMEOUT_S = 300
-"""Three emulated machines on two cores need 90 s."""
-
-
-def repack(nodes: list[Node], *words: str) -> None:
-    def run(node: Node) -> None:
-        with node.upload({"repack.sh": REPACK.read_bytes()}) as folder:
-            node.run("bash", f"{folder}/repack.sh", *words, sudo=True, timeout_s=TIMEOUT_S)
-
-    for_each(nodes, run)
 
 
 @pytest.fixture(scope="module")

@@ -72,6 +72,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
             units=(topology.layout.unit(NAME),),
             port=topology.table(Proxy).port,
             port_key="proxy.port",
+            other_ports=((topology.table(Proxy).status_port, "proxy.status_port"),),
             config=config,
             program=Program(
                 ("haproxy", "-W", "-f", f"{{root}}{config}"),

@@ -15,7 +15,16 @@ from redis_ha import ports
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, Script, identity, read_file, read_from_all, uploaded, write_file
+from redis_ha.nodes import (
+    Node,
+    Script,
+    identity,
+    neighbours,
+    read_file,
+    read_from_all,
+    uploaded,
+    write_file,
+)
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import NO_FIREWALL, ExistingMachines, Log
 from redis_ha.provision import records
@@ -34,8 +43,6 @@ INSTALLED = re.compile(r'(?:flags interval\s+elements = \{ |<source address=")([
 """Matches the allowed networks in either format."""
 CLOSED = re.compile(r'(?:inet_service\s+elements = \{ |<port port=")([\d, ]+)')
 """Matches the closed ports in either format."""
-LISTENING = re.compile(r"^ *\d+: \w+:(\w+) \S+ 0A ", re.MULTILINE)
-"""Matches the hexadecimal port of a listening socket in /proc/net/tcp."""
 OPERATORS = f"{DEFAULT_LAYOUT.tool_config}/firewall-operators"
 """Lists the operators who have applied the inventory, one `ADDRESS NAME` per line."""
 TEMPLATES = {"firewall.nft": "firewall.nft.j2", "firewall.xml": "firewalld.xml.j2"}
@@ -178,8 +185,7 @@ def _old_ports(environment: Environment, node: Node) -> set[int]:
     numbers = " ".join(CLOSED.findall(installed_rules(node) or "")).replace(",", " ")
     old = {*map(int, numbers.split())}.difference(wanted)
     if old:
-        sockets = node.run("cat", "/proc/net/tcp", "/proc/net/tcp6", check=False).stdout
-        old &= {int(port, 16) for port in LISTENING.findall(sockets)}
+        old &= neighbours.listening_ports(node)
     return old.union(identity.read(node).ports.values()).difference(wanted)
 
 

@@ -22,8 +22,10 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import docker_image, ssh_keys
 from redis_ha.templates import PROJECT
+from tests.contract import places
 from tests.contract.inv import Inv
 from tests.manual.reader import Reader
+from tests.suites.support import FILES
 
 PREPARE = "tests/suites/support/files/hosts/prepare.sh"
 ENTERPRISE = PROJECT / "tests/suites/support/files/hosts/enterprise.Dockerfile"
@@ -184,3 +186,22 @@ def enter_servers(reader: Reader, machines: Machines, tables: str = "") -> None:
     folder = reader.folder / ".state/production/hosts"
     folder.mkdir(parents=True, exist_ok=True)
     shutil.copy(state.folder(NAME, "hosts") / "known_hosts", folder)
+
+
+def install_release(inv: Inv, root: Path) -> None:
+    """Run `up` of 0.7.0, from a checkout in an empty folder."""
+    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", "f7bfd72a"))
+    subprocess.run(("tar", "-xC", root), input=archive, check=True)
+    places.make_venv(root)
+    (root / ".state").symlink_to(state.STATE)
+    subprocess.run((root / "inv", "up", *inv.options), cwd=root, check=True)
+
+
+def repack(nodes: list[Node], *args: str) -> None:
+    """Offer newer packages of Redis. Three emulated machines on two cores need 90 s."""
+
+    def run(node: Node) -> None:
+        with node.upload({"repack.sh": (FILES / "repack.sh").read_bytes()}) as folder:
+            node.run("bash", f"{folder}/repack.sh", *args, sudo=True, timeout_s=300)
+
+    for_each(nodes, run)

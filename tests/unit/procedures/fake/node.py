@@ -134,6 +134,13 @@ class FakeNode(Node):
                 return self._data_files(note, old_note)
             case ["find", _, "-maxdepth", "2", "-type", "f", "(", "-name", "*.cut", *_]:
                 return [path for path in machine.below(DATA) if path.endswith(".cut")]
+            case ["find", *folders, r"%D %s\n"]:
+                paths = (path for folder in folders for path in machine.below(folder.rstrip("/")))
+                return [f"1 {len(machine.files[path])}" for path in paths if ".base." in path]
+            case ["stat", "-Lc", "%Z", _]:
+                return ["0"]  # its program is older than any process
+            case ["env", "TZ=UTC", "systemctl", "show", *_]:
+                return ["Thu 2026-01-01 00:00:00 UTC"]
             case ["setpriv", *_, "!", "-writable"]:
                 return machine.unwritable
             case ["true"] | ["test", "-x", "/usr/bin/redis-server"]:
