@@ -40,22 +40,23 @@ JSON.</p></noscript>
 
 <ul class="tiles">
 <li>counter in your session <b id="count">–</b> <small id="steps"></small></li>
-<li>longest without a good answer <b id="longest">–</b> <small id="asked"></small></li>
+<li>longest outage <b id="longest">–</b> <small id="asked"></small></li>
 <li>Sentinels that agree <b id="agreeing">–</b> <small id="answering"></small></li>
 </ul>
 
 <section aria-labelledby="minute">
 <h2 id="minute">The last minute</h2>
 <svg id="strip" role="img" aria-label="no data yet" height="60"></svg>
-<p class="quiet key"><span class="good">good answers from the named master</span>
-<span class="gap">no good answer</span> <span class="hidden">page in the background</span></p>
+<p class="quiet key"><span class="good">the master answers</span>
+<span class="slow">requests wait</span> <span class="failed">requests fail</span>
+<span class="hidden">page in the background</span></p>
 </section>
 
 <section aria-labelledby="last">
 <h2 id="last">The last changes of master</h2>
 <table id="changes" hidden>
 <thead><tr><th scope="col">when</th><th scope="col">from</th><th scope="col">to</th>
-<th scope="col">without a good answer on this page</th></tr></thead>
+<th scope="col">outage on this page</th></tr></thead>
 <tbody></tbody>
 </table>
 <p class="quiet" id="unchanged">None since the proxy started on this node. The tasks <code>switchover</code> and

@@ -7,7 +7,7 @@ const PAUSE_MS = 250;
 const RETRY_MS = 100; // the pause after a bad answer
 const TIMEOUT_MS = 10_000;
 const TICK_MS = 100;
-const TOLERATED_S = 1; // a shorter time without a good answer is not shown
+const TOLERATED_S = 1; // a shorter outage is not shown
 const KEY = "redis-ha.costs";
 const PENDING = { reason: "The last request has no answer yet." };
 
@@ -47,17 +47,24 @@ async function run() {
     await visible();
     const answer = await request().catch(() => ({ isGood: false, reason: "The web node does not answer." }));
     if (answer.isGood) showAnswer(answer);
-    else problem = answer;
+    else recordProblem(answer);
     if (answer.changes) showChanges(answer.changes);
     tick();
     await sleep(answer.isGood ? PAUSE_MS : RETRY_MS);
   }
 }
 
+/** state.php reports a missing master at once. Other pages wait for one, and fail only after their deadline. */
+function recordProblem(answer) {
+  problem = answer;
+  const isWaiting = answer.master === null && watch.last !== null && watch.without(clock()) < answer.deadline_s;
+  if (!isWaiting) watch.fail();
+}
+
 function showAnswer(answer) {
   const gap = watch.without(clock());
   const isOther = watch.good(answer, clock());
-  if (isOther) setText("said", `${answer.master.name} is master, after ${seconds(gap)} without a good answer`);
+  if (isOther) setText("said", `${answer.master.name} is master, after an outage of ${seconds(gap)}`);
   problem = PENDING;
   ahead = answer.now - Date.now() / 1000;
   sessionStorage.setItem(KEY, JSON.stringify(watch.costs));
@@ -83,7 +90,7 @@ function tick() {
   if (isLate) showProblem(without);
   else if (watch.last !== null) showMaster(watch.last.master);
   setText("longest", seconds(Math.max(watch.longest, isLate ? without : 0)));
-  setText("asked", `since this page was opened, ${duration(now - watch.since)} ago`);
+  setText("asked", `in ${duration(now - watch.since)} on this page`);
   draw(element("strip"), watch, now);
 }
 
@@ -93,8 +100,9 @@ function showMaster({ name, since }) {
 }
 
 function showProblem(without) {
-  const summary = problem.master === null ? "No master" : "No good answer";
-  setState("none", `${summary} for ${seconds(without, 1)}`, summary);
+  const cause = problem.master === null ? "No master" : "Failing";
+  const summary = problem === PENDING ? "No answer" : cause;
+  setState(watch.isFailing ? "none" : "slow", `${summary} for ${seconds(without, 1)}`, summary);
   setText("where", problem.reason);
   setText("clock", "");
   if (problem.sentinels) showSentinels(problem.sentinels);
@@ -103,10 +111,10 @@ function showProblem(without) {
 /** Screen readers announce a new state once, not the time in the heading. */
 function setState(kind, heading, summary = heading) {
   setText("master", heading);
-  if (state === summary) return;
-  if (kind === "none") setText("said", summary);
-  state = summary;
   element("state").className = `state ${kind}`;
+  if (state === summary) return;
+  if (kind !== "good") setText("said", summary);
+  state = summary;
   document.title = summary;
 }
 

@@ -1,4 +1,4 @@
-/** Draws the last minute: which master answered when, and the gaps. */
+/** Draws the last minute: which master answered when, the slow answers and the failures. */
 
 import { GAP_S } from "./watch.js";
 
@@ -12,10 +12,11 @@ const NS = "http://www.w3.org/2000/svg";
 export function draw(svg, watch, now) {
   const width = svg.clientWidth;
   const x = (time) => Math.max(0, width * (1 - (now - time) / SPAN_S));
-  const parts = [bar("gap", x(watch.since), width)];
+  const parts = [bar("slow", x(watch.since), width)];
   for (const span of watch.spans) {
     parts.push(bar(span.name === null ? "hidden" : "good", x(span.from), x(end(span, watch, now))));
   }
+  parts.push(...watch.failures.map(({ from, to }) => bar("failed", x(from), x(to ?? now))));
   parts.push(...names(watch.spans, x, width));
   parts.push(text("−60 s", 0, "start"), text("now", width, "end"));
   svg.replaceChildren(...parts);
@@ -45,8 +46,8 @@ function description(watch, now) {
   const gaps = watch.spans.slice(1).map((span, index) => span.from - watch.spans[index].to).filter((gap) => gap > 0);
   const last = watch.without(now);
   if (last > 1) gaps.push(last);
-  if (!gaps.length) return "Good answers all the time";
-  return `Without a good answer in the last minute: ${gaps.map((gap) => `${gap.toFixed(1)} s`).join(", ")}`;
+  if (!gaps.length) return "No outage in the last minute";
+  return `Outages in the last minute: ${gaps.map((gap) => `${gap.toFixed(1)} s`).join(", ")}`;
 }
 
 function bar(kind, from, to) {

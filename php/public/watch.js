@@ -11,6 +11,7 @@ export class Watch {
     Object.assign(this, { since: now, costs, spans: [], longest: 0, steps: 0, last: null, answeredAt: now });
     this.intervals = [];
     this.change = null;
+    this.failures = []; // the gaps in which a request failed; the current one has no end
   }
 
   /** Record a good answer, and return whether it came from another master than the last one. */
@@ -22,11 +23,21 @@ export class Watch {
       this.steps += answer.visitor.count <= this.last.visitor.count;
       this.longest = Math.max(this.longest, gap);
     }
+    this.#endFailure(now);
     this.#extend(name, now, gap);
     this.#recordCost(answer, isOther, gap, now);
     this.answeredAt = now;
     this.last = answer;
     return isOther;
+  }
+
+  get isFailing() {
+    return this.failures.at(-1)?.to === null;
+  }
+
+  /** Record that a request has failed. */
+  fail() {
+    if (!this.isFailing) this.failures.push({ from: this.answeredAt, to: null });
   }
 
   /** Return the time since the last good answer, in seconds. */
@@ -36,10 +47,16 @@ export class Watch {
 
   /** Continue after the page was in the background. That time is not a gap, and changes in it cost nothing. */
   resume(now) {
+    this.#endFailure(this.answeredAt);
     this.spans.push({ from: this.answeredAt, to: now, name: null });
     this.answeredAt = now;
     this.intervals = [];
     this.last = null;
+  }
+
+  #endFailure(now) {
+    for (const failure of this.failures) failure.to ??= now;
+    this.failures = this.failures.filter((old) => now - old.to < HISTORY_S);
   }
 
   #extend(name, now, gap) {

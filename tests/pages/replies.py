@@ -16,9 +16,10 @@ def with_master(name: str, count: int, *changes: dict[str, Any]) -> dict[str, An
     return _reply(master=master, visitor=visitor, changes=list(changes))
 
 
-def without_master(reason: str, **sentinels: int) -> dict[str, Any]:
+def without_master(reason: str, deadline_s: float = 0, **sentinels: int) -> dict[str, Any]:
     """Return the reply without a master."""
-    return _reply(master=None, reason=reason, changes=[], sentinels={**SENTINELS, **sentinels})
+    counts = {**SENTINELS, **sentinels}
+    return _reply(master=None, reason=reason, deadline_s=deadline_s, changes=[], sentinels=counts)
 
 
 def master_change(old: str, new: str, ago_s: float = 0) -> dict[str, Any]:

@@ -115,6 +115,7 @@ def test_change_of_master_has_its_duration(url: str, time_limit) -> None:
         assert browser.seconds(page.locator("#longest")) == duration_s
         expect(page.locator("#steps")).to_contain_text("never went back")
         expect(page.locator("#said")).to_contain_text("redis2 is master, after")
+        expect(page.locator("rect.failed")).to_have_count(1)
         page.reload()
         expect(row.locator("td").last).to_have_text(f"{duration_s:.2f} s")  # the tab remembers it
 
@@ -136,7 +137,8 @@ def test_error_of_the_session_handler_is_explained(url: str) -> None:
     with browser.page("about:blank") as page:
         page.route("**/state.php", lambda route: route.fulfill(status=503, body="<p>later</p>"))
         page.goto(url)
-        expect(page.locator("#master")).to_contain_text("No good answer for")
+        expect(page.locator("#master")).to_contain_text("Failing for")
+        expect(page.locator("#state")).to_have_class("state none")
         expect(page.locator("#where")).to_contain_text("session could not be read")
 
 
@@ -154,6 +156,27 @@ def test_page_sends_one_request_at_a_time(url: str) -> None:
         expect(page.locator("#where")).to_have_text("The last request has no answer yet.")
         replies.send(requests[0], replies.with_master("redis1", 1))
         expect(page.locator("#master")).to_have_text("redis1 is master")
+
+
+@pytest.mark.parametrize("scheme", SCHEMES)
+def test_slow_answer_is_not_shown_as_a_failure(url: str, axe: str, scheme: str) -> None:
+    with browser.page("about:blank", scheme=scheme) as page:
+        page.add_init_script("fetch = () => new Promise(() => {})")  # it never times out
+        page.goto(url)
+        expect(page.locator("#state")).to_have_class("state slow")
+        expect(page.locator("rect.failed")).to_have_count(0)
+        check_page(page, axe, f"web-slow-{scheme}")
+
+
+def test_missing_master_is_a_failure_only_after_the_deadline(url: str) -> None:
+    reply = replies.with_master("redis1", 1)
+    with opened(url, lambda: reply) as page:
+        expect(page.locator("#state")).to_have_class("state good")
+        reply = replies.without_master(NO_MAJORITY, deadline_s=600)
+        expect(page.locator("#master")).to_contain_text("No master for")
+        expect(page.locator("#state")).to_have_class("state slow")
+        reply = replies.without_master(NO_MAJORITY, deadline_s=1)
+        expect(page.locator("#state")).to_have_class("state none")
 
 
 def test_page_loads_only_its_own_files(url: str) -> None:

@@ -127,6 +127,7 @@ def test_state_without_proxy_and_redis_has_a_reason(tmp_path: Path) -> None:
     state = json.loads(result.stdout)
     assert (state["master"], state["sentinels"]) == (None, None)
     assert state["reason"].startswith("No master answers through the proxy")
+    assert state["deadline_s"] == 10  # of sessions, not the shorter timeout of this page
     assert "a-password" not in result.stdout + result.stderr
 
 

@@ -122,7 +122,7 @@ def test_the_status_page_shows_the_new_master_and_the_outage(
     save_record(
         "web-page",
         {fault: outage_s},
-        f"{fault}: the page was without a good answer for {outage_s} s",
+        f"{fault}: the page had an outage of {outage_s} s",
     )
 
 
@@ -208,7 +208,7 @@ class PageObserver:
     def _read_heading(self) -> str:
         self.counts.append(counter(self._page))
         heading = str(self._page.locator("#master").text_content())
-        self.had_no_master = self.had_no_master or heading.startswith("No ")
+        self.had_no_master = self.had_no_master or heading.startswith(("No ", "Failing "))
         return heading
 
     def new_master(self, old: str) -> Callable[[], str | None]:

@@ -16,6 +16,7 @@ final class Settings
      * @param string $web the name of this node
      * @param array<string, string> $nodes names of nodes by ADDRESS:PORT
      * @param string $ca the file with the CA of the nodes; empty without TLS
+     * @param float $deadline how long other pages wait for their session, in seconds
      */
     private function __construct(
         public readonly RedisSettings $redis,
@@ -23,6 +24,7 @@ final class Settings
         public readonly string $web,
         public readonly array $nodes,
         public readonly string $ca,
+        public readonly float $deadline,
     ) {
     }
 
@@ -44,13 +46,15 @@ final class Settings
         if (!is_array($content)) {
             throw new Unavailable("the settings of the page cannot be read: {$path}");
         }
+        $sessions = RedisSettings::read();
 
         return new self(
-            RedisSettings::read()->withTimeout($timeout),
+            $sessions->withTimeout($timeout),
             (string) $content['status'],
             (string) $content['web'],
             (array) $content['nodes'],
             (string) ($content['ca'] ?? ''),
+            $sessions->readTimeout,
         );
     }
 }

@@ -77,6 +77,7 @@ final class State
             'web' => $settings->web,
             'master' => $master === null ? null : ['name' => $master->name, 'address' => $master->address],
             'reason' => $reason,
+            'deadline_s' => $settings->deadline,
             'sentinels' => $proxy?->sentinels(),
             'changes' => MasterChanges::all(),
         ]);
