@@ -52,7 +52,7 @@
     </properties>
     <testcase classname="docker.host.master" name="round 1" time="0.116" />
   </testsuite>
-  <testsuite name="kill master on docker, handover False" timestamp="2026-12-31T04:26:44+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.500">
+  <testsuite name="kill master on docker, handover off" timestamp="2026-12-31T04:26:44+00:00" tests="1" failures="0" errors="0" skipped="0" time="2.500">
     <properties>
       <property name="down_after_ms" value="2000" />
       <property name="failover_timeout_ms" value="10000" />

@@ -183,7 +183,7 @@ class Timeline:
 def timeline(result: Round) -> Timeline:
     """Return the timeline of a round."""
     events = _events(result)
-    x = _time_scale(result, [at_s for at_s, name, _ in events if name != "converged"])
+    x = _time_scale(result, [at_s for at_s, name, _ in events if name != "healthy"])
     labels = charts.place_labels(
         charts.Mark(x(at_s), name if name == "fault" else f"{name} {at_s:.2f} s", kind)
         for at_s, name, kind in events
@@ -222,7 +222,7 @@ def _events(result: Round) -> list[tuple[float, str, str]]:
         (phases.first_write_s, "first write", "write"),
         (predicted.first_write_s if predicted else result.predicted_s, "predicted", "predicted"),
         (result.healed_s, "healed", "healed"),
-        (result.converged_s, "converged", "healed"),
+        (result.converged_s, "healthy", "healed"),
     ]
     return [(at_s, name, kind) for at_s, name, kind in events if at_s is not None]
 

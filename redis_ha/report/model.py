@@ -295,7 +295,10 @@ class Summary:
             return "No drill has a verdict that counts."
         counts = Counter(drill.kind for drill in self.drills)
         order = ("invalid", "unknown", "valid", "comparison", "not applicable")
-        verdicts = ", ".join(f"{counts[kind]} {kind}" for kind in order if counts[kind])
+        labels = {"comparison": "only for comparison"}
+        verdicts = ", ".join(
+            f"{counts[kind]} {labels.get(kind, kind)}" for kind in order if counts[kind]
+        )
         return f"{phrases.count_of(len(self.drills), 'drill')}: {verdicts}."
 
     @property

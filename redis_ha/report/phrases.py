@@ -35,7 +35,7 @@ CLIENTS = ("sentinel", "unconfirmed", "role", "naive", "php-session", "php-lock"
 SITE_PAGE = "site-page"
 IMPLIED = ("typo3-now", "typo3-backend", SITE_PAGE)
 """Kinds that run with another kind or with `--site`, and cannot be given to `--clients`."""
-COMPARED = ("client", "longest gap, median", "errors", "acknowledged", "lost")
+COMPARED = ("client", "longest gap, median", "errors", "succeeded", "lost")
 """Headings of the comparison of clients."""
 REFUSALS = ("NOREPLICAS", "READONLY")
 """The errors that clients may get from a change of master."""
@@ -94,7 +94,13 @@ def count_of(number: int, noun: str) -> str:
 
 def settings_text(settings: dict[str, FigureValue]) -> str:
     """Return settings in one line."""
-    return ", ".join(f"{name} {value}" for name, value in settings.items())
+    return ", ".join(f"{name} {_setting_text(value)}" for name, value in settings.items())
+
+
+def _setting_text(value: FigureValue) -> str:
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return str(value)
 
 
 def setup_text(drill: Drill) -> str:
@@ -138,8 +144,8 @@ def lost_text(writes: Writes | Drill) -> str:
     )
 
 
-def unconfirmed_text(drills: Sequence[Drill]) -> str:
-    """Return how many writes of the drill's own clients without WAIT are lost."""
+def unconfirmed_writes(drills: Sequence[Drill]) -> tuple[int, int] | None:
+    """Return the lost and all writes of the drill's own clients without WAIT, if it had any."""
     clients = [
         figures
         for drill in drills
@@ -149,7 +155,13 @@ def unconfirmed_text(drills: Sequence[Drill]) -> str:
     ]
     lost = sum(client.lost for client in clients)
     written = sum(client.acknowledged for client in clients)
-    return f"{lost:,} of {written:,} unconfirmed writes lost" if clients else ""
+    return (lost, written) if clients else None
+
+
+def unconfirmed_text(drills: Sequence[Drill]) -> str:
+    """Return how many writes without WAIT are lost."""
+    counts = unconfirmed_writes(drills)
+    return "{:,} of {:,} unconfirmed writes lost".format(*counts) if counts else ""
 
 
 def recovery_text(drill: Drill) -> str:

@@ -3,14 +3,12 @@
 import re
 from dataclasses import dataclass
 from functools import cached_property
-from pathlib import Path
 
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 from redis_ha.templates import PROJECT
 
-MADE = {Path("docs/evidence/report.md")}
 PARSER = MarkdownIt("commonmark").enable("table")
 CELLS = re.compile(r"(?<!\\)\|")
 COMMENT = re.compile(r"(^|\s{2,})#.*")
@@ -61,6 +59,6 @@ def page(name: str) -> Page:
 
 
 def pages() -> list[Page]:
-    """Return all pages except generated ones, which have their own tests."""
+    """Return all pages."""
     written = {path.relative_to(PROJECT) for path in (PROJECT / "docs").rglob("*.md")}
-    return [page(str(name)) for name in ("README.md", "CONTRIBUTING.md", *sorted(written - MADE))]
+    return [page(str(name)) for name in ("README.md", "CONTRIBUTING.md", *sorted(written))]

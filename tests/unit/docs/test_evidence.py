@@ -64,7 +64,8 @@ def test_report_and_picture_match_the_records(tmp_path: Path) -> None:
     files, picture = load.record_files(FOLDER), tmp_path / "timeline.svg"
     report.write_picture(files, None, picture)
     made = report.report_texts(files, FOLDER) | {FOLDER / picture.name: picture.read_text("utf-8")}
-    assert len(made) == 4
+    del made[FOLDER / "report.md"]  # it would repeat the HTML report
+    assert len(made) == 3
     if os.environ.get("GOLDEN") == "write":
         for path, text in made.items():
             path.write_text(text, encoding="utf-8")

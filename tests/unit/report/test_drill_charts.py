@@ -98,7 +98,7 @@ def test_timeline_without_measurements_has_only_labels() -> None:
 
 
 def test_late_convergence_does_not_stretch_the_timeline() -> None:
-    assert not any("converged" in label.mark.text for label in timeline(converged_s=58.0).labels)
+    assert not any("healthy" in label.mark.text for label in timeline(converged_s=58.0).labels)
 
 
 def test_timeline_of_an_empty_round() -> None:

@@ -21,7 +21,7 @@ def test_report_has_summary_matrix_and_a_table_for_each_drill() -> None:
 
 def test_only_third_party_clients_are_compared() -> None:
     clients = {"ioredis": "ioredis 5.6.0, Node.js 20.20.2"}
-    headings = "| drill | client | longest gap, median | errors | acknowledged | lost |"
+    headings = "| drill | client | longest gap, median | errors | succeeded | lost |"
     assert headings in render(drill([one_round(Random(1))], clients=clients))
     assert headings not in render(drill([one_round(Random(1))]))
 

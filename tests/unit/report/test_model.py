@@ -259,7 +259,7 @@ def test_summary_has_the_worst_verdict() -> None:
     summary = Summary(tuple(parse_drill(record) for record in drills.twenty()))
     assert summary.verdict == "invalid"
     assert summary.sentence == (
-        "20 drills: 2 invalid, 1 unknown, 15 valid, 1 comparison, 1 not applicable."
+        "20 drills: 2 invalid, 1 unknown, 15 valid, 1 only for comparison, 1 not applicable."
     )
     assert (Summary((VALID, LOSSY)).lost, Summary((VALID, LOSSY)).verdict) == (9, "invalid")
 

@@ -9,7 +9,7 @@ import pytest
 from redis_ha import report
 from redis_ha.drill.record import parse_drill
 from redis_ha.errors import RedisHaError
-from redis_ha.report import html, load, model
+from redis_ha.report import html, load, model, phrases
 from redis_ha.report.load import DrillFile
 from tests import drills
 from tests.drills import drill, not_applicable, one_round
@@ -29,8 +29,12 @@ def page_of(*records: dict[str, object]) -> str:
 
 def test_report_begins_with_the_recovery_time_and_the_timeline_of_the_median_round() -> None:
     top = page_of(HANG, KILL).split('<h2 id="matrix">')[0]
-    assert "<li><b>3.25 s</b> to recover from kill master</li>" in top
+    assert "<li><b>3.25 s</b> to recover in the drill “kill master”</li>" in top
     assert "Timeline of round 2, kill master" in top
+
+
+def test_settings_that_are_switches_read_on_or_off() -> None:
+    assert phrases.settings_text({"handover": False, "quorum": 0}) == "handover off, quorum 0"
 
 
 def test_a_round_that_lost_writes_comes_first() -> None:
