@@ -1,6 +1,7 @@
 """The folders of this program and of its user, and the command that runs it."""
 
 import os
+import re
 import shlex
 import sys
 from contextlib import suppress
@@ -62,7 +63,7 @@ def hide_from_git(folder: Path, *patterns: str) -> None:
 
 IS_CHECKOUT = not _INSTALLED.is_dir()
 PROJECT = _PACKAGE.parent if IS_CHECKOUT else _INSTALLED
-"""The folder of templates, scripts, PHP and sample inventories. It may be read-only."""
+"""The folder of templates, scripts, PHP, sample inventories and the manual. It may be read-only."""
 WORKSPACE = PROJECT if IS_CHECKOUT else find_workspace(Path.cwd())
 """The folder of the user's inventories, state and reports."""
 
@@ -71,3 +72,12 @@ CMD = "./inv" if IS_CHECKOUT and _TYPED.name != NAME else NAME
 """The command that runs this program, for messages."""
 ROOT_CMD = f"sudo {CMD if CMD != NAME else shlex.quote(str(_TYPED.absolute()))}"
 """The same for root, whose PATH does not include the user's programs."""
+
+
+def with_manual_paths(text: str) -> str:
+    """Give the manual's pages in a message their full path, if the user has no checkout."""
+
+    def full_path(page: re.Match[str]) -> str:
+        return str(PROJECT / page[0]) if (PROJECT / page[0]).is_file() else page[0]
+
+    return text if IS_CHECKOUT else re.sub(r"(?<=[ (])docs/[a-z\d/-]{1,80}\.md", full_path, text)

@@ -23,7 +23,7 @@ from rich.text import Text
 from redis_ha.cli.streams import show_question
 from redis_ha.cli.suggestions import completed
 from redis_ha.errors import RedisHaError
-from redis_ha.places import CMD
+from redis_ha.places import CMD, with_manual_paths
 from redis_ha.roles.process import killed_message
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ def confirm(*, yes: bool) -> Callable[[str], bool]:
             return yes
         separator = "\n" if "\n" in consequence else ". "
         with paused_progress():
-            is_shown = show_question(f"{consequence}{separator}Continue? [y/N] ")
+            is_shown = show_question(f"{with_manual_paths(consequence)}{separator}Continue? [y/N] ")
             return is_shown and sys.stdin.readline().strip().lower() in ("y", "yes")
 
     return ask
@@ -109,12 +109,17 @@ def next_steps(steps: Iterable[tuple[str, str]]) -> None:
     listing("Next:", {completed(f"{CMD} {command}"): purpose for command, purpose in steps})
 
 
+def _resolved(text: str) -> str:
+    """Return a text whose commands and manual pages work as they are printed."""
+    return with_manual_paths(completed(text))
+
+
 def wrapped(text: str, console: Console, indent: str = "") -> str:
     """Complete the commands of a text, and break it between words for a terminal.
 
     Paths, URLs and commands stay whole.
     """
-    text = completed(text)
+    text = _resolved(text)
     if not console.is_terminal:
         return text
     wrapper = TextWrapper(
@@ -145,7 +150,7 @@ def error_text(message: str) -> str:
 
 def paragraph(text: str, style: str = "") -> Text:
     """Return a text that wraps in a live display."""
-    return Text(completed(text), style=style, no_wrap=False, overflow="fold")
+    return Text(_resolved(text), style=style, no_wrap=False, overflow="fold")
 
 
 def show(table: Table) -> None:
@@ -178,7 +183,7 @@ def table(title: str, columns: Iterable[str], rows: Iterable[Iterable[object]]) 
     for row in rows:
         cells = ("-" if cell is None else cell for cell in row)
         grid.add_row(
-            *(cell if isinstance(cell, Text) else Text(completed(str(cell))) for cell in cells)
+            *(cell if isinstance(cell, Text) else Text(_resolved(str(cell))) for cell in cells)
         )
     return grid
 

@@ -58,6 +58,18 @@ def test_messages_name_the_command_redis_ha(redis_ha: Command) -> None:
     assert not [word for word in ("./inv", ".md", " ci,") if word in task_list]
 
 
+def test_messages_name_the_installed_manual(installed: Installation, tmp_path: Path) -> None:
+    code = (
+        "from redis_ha.cli import output, status;"
+        "output.say(f'{status.LOST_MACHINE} docs/of-the-user.md')"
+    )
+    python = installed.program.with_name("python")
+    *_, page, other = subprocess.check_output((python, "-c", code), cwd=tmp_path, text=True).split()
+    assert (tmp_path / page).read_text() == (PROJECT / "docs/machines.md").read_text()
+    assert other == "docs/of-the-user.md"
+    assert [path.name for path in Path(page).with_name("evidence").iterdir()] == ["README.md"]
+
+
 def test_dry_run_in_the_project_folder_applies(redis_ha: Command, tmp_path: Path) -> None:
     (tmp_path / "invoke.yaml").write_text("run: {dry: true}")
     result = redis_ha("init", "--production")
