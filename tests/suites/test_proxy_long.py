@@ -1,5 +1,7 @@
 """The proxy during a long outage of all Redis servers, and its overhead."""
 
+from dataclasses import asdict
+
 import pytest
 
 from redis_ha import faults, roles
@@ -20,8 +22,8 @@ REFUSED_WITHIN_S = 2.0
 RECONNECT_S = 5.0
 """The time limit for the first write after the outage."""
 MARGIN_S = 1.0
-MIN_THROUGHPUT, MAX_CONNECT_RATIO = 0.5, 3.0
-"""The smallest share of the direct throughput, and how much longer a connection may take."""
+MAX_CPU_RATIO = 3.0
+"""The limit for the proxy's processor time, as a multiple of Redis's own for the same requests."""
 
 pytestmark = [pytest.mark.week, pytest.mark.timeout(600)]
 
@@ -67,8 +69,7 @@ def test_the_overhead_of_the_proxy_is_limited(
         words = ("apt-get", "-qq", "install", "--no-install-recommends", "redis-tools")
         node.run(*words, sudo=True, timeout_s=300)
     results = proxy_overhead.measure(environment)
-    save_record("proxy", {"costs": [result.as_json() for result in results]}, *map(str, results))
-    *throughputs, connect = results
-    assert all(result.share > 0 for result in throughputs)
-    time_limit(max(1 / result.share for result in throughputs), 1 / MIN_THROUGHPUT)
-    time_limit(connect.direct_per_s / connect.through_per_s, MAX_CONNECT_RATIO)
+    save_record("proxy", {"costs": [asdict(result) for result in results]}, *map(str, results))
+    for result in results:
+        assert min(result.proxy_us, result.redis_us) > 0
+        time_limit(result.proxy_us / result.redis_us, MAX_CPU_RATIO)

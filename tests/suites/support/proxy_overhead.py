@@ -1,60 +1,69 @@
-"""Measure the throughput of the master directly and through the proxy."""
+"""Measure the processor time that the proxy and Redis spend on a request."""
 
-from dataclasses import asdict, dataclass, replace
-from typing import Any
+from dataclasses import dataclass
+from statistics import median
 
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
+from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import benchmark
-from redis_ha.operations.benchmark import BenchmarkRun
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import Proxy
 
 ROUNDS = 3
-PERSISTENT = ("-t", "set,get", "-c", "20", "-n", "50000")
-RECONNECTING = ("-t", "get", "-c", "1", "-n", "2000", "-k", "0")
+TICK_US = 10_000
+"""The unit of the times in /proc."""
+LOADS = {
+    "SET": (50_000, ("-t", "set", "-c", "20")),
+    "GET": (50_000, ("-t", "get", "-c", "20")),
+    "connect": (4_000, ("-t", "get", "-c", "1", "-k", "0")),
+}
+"""The number of requests and the options of each test. `connect` includes AUTH and GET."""
 
 
 @dataclass(frozen=True)
 class Overhead:
-    """Requests per second, directly and through the proxy."""
+    """The processor time for one request: of the proxy, of Redis behind it, and of Redis alone."""
 
     test: str
-    direct_per_s: float
-    through_per_s: float
+    proxy_us: int
+    redis_us: int
+    direct_us: int
 
-    @property
-    def share(self) -> float:
-        """Return the throughput through the proxy as a share of the direct one."""
-        return self.through_per_s / self.direct_per_s
 
-    def as_json(self) -> dict[str, Any]:
-        return {**asdict(self), "share": round(self.share, 3)}
+def cpu_us(node: Node, role: str) -> int:
+    """Return the processor time of a role's process and its workers."""
+    (process,) = node.processes.of(role)
+    pid, ticks = str(node.units.pid(process.name)), 0
+    stats = node.run("sh", "-c", "cat /proc/[0-9]*/stat", check=False)  # a process may have ended
+    for line in stats.stdout.splitlines():
+        _, parent, *fields = line.rpartition(")")[2].split()
+        if pid in (line.split()[0], parent):
+            user, system = fields[9:11]
+            ticks += int(user) + int(system)
+    return ticks * TICK_US
 
 
 def measure(environment: Environment) -> list[Overhead]:
-    """Return the overhead of SET and GET, and of a connection with AUTH and GET (`connect`)."""
+    """Return the medians of each test."""
     master = environment.node(health.require_master(query.read_snapshot(environment)))
     (node,) = environment.nodes_with("proxy")
     benchmark.require_tool(node)
-    routes = {
-        "direct": (master.address, environment.topology.redis.port),
-        "proxy": (proxy_service.address(node), environment.topology.table(Proxy).port),
-    }
-    runs: list[BenchmarkRun] = []
+    direct = (master.address, environment.topology.redis.port)
+    proxy = (proxy_service.address(node), environment.topology.table(Proxy).port)
+
+    def costs_us(test: str, address: str, port: int) -> tuple[float, float]:
+        count, options = LOADS[test]
+        proxy_us, redis_us = cpu_us(node, "proxy"), cpu_us(master, "redis")
+        target = ("-h", address, "-p", str(port), *login)
+        node.run("redis-benchmark", *target, "--csv", "-n", str(count), *options, timeout_s=300)
+        proxy_us, redis_us = cpu_us(node, "proxy") - proxy_us, cpu_us(master, "redis") - redis_us
+        return proxy_us / count, redis_us / count
+
+    def overhead(test: str) -> Overhead:
+        rounds = [(*costs_us(test, *proxy), costs_us(test, *direct)[1]) for _ in range(ROUNDS)]
+        return Overhead(test, *(round(median(times)) for times in zip(*rounds, strict=True)))
+
     with benchmark.temporary_user(environment, master) as login:
-        for _ in range(ROUNDS):
-            for route, (address, port) in routes.items():
-                command = ("redis-benchmark", "-h", address, "-p", str(port), *login, "--csv")
-                output = node.run(*command, *PERSISTENT, timeout_s=300).stdout
-                runs += benchmark.parse_output(route, output)
-                output = node.run(*command, *RECONNECTING, timeout_s=300).stdout
-                (connect,) = benchmark.parse_output(route, output)
-                runs.append(replace(connect, test="connect"))
-    return [
-        Overhead(
-            test, *(round(benchmark.median_run(runs, route, test).per_second) for route in routes)
-        )
-        for test in ("SET", "GET", "connect")
-    ]
+        return [*map(overhead, LOADS)]
