@@ -1,4 +1,4 @@
-"""What the two READMEs show of the recorded run, made from its records."""
+"""What docs/evidence/README.md shows of the recorded run, made from its records."""
 
 from collections.abc import Iterable
 
@@ -20,16 +20,6 @@ def drills() -> list[Drill]:
 def is_usual(drill: Drill) -> bool:
     """Return whether a drill ran with the shipped settings."""
     return drill.settings["handover"] and not drill.comparison
-
-
-def caption(drill: Drill) -> str:
-    """Return the text below the picture of a drill."""
-    (done,) = drill.rounds
-    writes = f"{_number(done.writes.lost)} of {_number(done.writes.acknowledged)} confirmed writes"
-    return (
-        f"The master was killed under load. Writes continued after {_seconds(done.rto_s)} s, and\n"
-        f"{writes} were lost.\n"
-    )
 
 
 def results(row: Iterable[Drill]) -> str:

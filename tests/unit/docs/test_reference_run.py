@@ -11,12 +11,12 @@ from tests.unit.docs import comparison, reference_run
 from tests.unit.docs.pages import page
 
 RUN = reference_run.drills()
-KILL = next(drill for drill in RUN if drill.fault == "kill" and reference_run.is_usual(drill))
+MEASURED = comparison.MEASURED.read_text("utf-8")
 SHOWN = {
-    ("README.md", "reference run"): reference_run.caption(KILL),
+    ("README.md", "comparison"): comparison.headline(MEASURED),
     ("docs/evidence/README.md", "reference run"): reference_run.results(RUN),
     ("docs/evidence/README.md", "client libraries"): reference_run.libraries(RUN),
-    ("docs/results.md", "comparison"): comparison.summary(comparison.MEASURED.read_text("utf-8")),
+    ("docs/results.md", "comparison"): comparison.summary(MEASURED),
 }
 
 
@@ -35,6 +35,16 @@ def test_recorded_run_has_the_conditions_that_the_pages_name() -> None:
     assert {(len(drill.rounds), drill.environment["cores"]) for drill in RUN} == {(1, 2)}
     assert {done.load_share for drill in RUN for done in drill.rounds} == {0.1}
     assert {drill.settings["down_after_ms"] for drill in RUN} == {2000}
+
+
+def test_partial_run_replaces_only_its_rows() -> None:
+    def measured(**pauses_s: float) -> str:
+        results = {fault: verdict.Result(pause_s) for fault, pause_s in pauses_s.items()}
+        return verdict.table(
+            [verdict.Comparison(name, verdict.Terms(), one, one) for name, one in results.items()]
+        )
+
+    assert comparison.merged(measured(kill=1, hang=2), measured(kill=3)) == measured(kill=3, hang=2)
 
 
 def test_new_comparison_has_one_row_for_each_fault() -> None:
