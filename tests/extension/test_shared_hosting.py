@@ -1,4 +1,4 @@
-"""The code that sites run, with each function disabled that a hoster might disable."""
+"""The code that sites run, with each function disabled that a hosting provider might disable."""
 
 import json
 import os
@@ -63,7 +63,7 @@ def called_functions() -> set[str]:
 
 
 @dataclass(frozen=True)
-class Hoster:
+class Hosting:
     """A php-fpm with one pool for each function, and the pool `common`."""
 
     folder: Path
@@ -98,7 +98,7 @@ class Hoster:
 
 
 @pytest.fixture(scope="module")
-def hoster() -> Iterator[Hoster]:
+def hosting() -> Iterator[Hosting]:
     functions = sorted(name for name in called_functions() if not HARMLESS.fullmatch(name))
     pools = {name: name for name in functions} | {"common": ",".join(COMMON)}
     with (
@@ -114,7 +114,7 @@ def hoster() -> Iterator[Hoster]:
         settings.write_text(f"[global]\nerror_log = {folder}/fpm.log\n{''.join(texts)}")
         with running(fpm(), "--nodaemonize", "--allow-to-run-as-root", "-y", settings):
             wait_for_fpm(folder / "fpm.log")
-            yield Hoster(folder, functions, servers)
+            yield Hosting(folder, functions, servers)
 
 
 def test_the_list_has_the_calls_and_not_the_one_that_crashes_workers() -> None:
@@ -124,22 +124,22 @@ def test_the_list_has_the_calls_and_not_the_one_that_crashes_workers() -> None:
 
 
 @pytest.mark.parametrize("asks_sentinels", [False, True], ids=["address", "Sentinels"])
-def test_the_session_handler(hoster: Hoster, asks_sentinels: bool) -> None:
-    master = hoster.servers.first
+def test_the_session_handler(hosting: Hosting, asks_sentinels: bool) -> None:
+    master = hosting.servers.first
     settings = PATIENT | {"password": master.password, "database": 1}
     if asks_sentinels:
-        settings |= {"sentinels": hoster.sentinels, "master": MASTER}
+        settings |= {"sentinels": hosting.sentinels, "master": MASTER}
     else:
         settings |= {"address": ADDRESS, "port": master.port}
-    (hoster.folder / "sessions.json").write_text(json.dumps(settings))
+    (hosting.folder / "sessions.json").write_text(json.dumps(settings))
 
-    hoster.check(PAGES / "counter.php", "do=log_in,delete_old", '"count":1')
+    hosting.check(PAGES / "counter.php", "do=log_in,delete_old", '"count":1')
 
 
 @pytest.mark.parametrize("has_password", [True, False], ids=["Redis", "fallback"])
-def test_the_extension(hoster: Hoster, tmp_path: Path, has_password: bool) -> None:
+def test_the_extension(hosting: Hosting, tmp_path: Path, has_password: bool) -> None:
     servers = (
-        f"'sentinels' => '{','.join(hoster.sentinels)}', "
+        f"'sentinels' => '{','.join(hosting.sentinels)}', "
         f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S},"
     )
     text = re.sub(r"'sentinels' => .*", servers, PRINTED.read_text())
@@ -147,17 +147,19 @@ def test_the_extension(hoster: Hoster, tmp_path: Path, has_password: bool) -> No
     (tmp_path / "redis.php").write_text(text)
     (tmp_path / "sentinel-password").touch()
     if has_password:
-        (tmp_path / "redis-password").write_text(hoster.servers.first.password)
+        (tmp_path / "redis-password").write_text(hosting.servers.first.password)
 
-    hoster.check(HERE / "hosted.php", f"folder={tmp_path}", "served")
+    hosting.check(HERE / "hosted.php", f"folder={tmp_path}", "served")
 
 
-def test_a_pool_with_redis_keeps_the_note_of_another(hoster: Hoster, tmp_path: Path) -> None:
+def test_a_pool_with_redis_keeps_the_note_of_another(hosting: Hosting, tmp_path: Path) -> None:
     def notes_after(pool: str) -> int:
-        assert hoster.outcome(pool, HERE / "hosted.php", f"folder={tmp_path}", "served") == "served"
+        assert (
+            hosting.outcome(pool, HERE / "hosted.php", f"folder={tmp_path}", "served") == "served"
+        )
         return len(list(tmp_path.glob("redis-fallback-web-*")))
 
-    master = hoster.servers.first
+    master = hosting.servers.first
     server = f"'server' => '{ADDRESS}:{master.port}', 'readTimeoutS' => {TIMEOUT_S},"
     text = re.sub(r"'sentinels' => .*", server, PRINTED.read_text())
     (tmp_path / "redis.php").write_text(text.replace("/etc/redis-ha/typo3", str(tmp_path)))

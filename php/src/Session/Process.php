@@ -9,7 +9,7 @@ use RedisHa\Sentinel\System;
 /**
  * A process, named HOST:NAMESPACE:PID. Containers may have the same host name, but each has its own PID namespace.
  *
- * Hosters often disable the functions that tell these. The part is then empty, and the process counts as running.
+ * Hosting providers often disable the functions for these. The part is then empty, and the process counts as running.
  */
 final class Process
 {

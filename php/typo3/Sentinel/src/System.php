@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace RedisHa\Sentinel;
 
-/** Substitutes for functions that shared hosters often list in `disable_functions`. */
+/** Substitutes for functions that hosting providers often list in `disable_functions`. */
 final class System
 {
     /** Return the ID that tells a forked process from its parent, or 0 if PHP does not reveal it. */
