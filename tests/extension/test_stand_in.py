@@ -66,16 +66,32 @@ class Site:
         hidden.rename(self.folder / "redis-password")
 
 
+@contextmanager
+def started(mode: str, folder: Path, *, only_caches: bool = False) -> Iterator[Site]:
+    server = Server(folder / "redis", "a-password")
+    patient = f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S}, 'server' =>"
+    settings = printed_settings(server, mode, folder, only_caches=only_caches)
+    (folder / "redis.php").write_text(settings.replace("'server' =>", patient))
+    (folder / "redis-password").write_text(server.password)
+    server.start()
+    yield Site(folder, server)
+    server.stop()
+
+
 @pytest.fixture
 def site(mode: str, tmp_path: Path) -> Iterator[Site]:
-    server = Server(tmp_path / "redis", "a-password")
-    patient = f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S}, 'server' =>"
-    settings = printed_settings(server, mode, tmp_path).replace("'server' =>", patient)
-    (tmp_path / "redis.php").write_text(settings)
-    (tmp_path / "redis-password").write_text(server.password)
-    server.start()
-    yield Site(tmp_path, server)
-    server.stop()
+    with started(mode, tmp_path) as site:
+        yield site
+
+
+@pytest.fixture
+def caches(site: Site) -> Iterator[Site]:
+    """Give the site a second Redis for its caches."""
+    with started("sentinel", Path(mkdtemp(dir=site.folder)), only_caches=True) as second:
+        (second.folder / "redis.php").rename(site.folder / "redis-caches.php")
+        with (site.folder / "redis.php").open("a") as settings:
+            settings.write("require __DIR__ . '/redis-caches.php';")
+        yield second
 
 
 @EACH_REMOVAL
@@ -261,6 +277,30 @@ def test_the_own_prefix_of_a_cache_comes_last_and_once(site: Site) -> None:
         "locks": "database 3, prefix `shop_`",
         "pages": f"database 5, prefix `shop_{SITE_PREFIX}r2_own_`",
     }
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_a_second_set_gets_only_the_caches(site: Site, caches: Site) -> None:
+    local = "<?php return ['prefix' => 'shop_', 'databases' => ['sessions' => 8, 'pages' => 9]];"
+    (site.folder / "redis.local.php").write_text(local)
+    site.with_system(own_prefix("own_")).command(STORE + "sessions()->set('id', []);")
+    with redis.Redis(ADDRESS, site.server.port, 8, site.server.password) as client:
+        assert list(client.info("keyspace")) == ["db8"]
+    with redis.Redis(ADDRESS, caches.server.port, 9, caches.server.password) as client:
+        assert list(client.info("keyspace")) == ["db9"]
+        assert client.exists(f"shop_{SITE_PREFIX}own_identData:page")
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_a_missing_password_of_either_set_loses_no_flush(site: Site, caches: Site) -> None:
+    prefixed = site.with_system(own_prefix("own_"))
+    for broken in (caches, site):
+        assert prefixed.request(STORE + READ) == "old"
+        with broken.without_password():
+            prefixed.request("pages()->flushByTag('tag');")
+        (note,) = prefixed.folder.glob("redis-fallback-*")
+        assert f"{broken.folder}/redis-password" in note.read_text()
+        assert prefixed.command(READ).stdout == ""
 
 
 @pytest.mark.parametrize("mode", ["sentinel"])

@@ -10,6 +10,7 @@ SETTINGS = {
     "--typo3 12.4": "TYPO3 12.4",
     "--mode sentinel": ":26379",
     "--caches hash": "Redis for TYPO3 13.4: hash;",
+    "--only-caches --mode sentinel": "redis-caches.php",
     "--with distributed-locks": "['locking']",
     "--user shop": "'shop'",
     "--tls": "tls://",
@@ -42,6 +43,10 @@ def test_each_option_changes_the_settings(inv):
     for options, text in SETTINGS.items():
         assert text not in plain
         assert text in inv(f"typo3.settings {options}").out
+
+
+def test_only_caches_needs_the_extension(inv):
+    assert "--mode sentinel" in inv("typo3.settings --only-caches", status=2).err
 
 
 @pytest.mark.needs("PHP")

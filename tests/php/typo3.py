@@ -37,7 +37,7 @@ def write(folder: Path, server: Server) -> None:
     (system / "settings.php").chmod(0o664)
 
 
-def printed_settings(server: Server, mode: str, folder: Path) -> str:
+def printed_settings(server: Server, mode: str, folder: Path, *, only_caches: bool = False) -> str:
     """Return the code that `typo3.settings` prints, with its password file in a folder."""
     request = typo3_settings.SettingsRequest(
         VERSIONS["12.4"],
@@ -45,6 +45,7 @@ def printed_settings(server: Server, mode: str, folder: Path) -> str:
         caches=("pages",),
         server=typo3_settings.external_address(ADDRESS, server.port),
         files=typo3_settings.SiteFiles.inside(str(folder)),
+        only_caches=only_caches,
     )
     environment = builders.folders(folder, inventory.load("default"))
     return typo3_settings.settings_file(environment, request)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 VERSION_NAMES = Choices(names_in("optional.typo3.versions", "VERSIONS"))
 CACHES = Choices(names_in("optional.typo3.versions", "LIFETIMES"), SEVERAL)
 EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), SEVERAL)
-SITE_OPTIONS = ("--caches", "--with", "--env", "--more", "--persistent")
+SITE_OPTIONS = ("--caches", "--only-caches", "--with", "--env", "--more", "--persistent")
 """The options that affect only `redis.php`."""
 REDIS_OPTIONS = (
     "--user",
@@ -51,6 +51,7 @@ REDIS_OPTIONS = (
         "typo3": Option("the version of the site", VERSION_NAMES),
         "mode": Option("how the site connects to Redis", options.MODES),
         "caches": Option("caches to move to Redis", CACHES, "those worth it in that version"),
+        "only_caches": "leave sessions and locks where they are, such as in another set",
         "with_": Option("installed extensions", EXTENSIONS, "none"),
         "user": Option("the Redis user", None, "app, if the environment has ACL users"),
         "tls": "use TLS for the connection",
@@ -109,6 +110,7 @@ def settings(
     persistent: bool = False,
     watch: bool = False,
     off: bool = False,
+    only_caches: bool = False,
 ) -> None:
     """Print the Redis settings for a TYPO3 site.
 
@@ -135,7 +137,10 @@ def settings(
         first_database=first_database,
         variables=env,
         persistent=persistent,
-        files=typo3_settings.SiteFiles.inside(folder) if folder else typo3_settings.SiteFiles(),
+        files=typo3_settings.SiteFiles.inside(folder)
+        if folder
+        else typo3_settings.SiteFiles.of(environment.topology.layout),
+        only_caches=only_caches,
     )
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
     sys.stdout.write(create(typo3_settings.as_after_up(environment), request))

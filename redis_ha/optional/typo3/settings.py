@@ -35,6 +35,7 @@ from redis_ha.optional.typo3.versions import (
 from redis_ha.optional.web.provision import sentinel_addresses
 from redis_ha.optional.web.role import Web
 from redis_ha.provision.access.logins import sentinel_user
+from redis_ha.roles.layout import Layout
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.users import APP, DEFAULT
 from redis_ha.templates import PROJECT, render
@@ -103,6 +104,11 @@ class SiteFiles:
     ca: str = NODE_CA
 
     @classmethod
+    def of(cls, layout: Layout) -> Self:
+        """Return the default files of a set. Each named set has its own."""
+        return cls(*map(layout.path, astuple(cls())))
+
+    @classmethod
     def inside(cls, folder: str) -> Self:
         """Return the files with their usual names in another folder of the web server.
 
@@ -130,6 +136,7 @@ class SettingsRequest:
         first_database: the lowest database to use, if several sites share a Redis.
         variables: whether environment variables of PHP can set address and password.
         persistent: whether caches use persistent connections.
+        only_caches: whether sessions and locks stay where they are, such as in another set.
     """
 
     version: Typo3Version
@@ -145,6 +152,7 @@ class SettingsRequest:
     variables: bool = False
     persistent: bool = False
     files: SiteFiles = field(default_factory=SiteFiles)
+    only_caches: bool = False
 
     @property
     def moved_caches(self) -> tuple[str, ...]:
@@ -241,6 +249,8 @@ def settings_file(
     if request.mode == SENTINEL:
         databases_of_caches = {name: numbers[name] for name in caches}
         return _through_sentinels(environment, request, databases_of_caches, node)
+    if request.only_caches:
+        raise RedisHaError(f"--only-caches: needs `--mode {SENTINEL}`")
     address = request.server or address_of(environment, request.mode, node)
     ca = _ca_file(environment, request, node)
     return render(
@@ -341,6 +351,7 @@ def _through_sentinels(
         "typo3/sentinel.php.j2",
         version=request.version,
         caches=tuple(caches),
+        only_caches=request.only_caches,
         databases={"sessions": numbers["sessions"], "locks": numbers["locks"], **caches},
         server=server and _endpoint(server),
         sentinels=sentinel_addresses(environment),
