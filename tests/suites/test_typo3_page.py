@@ -6,56 +6,22 @@ A folder of this machine stands for the web server, so the test needs no sudo an
 import os
 import shutil
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from threading import Event
 
 import pytest
 
 from redis_ha.templates import PROJECT
-from redis_ha.wait import wait_until
 from tests.contract.places import copy_checkout
 from tests.extension.installation import HERE, Administrator, Site, install, log_in
 from tests.extension.web_site import pool
 from tests.manual.reader import INV, Step, reading
 from tests.suites.support.machines import Machines, machines
-from tests.suites.support.typo3_guide import SETTINGS, Walk, is_logged_in
+from tests.suites.support.typo3_guide import SETTINGS, Walk, is_logged_in, visitors
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.week, pytest.mark.timeout(1800), pytest.mark.needs("TYPO3")]
-
-VISITORS = 2
-
-
-@contextmanager
-def visitors(address: str) -> Iterator[list[bool]]:
-    """Let logged-in users request pages all the time; yield whether each request succeeded."""
-    results: list[bool] = []
-    has_ended = Event()
-
-    def visit(user: Administrator) -> None:
-        while not has_ended.is_set():
-            results.append(is_logged_in(user))
-
-    def wait_for_requests() -> None:
-        count = len(results) + 5 * VISITORS
-        wait_until(lambda: len(results) >= count, what="requests of visitors", timeout_s=120)
-
-    users = [Administrator(address) for _ in range(VISITORS)]
-    for user in users:
-        log_in(user)
-    with ThreadPoolExecutor() as threads:
-        visits = [threads.submit(visit, user) for user in users]
-        try:
-            wait_for_requests()
-            yield results
-            wait_for_requests()
-        finally:
-            has_ended.set()
-    for finished in visits:
-        finished.result()
 
 
 def schedule_the_cleanup(walk: Walk, crontab: Path) -> None:

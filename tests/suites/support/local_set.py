@@ -64,7 +64,11 @@ def succeeded(result: Result) -> Result:
 
 @contextmanager
 def started(
-    inventory: Path, number: int, tables: str = "", variables: Mapping[str, str] | None = None
+    inventory: Path,
+    number: int,
+    tables: str = "",
+    variables: Mapping[str, str] | None = None,
+    instance: str = "",
 ) -> Iterator[LocalSet]:
     """Write an inventory and start its nodes; remove them after the block.
 
@@ -76,9 +80,11 @@ def started(
             tests of several checkouts may run at the same time.
         tables: more tables of the inventory.
         variables: the environment variables of every command.
+        instance: the inventory key of that name.
     """
     network = f"127.{number}.{os.getpid() % 250}.0/24"
-    inventory.write_text(f'{NODES.read_text()}\n[local]\nnetwork = "{network}"\n{tables}')
+    head = f'instance = "{instance}"\n' if instance else ""
+    inventory.write_text(f'{head}{NODES.read_text()}\n[local]\nnetwork = "{network}"\n{tables}')
     inv = Inv(inventory, variables=variables or {})
     if inv.folder.exists():  # of a run that was killed
         inv("down", "--purge")

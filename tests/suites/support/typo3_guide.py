@@ -2,15 +2,21 @@
 
 import ipaddress
 import json
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from threading import Event
 
-from tests.extension.installation import Administrator, Site
+from redis_ha.wait import wait_until
+from tests.extension.installation import Administrator, Site, log_in
 from tests.manual.reader import Reader, Step, steps
 from tests.suites.support.machines import JUMP, Machines, enter_servers
 from tests.unit.docs.pages import Page, page
 
 SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
+VISITORS = 2
 KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
 """The one command of the page that ends with status 1."""
 
@@ -30,8 +36,8 @@ class Walk:
         """Return the network from which this machine reaches the containers."""
         return str(ipaddress.ip_network(self.machines.addresses[JUMP]).supernet(prefixlen_diff=8))
 
-    def begin(self, address: str, folder: Path) -> None:
-        """Read the page, with the site at this address and the web server's files in a folder."""
+    def begin(self, address: str, folder: Path, *more_pages: str) -> None:
+        """Read the pages, with the site at this address and the web server's files in a folder."""
         (home := folder / "home").mkdir()
         replacements = {
             "192.0.2.0/24": self.network,
@@ -45,7 +51,7 @@ class Walk:
             "sudo ": "",
             " -g www-data": "",
         }
-        text = page("docs/typo3.md").text
+        text = "".join(page(path).text for path in ("docs/typo3.md", *more_pages))
         for old, new in replacements.items():
             assert old in text
             text = text.replace(old, new)
@@ -56,7 +62,9 @@ class Walk:
         """Follow one section, and return the output of its last command."""
         output = ""
         for block in Page(title, self.sections.pop(title)).tokens:
-            if block.info == "toml":
+            if block.content.startswith("# inventories/"):
+                (self.operator.folder / block.content.split()[1]).write_text(block.content)
+            elif block.info == "toml":
                 enter_servers(self.operator, self.machines, block.content)
             elif block.info == "php":
                 additional = self.site.folder / self.site.settings / "additional.php"
@@ -82,3 +90,32 @@ class Walk:
 def is_logged_in(user: Administrator) -> bool:
     status, body = user.request("typo3/")
     return status == 200 and "/typo3/logout" in body
+
+
+@contextmanager
+def visitors(address: str) -> Iterator[list[bool]]:
+    """Let logged-in users request pages all the time; yield whether each request succeeded."""
+    results: list[bool] = []
+    has_ended = Event()
+
+    def visit(user: Administrator) -> None:
+        while not has_ended.is_set():
+            results.append(is_logged_in(user))
+
+    def wait_for_requests() -> None:
+        count = len(results) + 5 * VISITORS
+        wait_until(lambda: len(results) >= count, what="requests of visitors", timeout_s=120)
+
+    users = [Administrator(address) for _ in range(VISITORS)]
+    for user in users:
+        log_in(user)
+    with ThreadPoolExecutor() as threads:
+        visits = [threads.submit(visit, user) for user in users]
+        try:
+            wait_for_requests()
+            yield results
+            wait_for_requests()
+        finally:
+            has_ended.set()
+    for finished in visits:
+        finished.result()
