@@ -149,7 +149,7 @@ real_path() {
 # move_drop_ins - move our drop-ins from an alias, where releases up to 0.7.0 had them, to the real unit
 move_drop_ins() {
 	local old new
-	[ -z "$ROOT" ] || return 0
+	[ -z "$ROOT" ] && [ -z "$SET_INSTANCE" ] || return 0
 	for old in "$UNIT_FOLDER"/redis.service.d/{10-redis-ha,20-redis-ha-limits}.conf; do
 		[ -e "$old" ] || continue
 		new=$(real_path "$old")

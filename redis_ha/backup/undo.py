@@ -226,7 +226,8 @@ def _plan(undo: Undo, log: Log) -> Plan:
     steps = (
         f"load the data from before {undo} into a temporary server on {undo.node.name}",
         f"copy the deleted keys to the master {master.name}; servers and clients keep running",
-        f"save old values that may be only partly restored, in {CONFLICTS} on {undo.node.name}",
+        f"save old values that may be only partly restored, in "
+        f"{undo.node.layout.path(CONFLICTS)} on {undo.node.name}",
     )
     warnings = [*WARNINGS, *undo.chain.warnings, *_warnings(environment, report), *_left(report)]
     question = f"this adds the deleted keys to the data of {environment.topology.name}"

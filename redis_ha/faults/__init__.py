@@ -238,14 +238,18 @@ def inject(name: str, target: Target) -> AbstractContextManager[float]:
         NotApplicable: the fault is not possible on this target.
     """
     fault = named(name)
-    environment = target.environment
-    if fault.hits_machine and (
-        others := neighbours.describe(environment, environment.nodes.values())
-    ):
+    if fault.hits_machine:
+        _require_own_machines(name, target.environment)
+    if fault.obstacle and (reason := fault.obstacle(target)):
+        raise NotApplicable(f"`{name}` is not possible here: {reason}")
+    return fault.inject(target)
+
+
+def _require_own_machines(name: str, environment: Environment) -> None:
+    # The set without a name could always be drilled beside a Redis that is not ours.
+    only_sets = not environment.topology.instance
+    if others := neighbours.describe(environment, environment.nodes.values(), only_sets=only_sets):
         raise NotApplicable(
             f"`{name}` is not possible here: it would also hit {others}",
             fix="rehearse it with `--provider docker`",
         )
-    if fault.obstacle and (reason := fault.obstacle(target)):
-        raise NotApplicable(f"`{name}` is not possible here: {reason}")
-    return fault.inject(target)

@@ -34,6 +34,9 @@ FIRST_RELEASE = "0.8.0"
 """Earlier releases assume that they have the machine to themselves."""
 LISTENING = re.compile(r"^ *\d+: \w+:(\w+) \S+ 0A ", re.MULTILINE)
 """Matches the hexadecimal port of a listening socket in /proc/net/tcp."""
+SERVER_NAMES = "redis-server,redis-sentinel,valkey-server,valkey-sentinel"
+TITLE_PORT = re.compile(r"^\S+ \S*:(\d+)", re.MULTILINE)
+"""Matches the port in the process title of a server."""
 
 
 @dataclass(frozen=True)
@@ -97,13 +100,28 @@ def on_node(environment: Owner, node: Node) -> list[Registration]:
     return [entry for instance, entry in sets.items() if instance != node.layout.instance]
 
 
-def describe(environment: Owner, nodes: Iterable[Node]) -> str:
+def foreign_servers(environment: Owner, node: Node) -> list[str]:
+    """Describe the running servers of a node that belong to no set, as after `leave`."""
+    if not isinstance(environment.provider, ExistingMachines):
+        return []
+    titles = node.run("ps", "-C", SERVER_NAMES, "-o", "args=", sudo=True, check=False).stdout
+    registered = (entry.ports for entry in read_sets(node).values())
+    ports = {*map(int, TITLE_PORT.findall(titles))}.difference(node.processes.ports, *registered)
+    return [f"the Redis with port {port}" for port in sorted(ports) if port]
+
+
+def describe(environment: Owner, nodes: Iterable[Node], *, only_sets: bool = False) -> str:
     """Return the neighbours on these nodes, each with its nodes; empty if there are none."""
+
+    def find(node: Node) -> list[str]:
+        sets = [*map(str, on_node(environment, node))]
+        return sets if only_sets else sets + foreign_servers(environment, node)
+
     names: dict[str, list[str]] = {}
-    for name, entries in for_each(nodes, lambda node: on_node(environment, node)).items():
-        for entry in entries:
-            names.setdefault(str(entry), []).append(name)
-    return " and ".join(f"{entry} on {', '.join(on)}" for entry, on in names.items())
+    for name, found in for_each(nodes, find).items():
+        for neighbour in found:
+            names.setdefault(neighbour, []).append(name)
+    return " and ".join(f"{neighbour} on {', '.join(on)}" for neighbour, on in names.items())
 
 
 def _machines(environment: Owner) -> list[Node]:
@@ -165,7 +183,7 @@ def require_room(environment: Owner) -> None:
                     f"{entry} was installed by hand or by a release before {FIRST_RELEASE}, and "
                     "cannot share the machine yet; nothing was changed",
                     node=node.name,
-                    fix=f"first run `{CMD} up` with its inventory",
+                    fix=f"first run {entry.command('up')} for that set",
                 )
         taken = _taken_ports(node, own, sets.values()) if sets or node.layout.instance else {}
         for port, key in node.processes.ports.items():

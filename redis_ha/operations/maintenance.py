@@ -45,6 +45,8 @@ def begin(environment: Environment, target: str, log: Log) -> str:
     if target != ALL:
         node = environment.node(target)
         steps = [_step_for(node, other) for other in neighbours.on_node(environment, node)]
+        for server in neighbours.foreign_servers(environment, node):
+            steps.append(f"check that {server} can stop too: redis-ha does not manage it")
         _move_master(environment, target, log)
     was_on = _is_stored(environment, names[0], entry)
     _store(environment, entry, is_on=True)

@@ -87,8 +87,8 @@ def neighbour_warnings(environment: Environment, todo: Todo) -> Iterator[str]:
     nodes = [environment.nodes[name] for name, change in todo.items() if change.changes]
     if others := neighbours.describe(environment, nodes):
         yield (
-            f"warning: the packages are shared with {others}, whose servers keep running the old "
-            f"version; afterwards, run `{CMD} upgrade` for each other set"
+            f"warning: the packages are shared with {others}. Those servers run the old "
+            f"version until they restart: run `{CMD} upgrade --inventory NAME` for each other set"
         )
 
 

@@ -49,7 +49,7 @@ COMMANDS = (
     ("hosts", 0),
     ("ports --test", 0),
     ("connect", 0),
-    ("run redis1 -- true", 0),
+    ("run -- true", 0),
     ("shell redis1", 0),
     ("switchover", 0),
     ("reset-master", 0),
@@ -243,10 +243,10 @@ def test_both_sets_survive_the_loss_of_a_machine(
 
 def test_maintenance_needs_both_sets_on_the_same_machine(sessions, cache):
     first = succeeded(cache.inv("maintenance", "redis1", "on")).out
-    assert f"maintenance redis1 on --inventory {NAME}`" in first
+    assert f"maintenance redis1 on --inventory {NAME} " in first
     assert sessions.inv("maintenance", "redis2", "on").status == 1
     second = succeeded(sessions.inv("maintenance", "redis1", "on")).out
-    assert f"status --inventory {NAME}-cache`" in second
+    assert f"status --inventory {NAME}-cache " in second
     for shared in (sessions, cache):
         succeeded(shared.inv("maintenance", "redis1", "off"))
 
@@ -325,6 +325,8 @@ def test_named_set_moves_in_from_a_redis_on_its_server(machines, servers, sessio
     with queues.client() as client:
         assert client.get("job") == b"waiting"
     assert "NOREPLICAS" in source.run(*cli, "SET", "job", "late").stdout
+    assert "port 7000" in succeeded(queues.inv("maintenance", "redis1", "on")).out
+    succeeded(queues.inv("maintenance", "redis1", "off"))
 
 
 @pytest.mark.parametrize(("line", "status"), COMMANDS)

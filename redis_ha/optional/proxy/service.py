@@ -103,8 +103,8 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
     """Return why the proxy does not work as it should, None if it does."""
     if status.is_outdated:
         return (
-            f"the proxy has not loaded the current {CONFIG}: `{CMD} provision.proxy` reloads it, "
-            "or reports why that fails"
+            f"the proxy has not loaded the current {topology.layout.path(CONFIG)}: "
+            f"`{CMD} provision.proxy` reloads it, or reports why that fails"
         )
     master = snapshot.named_master()
     if status.master is None:

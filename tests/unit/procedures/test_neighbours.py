@@ -136,3 +136,10 @@ def test_faults_of_a_machine_are_refused(anna, registered):
         target = make_target(anna.environment, "master", faults.NODE, "redis1", 0)
         with pytest.raises(NotApplicable, match="`pages`"):
             faults.inject(name, target)
+
+
+def test_servers_of_a_set_that_has_left_are_still_neighbours(anna, registered):
+    node = registered.environment.node("redis1")
+    assert neighbours.describe(registered.environment, [node]) == "the set `default` on redis1"
+    neighbours.deregister(anna.environment.node("redis1"))
+    assert "port 6379" in neighbours.describe(registered.environment, [node])

@@ -159,6 +159,8 @@ class FakeNode(Node):
                 return [f"{machine.world.operator} 40000 {self.address} 22"]
             case ["journalctl", unit]:
                 return [machine.log.get(unit, "")]
+            case ["ps", "-C", *_]:
+                return [f"redis-server *:{server.port}" for server in machine.servers()]
             case ["ps", "-o", _, pid]:
                 servers = machine.servers()
                 return [
