@@ -16,6 +16,7 @@ from redis_ha.faults import disk
 from redis_ha.nodes import NodeMarks
 from redis_ha.nodes.environment import Environment
 from redis_ha.proc import Result
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.unit import builders
 from tests.unit.builders import StaticProvider
 
@@ -73,6 +74,7 @@ class Units:
 class MachineNode:
     """A simulated machine."""
 
+    layout = DEFAULT_LAYOUT
     is_machine = True
 
     def __init__(

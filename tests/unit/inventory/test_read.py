@@ -48,7 +48,7 @@ REDIS_KEYS = (
     "min_replicas_to_write, port, purposes"
 )
 TOP_KEYS = (
-    "access, adopted, backup, client, commander, docker, extends, hosts, local, "
+    "access, adopted, backup, client, commander, docker, extends, hosts, instance, local, "
     "monitor, nodes, proxy, redis, "
     "sentinel, typo3, vagrant, web, without"
 )

@@ -203,8 +203,8 @@ PLACES = {
         BASE,
         "base.toml: colours: unknown key; valid keys are access, adopted, backup, "
         "client, commander, docker, "
-        "extends, hosts, local, monitor, nodes, proxy, redis, sentinel, typo3, vagrant, web, "
-        "without",
+        "extends, hosts, instance, local, monitor, nodes, proxy, redis, sentinel, typo3, vagrant, "
+        "web, without",
     ),
     "a node by its number in the base": (
         SITE.replace("priority = 75", "priority = 1001"),

@@ -8,6 +8,7 @@ from redis_ha.nodes.ssh import SshNode
 from redis_ha.nodes.systemd import SIGNAL
 from redis_ha.proc import Result
 from redis_ha.providers import Host, Ssh
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 AWKWARD = ("a b", "it's", '"quoted"', "$HOME", "`id`", "*", "", "back\\slash", "new\nline", "ä")
 
@@ -21,6 +22,7 @@ def node_of(ssh: Ssh) -> SshNode:
 class RecordingNode:
     """Records each command. Uploads go to /upload and must be removed at the end."""
 
+    layout = DEFAULT_LAYOUT
     name = "redis1"
     unit_files = ""
     """What `systemctl show` prints about them. That query is not recorded."""

@@ -7,6 +7,7 @@ from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import start_failure
 from redis_ha.nodes.start_failure import relevant_line
 from redis_ha.proc import LATE, Result
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 TOPOLOGY = inventory.load("default")
 REDIS = TOPOLOGY.processes(TOPOLOGY.node("redis1")).named("redis")
@@ -99,6 +100,7 @@ def test_last_line_of_another_program_is_the_reason(lines: list[str], reason: st
 class Node:
     """A node whose log holds some lines."""
 
+    layout = DEFAULT_LAYOUT
     name = "redis2"
 
     def __init__(self, *lines: str, obstacle: str = "") -> None:

@@ -205,7 +205,7 @@ def test_sentinels_start_the_same_way_with_every_package() -> None:
     files = [file for file in roles.registry()["sentinel"].files if file.source == sentinel.DROP_IN]
     for file, name in zip(files, ("sentinel", "sentinel-%i"), strict=True):
         start = f"ExecStart=/usr/bin/redis-sentinel /etc/redis/{name}.conf --supervised systemd"
-        assert f"\nExecStart=\n{start}" in file.made(None)
+        assert f"\nExecStart=\n{start}" in file.made(inventory.load("default"))
 
 
 def test_stop_timeouts_are_equal() -> None:

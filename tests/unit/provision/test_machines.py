@@ -15,6 +15,7 @@ from redis_ha.proc import Result
 from redis_ha.providers import HOSTS
 from redis_ha.provision import machines, other_instances
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.unit import builders
 
 TOPOLOGY = inventory.load("default")
@@ -23,6 +24,7 @@ TOPOLOGY = inventory.load("default")
 class Machine:
     """A machine on which `examine.sh` and `other-instances.sh` print these texts."""
 
+    layout = DEFAULT_LAYOUT
     is_machine = True
 
     def __init__(self, name: str, output: str, instances: str = "") -> None:

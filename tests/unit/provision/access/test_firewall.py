@@ -27,6 +27,7 @@ SERVERS = ["redis1", "redis2", "redis3"]
 class Machine:
     """A node that records the commands of the firewall's script."""
 
+    layout = DEFAULT_LAYOUT
     is_machine = True
 
     def __init__(self, node: Any, log: list[str], state: str) -> None:
