@@ -185,7 +185,8 @@ class Redis(Server):
             elif own.is_online:
                 self._feed(own)
         is_closed = link and link.is_closed and link.is_clear
-        if is_closed or (self.is_linked and now - self.last_io_s > REPL_TIMEOUT_S):
+        may_time_out = self.is_linked or (link and link.route.is_forgotten)  # also in a full sync
+        if is_closed or (may_time_out and now - self.last_io_s > REPL_TIMEOUT_S):
             self._unlink()
         elif self.follows and not (link or self.handshake or self.is_held):
             self._connect()
