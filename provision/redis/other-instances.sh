@@ -45,6 +45,8 @@ read_directives() {
 		dir | dbfilename | append*) SETTINGS[${name,,}]=$value ;;
 		sentinel) SETTINGS[sentinel]=yes ;;
 		include)
+			# A server may be started without a file
+			[ -n "$value" ] || continue
 			while read -r file; do
 				file=$(realpath "$file")
 				[ -z "${FILES[$file]-}" ] || continue
