@@ -19,7 +19,6 @@ from redis_ha.cli import effects, namespace
 from redis_ha.inventory.hosts import DisturbingCommand
 from redis_ha.text import endpoint
 from redis_ha.wait import wait_until
-from tests.contract.inv import run
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import JUMP, NAME, install_release, machines, repack
 from tests.suites.support.neighbours import SharedSet
@@ -70,7 +69,7 @@ COMMANDS = (
     ("secrets.recover", 0),
     ("certificates.renew --ca --yes", 0),
     ("monitor.services --to {folder}", 0),
-    ("monitor.serve --once --credentials {folder}/redis-ha-{name}.json", 0),
+    ("monitor.serve --once", 0),
     ("diff", 0),
     ("down --confirm {name}", 0),
     ("up --yes", 0),
@@ -287,7 +286,7 @@ def run_beside(own, other, line, status):
     )
     own.trust_hosts_of(other)  # a purge forgets them
     with other.undisturbed():
-        result = run(*args) if "--credentials" in args else own.inv(*args)
+        result = own.inv(*args)
     assert result.status == status, result.out + result.err
 
 
