@@ -29,6 +29,8 @@ from redis_ha.provision.files import DATA, read_configs
 from redis_ha.templates import scripts
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv, Result, run
+from tests.suites.support.machines import NODE
+from tests.suites.support.move import advised
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
@@ -213,6 +215,18 @@ def assert_failover(servers: Environment) -> None:
 
 
 class TestSetOfAnotherTool:
+    def test_advice_of_a_refused_move_adopts_it(self, machines: Machines) -> None:
+        inv, ssh = machines.inv, machines.ssh
+        addresses = enumerate((node.address for node in machines.nodes), 1)
+        nodes = "".join(NODE.format(number=n, address=address) for n, address in addresses)
+        inv.inventory.write_text(f'[hosts]\nuser = "{ssh.user}"\nkey = "{ssh.key}"\n{nodes}')
+        refusal = inv("up", "--from", f"redis://{machines.nodes[0].address}", "--yes").error
+        inv.inventory.unlink()
+        command = advised(refusal, "* adopt *").replace("FILE", str(inv.inventory))
+        logins = ("--user", machines.user, "--ssh-user", ssh.user, "--ssh-key", str(ssh.key))
+        ok(run(*command.split()[1:], *logins, **inv.variables))
+        assert "[adopted]" in inv.inventory.read_text()
+
     @pytest.mark.week
     def test_daily_nodes_that_differ_are_refused(
         self, machines: Machines, servers: Environment
