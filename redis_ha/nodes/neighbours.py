@@ -63,6 +63,12 @@ class Registration:
         """Return the command line that runs a task on this set."""
         return printable(f"`{CMD} {task} --inventory {self.inventory or 'NAME'}`")
 
+    @property
+    def removal_advice(self) -> str:
+        """Return how to deregister it by hand. Removing an application server does not do that."""
+        command = f"sudo install -D /dev/null {Layout.of(self.instance).path(FILE)}"
+        return f"if that set no longer uses the machine, run `{command}` there"
+
     def __str__(self) -> str:
         name = printable(self.inventory or self.instance)
         return f"the set `{name}`" if name else "the set without a name"
@@ -153,8 +159,7 @@ def require_own_name(environment: Owner) -> None:
             if entry.inventory == topology.name:
                 raise identity.changed_instance(topology, entry.instance)
         if own and _is_foreign(environment, node, own):
-            command = f"sudo install -D /dev/null {node.path(FILE)}"
-            advice = f"; if that set no longer uses the machine, run `{command}` there"
+            advice = f"; {own.removal_advice}"
             raise identity.second_set(topology, [node.name], f" ({own})", advice)
 
 
@@ -183,7 +188,7 @@ def require_room(environment: Owner) -> None:
                     f"{entry} was installed by hand or by a release before {FIRST_RELEASE}, and "
                     "cannot share the machine yet; nothing was changed",
                     node=node.name,
-                    fix=f"first run {entry.command('up')} for that set",
+                    fix=f"first run {entry.command('up')} for that set; {entry.removal_advice}",
                 )
         taken = _taken_ports(node, own, sets.values()) if sets or node.layout.instance else {}
         for port, key in node.processes.ports.items():
