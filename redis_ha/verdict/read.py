@@ -27,6 +27,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
 from redis_ha.nodes import release, unfinished_move
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import runtime_drift
 from redis_ha.roles.guard import NAME as GUARD
@@ -171,7 +172,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             # The nodes' records have the file names, and show an acknowledgement at once.
             *(finding for finding in found.findings if finding.kind != Kind.REPLACED_DATA),
             *processes.diagnose(states),
-            *stops.result(),
+            # systemd gives up after several crashes in a row, and the log may show no cause.
+            *(_with_start_advice(stop) for stop in stops.result()),
             *(data.alarm for data in replaced.result() if data.is_alarm),
             *(finding for check in checks for finding in check.result()),
             *changes.diagnose_drift(environment, snapshot, drift),
@@ -180,6 +182,11 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         ]
     findings = _with_stopped_guards(findings, states)
     return replace(found, findings=findings, states=states, replaced=replaced.result())
+
+
+def _with_start_advice(stop: Diagnosis) -> Diagnosis:
+    needs_advice = stop.kind == Kind.START and not stop.fix
+    return replace(stop, fix=f"`{CMD} up` starts it again") if needs_advice else stop
 
 
 def _with_stopped_guards(

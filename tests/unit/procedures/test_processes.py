@@ -2,6 +2,7 @@
 
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
+from redis_ha.verdict.read import read_verdict
 from tests.unit.builders import kinds
 
 CONFIG = "/etc/redis/sentinel.conf"
@@ -41,3 +42,8 @@ def test_unwritable_file_is_a_problem(fake):
     fake.machine("redis2").is_reachable = False
     (problem,) = processes.diagnose_files(fake.environment)
     assert (problem.kind, problem.node, CONFIG in problem.problem) == ("unwritable", "redis1", True)
+
+
+def test_status_says_how_to_start_a_server_that_stays_down(fake):
+    fake.machine("redis3").stop("redis")
+    assert any("inv up`" in problem.fix for problem in read_verdict(fake.environment).problems)
