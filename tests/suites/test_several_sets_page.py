@@ -1,4 +1,4 @@
-"""The commands of docs/several-sets.md work, and a full cache logs nobody out.
+"""The commands of docs/several-sets.md work, and users stay logged in when the cache is full.
 
 Containers are the Redis servers and an application server. TYPO3 runs in a folder of this machine.
 The tests build on each other.
