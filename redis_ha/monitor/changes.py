@@ -35,6 +35,9 @@ class MasterChanges:
                 self._note_announcement(node)
         if snapshot.master in (None, self._master):
             return
+        # An aborted hand-over promotes a server for a moment, but no client is sent to it.
+        if snapshot.master != snapshot.named_master():
+            return
         if self._master:
             age_s = now_s() - self._announced_s.get(str(snapshot.master), -math.inf)
             self.counts[SWITCHOVER if age_s < ANNOUNCED_S else FAILOVER] += 1

@@ -1,6 +1,6 @@
 import pytest
 
-from redis_ha.cluster.state import RedisState, Snapshot
+from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.monitor import changes
 
 CASES = {
@@ -13,10 +13,15 @@ CASES = {
     "failed switchover": (["A b", *["A b1"] * 5, "a B1"], 1, 0),
     "failover back at once": (["A b", "a1 B1", "A1 b1"], 1, 1),
     "the same after a late end of the pause": (["A b", "a0. B1", "a1. B1", "A1. b1"], 1, 1),
+    "aborted hand-over": (["A b", "a* B1", "A b1"], 0, 0),
+    "aborted hand-over, then through Sentinel": (["A b", "a* B1", "A b1", "a B2"], 0, 1),
+    "the old master resumes for a moment": (["A b", "a B1", "A b1*", "a B1"], 0, 1),
+    "failover that the Sentinels announce late": (["A b", "a* B", "a B"], 1, 0),
 }
 """A snapshot every 15 s. A master has a capital letter.
 
-Then come the count of CLIENT UNPAUSE, a dot for each CLIENT PAUSE, and + after a restart.
+Then come the count of CLIENT UNPAUSE, a dot for each CLIENT PAUSE, and + after a restart. The
+Sentinel names the server with a star, or else the master.
 """
 
 
@@ -27,10 +32,16 @@ def server(word: str) -> RedisState:
     return RedisState(word[0].lower(), "", role, 6379, 100, info=info)
 
 
+def snapshot(text: str) -> Snapshot:
+    named = max(text.split(), key=lambda word: ("*" in word, word[0].isupper()))
+    sentinel = SentinelState("a", 26379, named[0].lower(), True)
+    return Snapshot(tuple(map(server, text.replace("*", "").split())), (sentinel,), 1)
+
+
 @pytest.mark.parametrize(("snapshots", "failovers", "switchovers"), CASES.values(), ids=CASES)
 def test_changes_are_counted_by_kind(monkeypatch, snapshots, failovers, switchovers):
     counter = changes.MasterChanges()
     for number, text in enumerate(snapshots):
         monkeypatch.setattr(changes, "now_s", lambda number=number: 15 * number)
-        counter.observe(Snapshot(tuple(map(server, text.split())), (), 2))
+        counter.observe(snapshot(text))
     assert counter.counts == {"failover": failovers, "switchover": switchovers}
