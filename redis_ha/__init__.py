@@ -33,7 +33,7 @@ def _commit(root: str) -> str:
         if not text.startswith("$"):
             return text
         if (folder / ".git").exists():  # otherwise git would find a repository further up
-            words = ("log", "-1", "--no-show-signature", f"--format={COMMIT}")
-            command = ("git", "-C", str(folder), *words)
+            args = ("log", "-1", "--no-show-signature", f"--format={COMMIT}")
+            command = ("git", "-C", str(folder), *args)
             return subprocess.run(command, capture_output=True, text=True, check=False).stdout
     return ""

@@ -107,9 +107,9 @@ def _of_php(text: object) -> str:
     return "'" + re.sub(r"(['\\\\])", r"\\\1", str(text)) + "'"
 
 
-def _of_protocol(words: Iterable[str]) -> str:
+def _of_protocol(args: Iterable[str]) -> str:
     """Return a command in the Redis protocol (RESP) as hexadecimal digits, which need no quotes."""
-    parts = [f"${len(word.encode())}\r\n{word}\r\n" for word in words]
+    parts = [f"${len(arg.encode())}\r\n{arg}\r\n" for arg in args]
     return "".join([f"*{len(parts)}\r\n", *parts]).encode().hex()
 
 

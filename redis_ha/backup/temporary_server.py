@@ -55,7 +55,7 @@ REPLY_S, INTERVAL_S = 600, 0.02
 Info = dict[str, str]
 
 
-def parse_options(words: Sequence[str]) -> argparse.Namespace:
+def parse_options(args: Sequence[str]) -> argparse.Namespace:
     """Return the options of a command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="+", type=Path, help="a snapshot, or append-only files")
@@ -66,7 +66,7 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--account", help="USER:GROUP of the server; it gets the files")
     parser.add_argument("--snapshot", type=Path, help="replace the files by this snapshot of them")
     parser.add_argument("--memory", type=float, default=spare_memory(), help="a limit in bytes")
-    return parser.parse_args(words)
+    return parser.parse_args(args)
 
 
 def spare_memory() -> float:
@@ -92,7 +92,7 @@ def data_settings(config: Path | None) -> Iterator[str]:
 def count_databases(options: argparse.Namespace) -> int:
     """Return the number of databases that the real server has."""
     lines = (line.lower().replace('"', "").split() for line in data_settings(options.config))
-    return int([options.databases, *(words[1] for words in lines if words[0] == "databases")][-1])
+    return int([options.databases, *(args[1] for args in lines if args[0] == "databases")][-1])
 
 
 def start(
@@ -228,9 +228,9 @@ def die_first() -> None:
         Path("/proc/self/oom_score_adj").write_text("1000")
 
 
-def main(words: Sequence[str]) -> dict[str, Any]:
-    """Return the result for the words of a command line, and leave no server and no folder."""
-    options = parse_options(words)
+def main(args: Sequence[str]) -> dict[str, Any]:
+    """Return the result for command-line arguments, and leave no server and no folder."""
+    options = parse_options(args)
     die_first()
     with ExitStack() as stack:
         result = load(options, stack)

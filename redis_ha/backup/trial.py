@@ -69,7 +69,7 @@ def load_here(snapshot: Path, databases: int) -> Trial:
     except ProviderError:
         return Trial(obstacle="this machine has no redis-server; install it to check backups")
     with TemporaryDirectory(prefix="redis-ha.") as folder:
-        for name, content in _program({"words": options}).items():
+        for name, content in _program({"args": options}).items():
             Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
             Path(folder, name).write_bytes(content)
         command = (sys.executable, "-I", "-B", folder, "temporary_server")
@@ -96,7 +96,7 @@ def load_on(
     options = [*server_options(node, databases, config), f"--manifest={manifest}"]
     if saves:
         options.append(f"--snapshot={PurePosixPath(files[0]).with_name(SNAPSHOT)}")
-    return _read(run_module(node, "temporary_server", {"words": [*options, *files]}))
+    return _read(run_module(node, "temporary_server", {"args": [*options, *files]}))
 
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:

@@ -150,7 +150,7 @@ def as_text(name: str) -> str:
 
 
 def without_ids(key: str) -> str:
-    """Return the name of a key without session ids and tokens; whoever has them is logged in."""
+    """Return the name of a key without session ids and tokens, which would allow a login."""
     match = _ANY_PATTERN.match(key)
     if match and _BY_GROUP[match.lastgroup or ""].use == CACHE:
         return key

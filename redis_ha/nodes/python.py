@@ -10,11 +10,11 @@ NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin"
 """The guard's Python. The first folder has a link if the system's python3 is too old."""
 
 
-def run_python(node: Node, *words: str, on_line: OnLine | None = None) -> Result:
+def run_python(node: Node, *args: str, on_line: OnLine | None = None) -> Result:
     """Run Python as root, and return the result whatever its exit status."""
     python = NODE_PYTHON if node.is_machine else (sys.executable,)
     return node.run(
-        *python, "-I", *words, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
+        *python, "-I", *args, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
     )
 
 

@@ -161,8 +161,8 @@ def _machine(
             path.replace("role/", f"{name}/", 1): _with_placeholders(environment, content)
             for path, content in as_upload(node_files).items()
         }
-        words = ("bash", script, "--files", name, *process_flags(node, processes))
-        commands.append(shlex.join(words))
+        args = ("bash", script, "--files", name, *process_flags(node, processes))
+        commands.append(shlex.join(args))
         installed += node_files
     return contents | node.layout.as_upload(), MachineCommands(node, commands, installed, rules)
 

@@ -84,10 +84,10 @@ def _from_file(name: str) -> str:
 def _from_command(command: str) -> str:
     """Return the first line that a command prints."""
     try:
-        words = shlex.split(command)
+        args = shlex.split(command)
     except ValueError as error:
         raise RedisHaError(f"`{command}`: {error}") from None
-    result = proc.run(*words, check=False, timeout_s=COMMAND_S, may_prompt=True)
+    result = proc.run(*args, check=False, timeout_s=COMMAND_S, may_prompt=True)
     if not result.ok:
         raise RedisHaError(f"`{command}` failed: {last_line(result.stderr)}")
     return result.stdout.partition("\n")[0].rstrip("\r")

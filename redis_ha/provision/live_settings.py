@@ -239,14 +239,14 @@ def _refused_changes(
 
 
 def _config_set(run: ScriptRun, change: LiveChange) -> None:
-    words = [word for pair in change.values.items() for word in pair]
+    args = [arg for pair in change.values.items() for arg in pair]
     with (
         change.node.journaled("provision", STEP),
         redis_client(run.environment, change.node) as client,
     ):
-        if words:
+        if args:
             try:
-                send(client, "CONFIG", "SET", *words)
+                send(client, "CONFIG", "SET", *args)
             except redis.ResponseError as error:
                 reason = run.environment.secrets.masked(str(error))
                 raise RedisHaError(

@@ -67,7 +67,7 @@ def garbage(folder: Path, socket: Path, database: str, *drivers: str) -> Garbage
 @pytest.mark.parametrize("driver", ["mysqli", "pdo_mysql"])
 def test_one_driver_is_enough(driver: str, socket: Path, tmp_path: Path) -> None:
     assert garbage(tmp_path, socket, "site", driver).ago_s == {BACKEND: pytest.approx(3600, 0.5)}
-    edits = (*php_with(driver).words, str(PHP / "bin" / "typo3-edits.php"), str(tmp_path), "150")
+    edits = (*php_with(driver).args, str(PHP / "bin" / "typo3-edits.php"), str(tmp_path), "150")
     assert subprocess.check_output(edits, text=True) == '{"edits":1}\n'
 
 

@@ -51,5 +51,5 @@ def _warnings(node: Node) -> Iterator[Diagnosis]:
         )
 
 
-def _find(node: Node, *words: str) -> list[str]:
-    return node.run("find", *words, sudo=True, check=False).stdout.splitlines()
+def _find(node: Node, *args: str) -> list[str]:
+    return node.run("find", *args, sudo=True, check=False).stdout.splitlines()

@@ -334,9 +334,9 @@ def patient(environment: Environment) -> Environment:
     return environment.with_connect(partial(environment.connect or connect, timeout_s=PATIENT_S))
 
 
-def send(client: redis.Redis, *words: str) -> Any:
+def send(client: redis.Redis, *args: str) -> Any:
     """Send a command and return the raw reply, which redis-py has not converted."""
-    return client.execute_command(*words)  # type: ignore[no-untyped-call]
+    return client.execute_command(*args)  # type: ignore[no-untyped-call]
 
 
 @dataclass(frozen=True)

@@ -147,8 +147,8 @@ class SentinelClient:
         except redis.ResponseError as error:
             raise CheckFailed(f"refused the failover: {error}", server=self._name) from None
 
-    def _send(self, *words: str) -> Any:
-        return send(self._client, "SENTINEL", *words)
+    def _send(self, *args: str) -> Any:
+        return send(self._client, "SENTINEL", *args)
 
 
 @contextmanager
@@ -169,7 +169,7 @@ def own_user(environment: Environment, role: str) -> str | None:
     return environment.client_options(role).get("user") if environment.accounts.has_users else None
 
 
-def send_to_all(environment: Environment, node: Node, *words: str) -> None:
+def send_to_all(environment: Environment, node: Node, *args: str) -> None:
     """Send a SENTINEL command to every Sentinel of a node.
 
     Raises:
@@ -177,4 +177,4 @@ def send_to_all(environment: Environment, node: Node, *words: str) -> None:
     """
     for port in node.spec.sentinels:
         with sentinel_connection(environment, node, port) as client:
-            send(client, "SENTINEL", *words)
+            send(client, "SENTINEL", *args)

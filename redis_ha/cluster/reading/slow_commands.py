@@ -23,9 +23,9 @@ def _read(environment: Environment, node: Node) -> list[SentinelEvent]:
         entries = send(client, "SLOWLOG", "GET", "-1")
     slow = [entry for entry in entries if entry[2] >= SLOW_S * 1e6]
     zone, events = _time_zone(node) if slow else None, []
-    for _, end_s, duration_us, words, address, *_ in reversed(slow):
-        # All other words may be secrets. Even the name of a key may be the ID of a session.
-        command = " ".join(words[: 2 if words[0].upper() in TWO_WORDS else 1]).upper()
+    for _, end_s, duration_us, args, address, *_ in reversed(slow):
+        # All other arguments may be secrets. Even the name of a key may be the ID of a session.
+        command = " ".join(args[: 2 if args[0].upper() in TWO_WORDS else 1]).upper()
         detail = f"{command} from {address} took {duration_us / 1e6:.1f} s"
         at = (
             datetime.fromtimestamp(end_s, zone)

@@ -61,7 +61,7 @@ class Php:
         return {name: value for name, value in self.variables.items() if value is not None}
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def args(self) -> tuple[str, ...]:
         """Return the command as a list of arguments.
 
         Raises:
@@ -80,7 +80,7 @@ def local_php(folder: Path, php: Php = Php()) -> Site:
         RedisHaError: the folder contains no site, or its settings cause an error.
         ProviderError: PHP is not installed here.
     """
-    return _read("", (*php.words, "--", str(folder)), php)
+    return _read("", (*php.args, "--", str(folder)), php)
 
 
 def php_on_node(node: Node, php: Php = Php()) -> Site:
@@ -91,7 +91,7 @@ def php_on_node(node: Node, php: Php = Php()) -> Site:
         Unreachable: the node does not accept commands.
     """
     account = ("runuser", "-u", ACCOUNT, "--") if node.is_machine else ()
-    argv = php.words if php.command != Php.command else (web_service.php(node),)
+    argv = php.args if php.command != Php.command else (web_service.php(node),)
     return _read(f"{node.name}: ", (*account, *argv, "--", node.path(SITE)), php, node)
 
 
@@ -105,7 +105,7 @@ def php_over_ssh(location: SshLocation, php: Php = Php()) -> Site:
     """
     user = ("-l", location.user) if location.user else ()
     port = ("-p", str(location.port)) if location.port else ()
-    command = shlex.join((*php.words, "--", location.folder))
+    command = shlex.join((*php.args, "--", location.folder))
     ssh = (*SSH_COMMAND, *user, *port, "--", location.host, command)
     return _read(f"{location}: ", ssh, php)
 
@@ -117,7 +117,7 @@ def php_in_container(container: Container, php: Php = Php()) -> Site:
         RedisHaError: as for `local_php`.
         ProviderError: the container is not running, or has no PHP.
     """
-    command = (*site_variables.EXEC, container.name, *php.words, "--", container.folder)
+    command = (*site_variables.EXEC, container.name, *php.args, "--", container.folder)
     return _read(f"{container.name}: ", command, php)
 
 

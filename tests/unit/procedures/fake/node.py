@@ -94,7 +94,7 @@ class FakeNode(Node):
                     raise Unknown(f"{self.name}: {script}")
                 return run(self.machine, Call(words, self._uploads))
             case ["env", _, "python3", "-I", "-B", folder, "temporary_server"]:
-                path = json.loads(self._uploads[f"{folder}/request.json"])["words"][-1]
+                path = json.loads(self._uploads[f"{folder}/request.json"])["args"][-1]
                 return [json.dumps(temporary_server(self.machine.files[path]))]
             case ["setpriv", *_, "hand-over", wanted]:
                 return [guard.hand_over(self.machine, wanted)]
