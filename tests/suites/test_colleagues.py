@@ -38,7 +38,8 @@ def use_release(operator, release=None):
     if release is None:
         places.copy_checkout(root)
         return
-    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", RELEASES[release], *CODE))
+    command = ("git", "-C", PROJECT, "archive", RELEASES[release], *CODE, "inv", "tasks.py")
+    archive = subprocess.check_output(command)
     subprocess.run(("tar", "-xC", root), input=archive, check=True)
     places.make_venv(root)
 
