@@ -1,6 +1,7 @@
 """Passwords and certificates of the fake set."""
 
 import pytest
+from cryptography import x509
 
 from tests.options.checklist import covers
 from tests.unit.procedures import sets
@@ -72,6 +73,12 @@ def serials(fake):
     return {server.certificate.serial_number for server in fake.world.servers()}
 
 
+def issuer_key(fake):
+    """Identify the master's CA. Two CAs from the same second have the same name."""
+    extensions = fake.master.certificate.extensions
+    return extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value.key_identifier
+
+
 @covers("certificates --json")
 def test_certificates_are_those_of_the_servers(inv, machines):
     fake = sets.with_tls(machines)
@@ -82,12 +89,12 @@ def test_certificates_are_those_of_the_servers(inv, machines):
 @covers("certificates.renew --ca --yes")
 def test_ca_is_replaced_only_on_request(inv, machines):
     fake = sets.with_tls(machines)
-    first, issuer = serials(fake), fake.master.certificate.issuer
+    first, issuer = serials(fake), issuer_key(fake)
     fake.add_application("default", fake.environment.secrets["redis"])
     fake.sleep(5)
     inv("certificates.renew")
     assert serials(fake).isdisjoint(first)
     assert "--yes" in inv("certificates.renew --ca", status=1).error
-    assert fake.master.certificate.issuer == issuer
+    assert issuer_key(fake) == issuer
     inv("certificates.renew --ca --yes")
-    assert fake.master.certificate.issuer != issuer
+    assert issuer_key(fake) != issuer
