@@ -109,6 +109,17 @@ def is_proven(view: View, server: ServerView) -> bool:
     return _has_witnesses(view, server)
 
 
+def _is_proven_by_running(view: View, server: ServerView) -> bool:
+    """Return True if the server is proven even without the witnesses that have restarted.
+
+    Redis keeps writes in memory while its disk is busy, so a crash can lose them unnoticed. Only
+    this proof is therefore enough to pass over a server that may have more data.
+    """
+    restarted = {other.address for other in view.servers if not other.has_replicated}
+    running = witnesses(view, server) - restarted
+    return len(running) >= enough(view.size, view.min_replicas) and is_proven(view, server)
+
+
 def _has_witnesses(view: View, server: ServerView) -> bool:
     return len(witnesses(view, server)) >= enough(view.size, view.min_replicas)
 
@@ -162,7 +173,7 @@ def successor(view: View) -> ServerView | None:
     candidates = [server for server in backed if _may_take_over(view, server)]
     # The replicas of a restarted master need a full sync, which is slow for a large data set.
     quick = [server for server in candidates if server.has_replicated or not server.is_large]
-    if not view.expects_restart and any(is_proven(view, server) for server in quick):
+    if not view.expects_restart and any(_is_proven_by_running(view, server) for server in quick):
         return _best(view, quick)
     best = _best(view, candidates)
     others = (server for server in backed if server not in candidates)
@@ -191,20 +202,24 @@ def has_better_successor(view: View, master: ServerView) -> bool:
     return best is not None and _shows_more(view, best, master)
 
 
-def awaits_tail(view: View, server: ServerView) -> bool:
-    """Return True if a restarted server must wait for the tail of one that kept running.
+def unmeasured(view: View, server: ServerView) -> list[ServerView]:
+    """Return the servers that kept running, and whose tails the successor must wait for.
 
-    A power cut closes no link, and a replica's guard measures the tail only once the link is down.
+    A replica's guard measures the tail once the link is down and Redis has written its buffer.
+    That can take seconds: a power cut closes no link, and the disk may be busy.
     """
-    if server.has_replicated or server.details.tail < 0 or is_proven(view, server):
-        return False
-    running = (other for other in view.servers if other.has_replicated and other.report)
-    return any(other.mark == server.mark and other.details.tail < 0 for other in running)
+    if server.details.tail < 0:
+        return []
+    running = [other for other in view.servers if other.has_replicated]
+    if any(_is_witness(other, server) and _is_proven_by_running(view, other) for other in running):
+        return []
+    uncovered = (other for other in running if not covers(server, other))
+    return [other for other in uncovered if other.mark == server.mark and other.details.tail < 0]
 
 
 def _shows_more(view: View, other: ServerView, server: ServerView) -> bool:
-    """Return True if `other` appears to have more data, and `server` is not proven."""
-    if covers(server, other) or is_proven(view, server):
+    """Return True if `other` appears to have more data, which may be confirmed."""
+    if covers(server, other) or _is_proven_by_running(view, server):
         return False
     return other.mark != server.mark or other.details.tail > 0
 

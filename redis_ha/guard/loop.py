@@ -253,9 +253,9 @@ class Guard:
             self._survey.ask_sentinels()
 
     def _decide_by_survey(self, view: View, own: ServerView) -> tuple[View, Action]:
-        """Survey the set and decide, waiting for late replies in up to three stages.
+        """Survey the set and decide, waiting for late replies in stages.
 
-        A join needs only the quick stage. The last stage runs only if the decision is to wait.
+        A join needs only the quick stage. The longest stage runs only if the decision is to wait.
         """
         self._survey.begin()
         view, action = self._collect(view, own, QUICK_S)
@@ -263,6 +263,10 @@ class Guard:
             view, action = self._collect(view, own, ANSWER_S)
         if action.step is Step.WAIT:
             view, action = self._collect(view, own, LONGEST_TIMEOUT_S)
+        if action.step is Step.RESUME and not own.has_replicated:
+            # There was no survey while Redis was down, so a silent server may be back by now.
+            self._survey.wait_for_servers(ANSWER_S)
+            view, action = self._collect(view, own, 0)
         self._opinions = {sentinel.opinion for sentinel in view.sentinels}
         self._is_agreed = own.is_master and rules.is_agreed(view, own)
         self._witnesses = compare.witnesses(view, own)

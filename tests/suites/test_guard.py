@@ -112,6 +112,30 @@ def test_master_restarts_at_once_without_the_end_of_its_file(case: Case) -> None
     case.assert_nothing_lost()
 
 
+@pytest.mark.night
+def test_master_that_crashes_with_unwritten_data_waits_for_a_slow_replica(case: Case) -> None:
+    """A busy disk has both effects: the file lacks the last writes, and the guards report late."""
+    nodes, (complete, stale) = case.nodes, case.replicas
+    disk = Disk(nodes, case.master)
+    nodes.signal(SIGSTOP, [stale], REDIS)
+    case.pad()
+    pause_until(now_s() + 1)  # for the mark that follows the padding
+    case.wait_written()
+    files = disk.read_data()
+    nodes.signal(SIGSTOP, [case.master, complete], GUARD)
+    try:
+        case.write()
+        nodes.kill([case.master], REDIS)
+        disk.replace_data(files)
+        nodes.signal(SIGCONT, [case.master, stale], REDIS, GUARD)
+        pause_until(now_s() + 0.3)  # for the guard to see that Redis has exited
+        nodes.start([case.master], REDIS)
+        case.writer.write(timeout_s=3)
+    finally:
+        nodes.signal(SIGCONT, nodes.names, REDIS, GUARD)
+    case.assert_nothing_lost()
+
+
 def test_master_restarts_at_once_without_data_and_note(case: Case) -> None:
     case.nodes.kill([case.master], REDIS, GUARD)
     Disk(case.nodes, case.master).replace_data({})

@@ -368,6 +368,16 @@ def rebooted(running, **changes):
     return view(started("a", tail=30), started("b", OLD), running, **changes)
 
 
+CRASHED = started("a", tail=30, is_complete=True)
+"""Only its Redis has restarted. The file may lack the writes that it had in memory."""
+BEHIND = replica("b", offsets=(("history", 30),), report={"tail": 30})
+AHEAD = replica("c", offsets=(("history", 90),), report=UNMEASURED)
+
+
+def crashed(running, **changes):
+    return view(CRASHED, OLDER[0], running, **changes)
+
+
 @cases(
     ("the master has been down", successor(), Step.TAKE_OVER),
     ("not for long", successor(sentinels=JUST_DOWN), Step.WAIT),
@@ -448,6 +458,23 @@ def rebooted(running, **changes):
     ("it has no guard to measure it", rebooted(unguarded(SILENT_LINK)), Step.RESUME),
     ("it follows an older mark", rebooted(SILENT_LINK._replace(stored_mark=OLD)), Step.RESUME),
     ("it is measured", rebooted(C), Step.RESUME),
+    ("a crash may have lost writes too", crashed(AHEAD), Step.WAIT),
+    ("that replica's guard reconnects", crashed(unguarded(AHEAD), waited_s=1), Step.WAIT),
+    (
+        "it has more, and is not eligible",
+        crashed(not_eligible(replica("c", report={"tail": 90}))),
+        Step.WAIT,
+    ),
+    (
+        "a stale replica waits too",
+        view(BEHIND, started("a", is_complete=True), not_eligible(AHEAD)),
+        Step.WAIT,
+    ),
+    (
+        "offsets show that it has no more",
+        view(CRASHED, not_eligible(BEHIND), AHEAD._replace(offsets=(("history", 20),))),
+        Step.RESUME,
+    ),
     ("one loads", view(*COLD, loading("c")), Step.WAIT),
     ("for long", view(*COLD, loading("c"), waited_s=10), Step.RESUME),
     ("it is the only node", view(COLD[0], size=1, min_replicas=0, sentinels=()), Step.RESUME),
