@@ -177,6 +177,9 @@ def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
 @pytest.mark.parametrize("fault", ["restarts", "hangs"])
 def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, fault: str) -> None:
     nodes, (complete, stale) = case.nodes, case.replicas
+    if fault == "restarts":
+        # On a busy disk, `everysec` could lose the last mark, and the replica would not be intact.
+        assert nodes.ask(complete, "CONFIG", "SET", "appendfsync", "no")
     nodes.signal(SIGSTOP, [stale], REDIS)
     case.pad()
     case.write()
