@@ -461,7 +461,7 @@ def crashed(running, **changes):
     ("a crash may have lost writes too", crashed(AHEAD), Step.WAIT),
     ("that replica's guard reconnects", crashed(unguarded(AHEAD), waited_s=1), Step.WAIT),
     (
-        "it has more, and is not eligible",
+        "an ineligible replica has more data",
         crashed(not_eligible(replica("c", report={"tail": 90}))),
         Step.WAIT,
     ),
@@ -471,7 +471,7 @@ def crashed(running, **changes):
         Step.WAIT,
     ),
     (
-        "offsets show that it has no more",
+        "offsets show that the unmeasured replica is behind",
         view(CRASHED, not_eligible(BEHIND), AHEAD._replace(offsets=(("history", 20),))),
         Step.RESUME,
     ),
