@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from threading import Lock
-from typing import Generic, Protocol, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 from redis_ha import interrupt
 from redis_ha.errors import RedisHaError, SeveralFailed
@@ -30,12 +30,18 @@ def run_each(
 
     Ctrl-C cancels work that is marked as resumable, and waits for the rest.
     """
+    # Each call registers itself, because Ctrl-C inside `submit` loses the future of a running call.
+    calls: list[Future[Any]] = []
 
     def result_or_error(item: Item) -> Value | RedisHaError:
+        call = Future[None]()
+        calls.append(call)
         try:
             return work(item)
         except RedisHaError as error:
             return error
+        finally:
+            call.set_result(None)
 
     arguments = list(items)
     if not arguments:
@@ -52,7 +58,7 @@ def run_each(
         except KeyboardInterrupt:
             with interrupt.interrupted() as end_work:
                 end_work()
-                while wait(futures.values(), timeout=END_S).not_done:
+                while wait([*futures.values(), *calls], timeout=END_S).not_done:
                     end_work()
                 pool.shutdown()
             raise

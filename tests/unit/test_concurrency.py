@@ -99,6 +99,29 @@ def test_ctrl_c_ends_only_resumable_work(tmp_path: Path) -> None:
     assert sorted(ended) == ["a0", "b-15", "c-15"]
 
 
+def test_ctrl_c_during_the_start_of_a_thread_ends_its_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    begun, cancelled = threading.Event(), threading.Event()
+    start = threading.Thread.start
+
+    def interrupted_start(thread: threading.Thread) -> None:
+        monkeypatch.undo()
+        thread.daemon = True
+        start(thread)
+        begun.wait(10)
+        raise KeyboardInterrupt
+
+    def work(_: Item) -> None:
+        begun.set()
+        cancelled.wait(0.2)  # so that it misses the first cancellation
+        with interrupt.resumable(), interrupt.ended_by(cancelled.set):
+            cancelled.wait(10)
+
+    monkeypatch.setattr(threading.Thread, "start", interrupted_start)
+    with pytest.raises(KeyboardInterrupt):
+        run_each(ITEMS, work)
+    assert cancelled.is_set()
+
+
 def test_ctrl_c_ends_a_resumable_wait() -> None:
     begun = threading.Event()
 
