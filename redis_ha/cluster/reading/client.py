@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 import redis
 from redis.backoff import NoBackoff
@@ -240,6 +240,8 @@ class ServerConnection(redis.Connection):
                     return connection
                 connection.close()
                 connection = self._open()
+            # redis-py applies this timeout only to TCP. It is also meant for handshake and login.
+            connection.settimeout(self.socket_connect_timeout)
             return self._tls.wrap_socket(connection, server_hostname=self.host)
         except OSError:
             connection.close()
@@ -262,6 +264,11 @@ class ServerConnection(redis.Connection):
                 self.username, self.password = login.user or None, login.password
             else:
                 return
+
+    def on_connect_check_health(self, check_health: bool = True) -> None:
+        """Log in, then switch to the timeout for commands."""
+        super().on_connect_check_health(check_health)
+        cast("socket.socket", self._sock).settimeout(self.socket_timeout)
 
 
 def _speaks_plain(connection: socket.socket) -> bool:

@@ -3,6 +3,7 @@
 import socket
 import ssl
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from datetime import UTC, datetime, timedelta
@@ -241,6 +242,38 @@ def test_client_trusts_only_its_ca(store: Store, tmp_path: Path) -> None:
         other = pem(new_authority("other").certificate)
         with pytest.raises(Unreachable, match="certificate verify failed"):
             tls_echo(port, Tls(TlsPhase.TLS, other))
+
+
+def test_tls_handshake_gets_more_time_than_a_command(store: Store) -> None:
+    options = Tls(TlsPhase.TLS, store.trusted).client_options()
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        start_s = time.monotonic()
+        with pytest.raises(redis.TimeoutError):
+            client.connect(*silent.getsockname(), "secret", timeout_s=0.1, **options).ping()
+        assert time.monotonic() - start_s >= 0.1 * client.HANDSHAKE
+
+
+def test_only_the_login_shares_the_timeout_of_the_handshake(
+    store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands = []
+
+    def reply_slowly(words: list[str]) -> bytes:
+        time.sleep(0.3)
+        commands.append(words[0])
+        return resp.OK if words[0] == "AUTH" else b""
+
+    monkeypatch.setattr(client, "HANDSHAKE", 200)
+    options = Tls(TlsPhase.TLS, store.trusted).client_options()
+    with (
+        resp.served(reply_slowly, certificate=tmp_path / "server.pem") as port,
+        client.connect("127.0.0.1", port, "secret", timeout_s=0.1, **options) as client_,
+    ):
+        start_s = time.monotonic()
+        with pytest.raises(redis.TimeoutError):
+            client_.ping()
+        assert "AUTH" in commands
+        assert time.monotonic() - start_s < 0.1 * client.HANDSHAKE
 
 
 @pytest.mark.parametrize("phase", [TlsPhase.ADDING, TlsPhase.REMOVING])
