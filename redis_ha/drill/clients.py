@@ -225,16 +225,19 @@ class RoleChecking:
 
 
 class Naive:
-    """Always uses the node that was master when the client started."""
+    """Always uses the node that was master at its first write."""
 
     def __init__(self, settings: ClientSettings) -> None:
-        first = SentinelAware(settings)
-        first.get()
-        self.node = first.node
-        first.failed()
-        self._client = settings.connect(settings.nodes[str(self.node)], NAIVE_TIMEOUT_S)
+        self._settings = settings
+        self._client: redis.Redis | None = None
+        self.node: str | None = None
 
     def get(self) -> redis.Redis:
+        if self._client is None:
+            lookup = SentinelAware(self._settings)
+            lookup.get().close()
+            self.node = str(lookup.node)
+            self._client = self._settings.connect(self._settings.nodes[self.node], NAIVE_TIMEOUT_S)
         return self._client
 
     def failed(self) -> None:

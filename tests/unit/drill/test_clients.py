@@ -144,13 +144,18 @@ def test_role_checking_client_prefers_another_master_after_failure(
 
 def test_static_client_keeps_its_node(cluster: Cluster) -> None:
     client = Naive(cluster.site)
+    client.get()
     cluster.fail_over()
     client.failed()
     assert client.get().execute_command("ECHO", "") == "redis1"  # type: ignore[no-untyped-call]
     assert client.node == "redis1"
 
 
-def test_static_client_needs_master_at_start(cluster: Cluster) -> None:
+def test_static_client_looks_for_its_first_master_until_it_finds_one(cluster: Cluster) -> None:
     cluster.named = None
+    client = Naive(cluster.site)
     with pytest.raises(NoMaster):
-        Naive(cluster.site)
+        client.get()
+    client.failed()
+    cluster.fail_over()
+    assert client.get().echo("") == client.node == "redis2"
