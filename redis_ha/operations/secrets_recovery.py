@@ -18,7 +18,14 @@ from redis_ha import roles, secrets, state
 from redis_ha.cluster.changing import persist
 from redis_ha.cluster.changing.wait import SETTLE_S, wait_healthy
 from redis_ha.cluster.reading import acl, config_file
-from redis_ha.cluster.reading.client import Server, all_servers, connection, send, server_connection
+from redis_ha.cluster.reading.client import (
+    Server,
+    all_servers,
+    connection,
+    patient,
+    send,
+    server_connection,
+)
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
@@ -45,6 +52,8 @@ from redis_ha.wait import wait_until
 
 GUARD_KEYS = {REDIS: "password", SENTINEL: "sentinel_password"}
 """The keys in the guard's configuration that hold its password for each role."""
+INCONCLUSIVE = (Kind.DOWN, Kind.BUSY, Kind.LOADING, Kind.MAXCLIENTS)
+"""The errors of a busy server, which do not show whether it accepts a login."""
 
 
 @dataclass(frozen=True)
@@ -95,7 +104,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
         NotApplicable: the nodes were not configured by this tool; nothing was changed.
         RedisHaError: they have a different set name or different ports; nothing was changed.
         Unreachable: a node does not answer; nothing was changed.
-        TimedOut: a server did not come back after its restart; the others were left alone.
+        TimedOut: a server does not answer before or after its restart; the rest were left alone.
     """
     nodes = for_each(environment.server_nodes, identity.read)
     files = _own_files(environment, nodes)
@@ -247,7 +256,7 @@ def _admit_operator(environment: Environment, log: Log) -> None:
     """Make all servers accept the password of `operator`."""
     if environment.phase is Phase.ONE_PASSWORD:
         return
-    environment = environment.accepting_expired()
+    environment = patient(environment.accepting_expired())
     servers = all_servers(environment)
     while servers:
         master = current_master.master_in_files(environment)
@@ -260,7 +269,7 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     """Add the password to the file of a server, and restart it if it refuses the login."""
     node = server.node
     process = next(other for other in node.servers if other.port == server.port)
-    is_locked = _is_locked(environment, server)
+    is_locked = _is_locked(environment, server, process)
     if is_locked and server.role == REDIS:
         _save_settings(environment, server)
     _add_password(node, process, hashed(environment.secrets[users.secret(users.OPERATOR)]))
@@ -277,14 +286,34 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     )
 
 
-def _is_locked(environment: Environment, server: Server) -> bool:
-    """Return True if a running server refuses the login, or accepts it only as `default`."""
+def _is_locked(environment: Environment, server: Server, process: Process) -> bool:
+    """Return True if a running server refuses the login, or accepts it only as `default`.
+
+    Raises:
+        TimedOut: it is running, but neither accepts nor refuses the login.
+    """
+
+    def is_conclusive(error: RedisHaError | None) -> bool:
+        if error is None or error.diagnosis.kind not in INCONCLUSIVE:
+            return True
+        return not server.node.units.is_active(process.name)
+
+    error = wait_until(
+        lambda: _login_error(environment, server),
+        accept=is_conclusive,
+        what=f"{server.name} accepts or refuses the login of {users.OPERATOR}",
+        timeout_s=SETTLE_S,
+    )
+    return error is not None and error.diagnosis.kind in (Kind.PASSWORD, Kind.OWN_RIGHTS)
+
+
+def _login_error(environment: Environment, server: Server) -> RedisHaError | None:
     try:
         with server_connection(environment, server) as client:
             send(client, "ACL", "LIST")
     except RedisHaError as error:
-        return error.diagnosis.kind in (Kind.PASSWORD, Kind.OWN_RIGHTS)
-    return False
+        return error
+    return None
 
 
 def _save_settings(environment: Environment, server: Server) -> None:

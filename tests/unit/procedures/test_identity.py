@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import secrets
-from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.errors import NotApplicable, RedisHaError, TimedOut
 from redis_ha.nodes import audit, identity
 from redis_ha.operations import lifecycle, rotation
 from redis_ha.operations.secrets_recovery import Recovery
@@ -163,6 +163,30 @@ def test_nothing_restarts_if_the_login_of_this_tool_is_known(empty, begin, loss)
     assert [event for event in fake.events if not event.endswith("install inventory.json")] == [
         f"redis{number} install identity" for number in (1, 2, 3)
     ]
+
+
+def overload_master(fake, seconds):
+    fake.master.overloaded_until_s = fake.world.now_s + seconds
+
+
+def test_recovery_waits_for_an_overloaded_master(fake):
+    lose_folder(fake)
+    fake.after("redis3 stop redis", overload_master, fake, 20)
+    recover(fake)
+    assert [name for name in fake.restarts() if " " not in name] == ["redis2", "redis3", "redis1"]
+    assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
+
+
+def test_recovery_stops_at_a_silent_master_and_resumes(fake):
+    lose_folder(fake)
+    fake.after("redis3 stop redis", overload_master, fake, 3600)
+    with pytest.raises(TimedOut, match=r"redis1 accepts or refuses the login.*does not answer"):
+        recover(fake)
+    assert fake.restarts() == ["redis2", "redis3"]
+
+    overload_master(fake, 0)
+    assert "app" in recover(fake).kept
+    assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
 
 
 def test_recovery_of_stopped_servers(fake):

@@ -56,6 +56,8 @@ class Connection(real.ServerConnection):
     def _connect(self):
         if not (server := self._world.server_at(self.host, self.port)):
             raise ConnectionRefusedError(111, "Connection refused")
+        if self._world.now_s < server.overloaded_until_s:
+            raise TimeoutError
         if server.has_tls:
             self._verify(server.certificate)
         elif self._tls and not self._may_be_plain:

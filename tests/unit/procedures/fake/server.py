@@ -17,6 +17,9 @@ class Server:
         Refused: it does not start with this file.
     """
 
+    overloaded_until_s = 0.0
+    """Until then, new connections of this tool time out."""
+
     def __init__(self, machine, process, text):
         self.machine, self.world, self.process = machine, machine.world, process
         self.pid, self.start_s = self.world.next_id(), self.world.now_s
