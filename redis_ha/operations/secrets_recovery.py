@@ -54,6 +54,8 @@ GUARD_KEYS = {REDIS: "password", SENTINEL: "sentinel_password"}
 """The keys in the guard's configuration that hold its password for each role."""
 INCONCLUSIVE = (Kind.DOWN, Kind.BUSY, Kind.LOADING, Kind.MAXCLIENTS)
 """The errors of a busy server, which do not show whether it accepts a login."""
+MAX_RESTARTS = 3
+"""A server may rewrite its file just before it stops, which removes the new password again."""
 
 
 @dataclass(frozen=True)
@@ -117,6 +119,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     replaced = _recover_passwords(environment, files)
     credentials.assume_issued(environment)
     state.remember(environment.topology.name, environment.choice.name)
+    environment = patient(environment)  # after a restart, all clients connect at once
     _admit_operator(environment, log)
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
     environment = environment.with_handover_of_nodes()
@@ -256,7 +259,7 @@ def _admit_operator(environment: Environment, log: Log) -> None:
     """Make all servers accept the password of `operator`."""
     if environment.phase is Phase.ONE_PASSWORD:
         return
-    environment = patient(environment.accepting_expired())
+    environment = environment.accepting_expired()
     servers = all_servers(environment)
     while servers:
         master = current_master.master_in_files(environment)
@@ -269,15 +272,19 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     """Add the password to the file of a server, and restart it if it refuses the login."""
     node = server.node
     process = next(other for other in node.servers if other.port == server.port)
-    is_locked = _is_locked(environment, server, process)
-    if is_locked and server.role == REDIS:
-        _save_settings(environment, server)
-    _add_password(node, process, hashed(environment.secrets[users.secret(users.OPERATOR)]))
-    if not is_locked:
+    rule = hashed(environment.secrets[users.secret(users.OPERATOR)])
+    if not _is_locked(environment, server, process):
+        _add_password(node, process, rule)
         return
-    log(f"{server.name} restarts to load the new password of {users.OPERATOR}")
-    with node.journaled("restart", process.name):
-        node.units.restart(process.name)
+    if server.role == REDIS:
+        _save_settings(environment, server)
+    for _ in range(MAX_RESTARTS):
+        _add_password(node, process, rule)
+        log(f"{server.name} restarts to load the new password of {users.OPERATOR}")
+        with node.journaled("restart", process.name):
+            node.units.restart(process.name)
+        if rule in persist.read_config_file(node, node.path(process.config)):
+            break
     wait_until(
         lambda: _obstacle(environment, server),
         accept=lambda obstacle: not obstacle,

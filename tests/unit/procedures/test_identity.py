@@ -189,6 +189,15 @@ def test_recovery_stops_at_a_silent_master_and_resumes(fake):
     assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
 
 
+def test_recovery_adds_the_password_again_after_a_config_rewrite(fake):
+    lose_folder(fake)
+    sentinel = fake.world.server_at(fake.machine("redis2").address, 26379)
+    fake.after("redis2 put back /etc/redis/sentinel.conf", sentinel.rewrite)
+    recover(fake)
+    assert fake.events.count("redis2 stop sentinel") == 2
+    assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
+
+
 def test_recovery_of_stopped_servers(fake):
     lost = fake.environment.secrets["user_app"]
     lifecycle.down(fake.environment)
