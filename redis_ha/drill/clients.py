@@ -1,9 +1,10 @@
 """Clients of the kinds that applications use: with Sentinel support and without."""
 
-from collections import deque
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
+from threading import Lock
 from typing import Protocol
 
 import redis
@@ -134,6 +135,27 @@ class WritingClient(Protocol):
         """Report that the last operation failed."""
 
 
+_handshake_locks: defaultdict[str, Lock] = defaultdict(Lock)
+
+
+@contextmanager
+def _one_handshake(address: str) -> Iterator[None]:
+    """Let one client at a time reconnect to a server with TLS.
+
+    If all try at once, a busy server finishes no handshake in time, and the retries keep it busy.
+
+    Raises:
+        NoMaster: another client is still waiting for that server.
+    """
+    lock = _handshake_locks[address]
+    if not lock.acquire(timeout=TIMEOUT_S):
+        raise NoMaster
+    try:
+        yield
+    finally:
+        lock.release()
+
+
 class SentinelAware:
     """Asks the Sentinels for the master, checks its role, and asks again after a failure.
 
@@ -184,11 +206,14 @@ class SentinelAware:
         Raises:
             NoMaster: the node is not a master, or replies with an error.
         """
-        client, self.node = self._settings.connect(self._settings.nodes[name]), name
+        address = self._settings.nodes[name]
+        is_tls_reconnect = self._settings.trusted and self.node is not None
+        client, self.node = self._settings.connect(address), name
         reply = None
         try:
-            if has_master_role(client):
-                return client
+            with _one_handshake(address) if is_tls_reconnect else nullcontext():
+                if has_master_role(client):
+                    return client
         except redis.RedisError as error:
             reply = cluster_client.server_reply(error)
         client.close()

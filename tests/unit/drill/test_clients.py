@@ -1,12 +1,15 @@
 """Each kind of client with a Sentinel and two nodes that are simulated."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
+from threading import Event
 
 import pytest
 
 from redis_ha.drill.clients import ClientSettings, Naive, NoMaster, RoleChecking, SentinelAware
+from redis_ha.nodes.certificates import new_authority, pem
 from tests.unit import resp
 
 
@@ -18,6 +21,7 @@ class Cluster:
         self.named: str | None = "redis1"
         self.refuses: dict[str, str] = {}
         self.requests: list[str] = []
+        self.on_role = lambda: None
         addresses = {"redis1": "127.0.0.1", "redis2": "127.0.0.2"}
         first = stack.enter_context(resp.served(self._redis("redis1"), addresses["redis1"]))
         stack.enter_context(resp.served(self._redis("redis2"), addresses["redis2"], first))
@@ -33,6 +37,7 @@ class Cluster:
                 return resp.error(self.refuses[name])
             if words[0] == "ROLE":
                 self.requests.append(name)
+                self.on_role()
                 return resp.array(resp.bulk(self.roles[name]))
             return resp.bulk(name) if words[0] == "ECHO" else resp.OK
 
@@ -114,6 +119,34 @@ def test_sentinel_that_named_failed_master_is_asked_last(cluster: Cluster) -> No
         client.get()
         assert client.node == "redis2"
         client.failed()
+
+
+def test_clients_with_tls_reconnect_one_at_a_time(cluster: Cluster) -> None:
+    is_waiting, may_reply = Event(), Event()
+
+    def delay_first_reply() -> None:
+        if not is_waiting.is_set():
+            is_waiting.set()
+            may_reply.wait(10)
+
+    class PatientSettings(ClientSettings):
+        def connect(self, address, timeout_s=10):
+            return super().connect(address, timeout_s)
+
+    tls = {"trusted": pem(new_authority("shop").certificate), "may_be_plain": True}
+    settings = PatientSettings(**vars(cluster.site) | tls)
+    first, second = SentinelAware(settings), SentinelAware(settings)
+    for client in (first, second):
+        client.get()
+        client.failed()
+    cluster.on_role = delay_first_reply
+    with ThreadPoolExecutor() as pool:
+        reconnect = pool.submit(first.get)
+        assert is_waiting.wait(10)
+        with pytest.raises(NoMaster):
+            second.get()
+        may_reply.set()
+        assert reconnect.result().echo("") == second.get().echo("") == "redis1"
 
 
 def test_role_checking_client_needs_no_sentinel(cluster: Cluster) -> None:
