@@ -273,17 +273,18 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
     node = server.node
     process = next(other for other in node.servers if other.port == server.port)
     rule = hashed(environment.secrets[users.secret(users.OPERATOR)])
-    if not _is_locked(environment, server, process):
-        _add_password(node, process, rule)
-        return
-    if server.role == REDIS:
+    is_locked = _is_locked(environment, server, process)
+    if is_locked and server.role == REDIS:
         _save_settings(environment, server)
+    _add_password(node, process, rule)
+    if not is_locked:
+        return
     for _ in range(MAX_RESTARTS):
-        _add_password(node, process, rule)
         log(f"{server.name} restarts to load the new password of {users.OPERATOR}")
         with node.journaled("restart", process.name):
             node.units.restart(process.name)
-        if rule in persist.read_config_file(node, node.path(process.config)):
+        was_removed = _add_password(node, process, rule)
+        if not was_removed:
             break
     wait_until(
         lambda: _obstacle(environment, server),
@@ -332,7 +333,8 @@ def _save_settings(environment: Environment, server: Server) -> None:
         send(client, *SAVE[REDIS])
 
 
-def _add_password(node: Node, process: Process, rule: str) -> None:
+def _add_password(node: Node, process: Process, rule: str) -> bool:
+    """Add a password to the line of `operator`. Return True if that changed the file."""
     path, start = node.path(process.config), f"user {users.OPERATOR} "
     lines = persist.read_config_file(node, path).splitlines()
     new = [
@@ -340,6 +342,7 @@ def _add_password(node: Node, process: Process, rule: str) -> None:
     ]
     if new != lines:
         persist.replace_config(node, path, "\n".join([*new, ""]))
+    return new != lines
 
 
 def _obstacle(environment: Environment, server: Server) -> str:
