@@ -42,6 +42,7 @@ RELEASES = (
     "15990acd8154ff9450a7a7d58b92844265c097c8",
     "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
     "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
+    "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
 )
 OLD_FILES = (
     OLD_NOTE,
