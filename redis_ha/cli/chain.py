@@ -80,6 +80,8 @@ class Chain(Executor):
 
 def _values(call: Call) -> Values:
     """Return the arguments of a call with the defaults, which Invoke adds only to typed tasks."""
+    if isinstance(call.task, CliTask):
+        return call.task.values(call.args, call.kwargs)
     bound = call.task.argspec(call.task.body).bind_partial(*call.args, **call.kwargs)
     bound.apply_defaults()
     return bound.arguments

@@ -69,7 +69,6 @@ LOAD_OPTIONS = {
         "50 of php-session, 20 of a TYPO3 site",
         "N",
         options.whole(1, 1000),
-        needs=("--clients", "--site", "--mode"),
     ),
 }
 

@@ -100,7 +100,7 @@ def machines(environment: Environment, prepare: bool = False) -> None:
     TaskGroup.DEVELOPMENT,
     help={
         "all": "run everything that a pull request needs; some of it needs Docker",
-        "rest": Option("run only what --all adds", excludes=("--all",)),
+        "rest": Option("run only what --all adds", ignored_with=("--all",)),
     },
 )
 def test(all: bool = False, rest: bool = False) -> None:  # noqa: A002 - the name of the option

@@ -41,7 +41,7 @@ LINES = Option("the number of lines of each log", value="N", number=whole(0, 1_0
 @server_task(
     TaskGroup.INSPECT,
     help={
-        "lines": replace(LINES, excludes=("--sentinels",)),
+        "lines": replace(LINES, ignored_with=("--sentinels",)),
         "verbose": "show every event",
         "follow": "show every event, and follow new ones until Ctrl-C",
         "json": "print every event as a record; with --follow one per line",

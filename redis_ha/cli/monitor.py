@@ -8,13 +8,14 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from invoke.exceptions import Exit
 
 from redis_ha import places
-from redis_ha.cli.effects import Values, read_only, validated_by
+from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import CREDENTIALS, SERVERS, Option, whole
 from redis_ha.cli.output import note, say
 from redis_ha.cli.task import (
@@ -50,28 +51,20 @@ SOURCES = {
 }
 
 
-def _check_precious(values: Values) -> None:
-    if values["once"] and values["precious"] and not values["textfile"]:
-        problem = "--precious only affects the metrics: a single check cannot see a flush"
-        raise RedisHaError(problem, fix="omit it, or add --textfile")
-
-
 @lazy_environment_task(
     TaskGroup.INSPECT,
     help={
-        "listen": LISTEN,
+        "listen": replace(LISTEN, ignored_with=("--once", "--textfile")),
         "once": "check once, with the output and exit status of a plugin for Nagios or Icinga",
         "textfile": Option(
             "write the metrics once, for node_exporter; - prints them",
             default="none",
             value="FILE",
-            excludes=("--listen",),
         ),
     },
     more=SOURCES,
 )
 @read_only(unless=("textfile",))
-@validated_by(_check_precious)
 def serve(
     options: EnvironmentOptions,
     listen: str = LOOPBACK,
@@ -88,6 +81,8 @@ def serve(
     from redis_ha.monitor.exporter import Exporter, serving
 
     if once:
+        if sources["precious"] and not textfile:
+            note("warning: --precious has no effect with --once: a single check cannot see a flush")
         if status := _check(options, sources, textfile):
             raise Exit(code=status)
         return

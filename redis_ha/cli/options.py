@@ -148,6 +148,7 @@ class Option:
         is_switch: whether an option without a parameter takes no value.
         needs: it is refused without at least one of these options, such as `--check`.
         excludes: it is refused together with any of these options.
+        ignored_with: any of these options makes it pointless but harmless, which is a warning.
     """
 
     text: str
@@ -158,6 +159,7 @@ class Option:
     is_switch: bool = False
     needs: tuple[str, ...] = ()
     excludes: tuple[str, ...] = ()
+    ignored_with: tuple[str, ...] = ()
 
 
 COMMON = {
@@ -275,8 +277,8 @@ class Flag:
             raise RedisHaError(f"`{self.name}` needs a value: {self.usage}")
         return self.option.number.required(self.name, text) if self.option.number else text
 
-    def check_among(self, given: Collection[str]) -> None:
-        """Check that the option has an effect beside the other typed options of its task.
+    def check_among(self, given: Collection[str]) -> list[str]:
+        """Compare the option with the other typed options of its task; return the warnings.
 
         Raises:
             RedisHaError: it needs another one, or excludes one.
@@ -286,6 +288,8 @@ class Flag:
             raise RedisHaError(f"{self.name} only works with {' or '.join(needs)}")
         if excluded := [name for name in self.option.excludes if name in given]:
             raise RedisHaError(f"{self.name} does not work with {excluded[0]}", fix="omit one")
+        others = [name for name in self.option.ignored_with if name in given]
+        return [f"{self.name} has no effect with {name}" for name in others[:1]]
 
     def help_lines(self, inventory: str) -> Iterator[str]:
         """Yield the help text, the accepted values and the default."""

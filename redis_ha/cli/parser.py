@@ -74,6 +74,7 @@ class Line:
         family: the first word of tasks with two words, such as `logs`.
         open: the option that expects a value.
         given: the options of the task that the line already has.
+        warnings: one for each option that has no effect.
     """
 
     tasks: Mapping[str, Task[Any]]
@@ -87,6 +88,7 @@ class Line:
     open: Flag | None = None
     given: set[str] = field(default_factory=set)
     inventory: str = ""
+    warnings: list[str] = field(default_factory=list)
 
     def add(self, words: Iterable[str]) -> None:
         """Parse more words.
@@ -150,7 +152,7 @@ class Line:
     def _check_options(self) -> None:
         for name, flag in self._flags.items():
             if name in self.given and not self.explained:
-                flag.check_among(self.given)
+                self.warnings += flag.check_among(self.given)
 
     def _add_core_option(self, word: str, rest: Iterator[str]) -> None:
         name, equals, value = word.partition("=")
@@ -319,18 +321,27 @@ def script(shell: str) -> str:
     return scripts[shell].read_text(encoding="utf-8")
 
 
-def candidates(words: Sequence[str], tasks: Mapping[str, Task[Any]], inventory: str) -> list[str]:
-    """Return the completions of the last word.
+def candidates(words: Sequence[str], line: Line) -> list[str]:
+    """Return the completions of the last word. Those of the current task hide all others.
 
     Args:
-        words: the line without the program's name.
-        inventory: provides node names if the line has no --inventory.
+        words: the typed words without the program's name.
+        line: an empty line to parse them into.
     """
     *before, current = words or [""]
-    line = Line(tasks, inventory=inventory)
     with suppress(RedisHaError):  # complete the last word even after a wrong one
         line.add(before[1:] if before[:1] == [HELP] else before)
-    return [word for word in _next_words(line, current) if word.startswith(current)]
+    own = [word for word in _next_words(line, current) if word.startswith(current)]
+    return own or [word for word in _other_words(line, current) if word.startswith(current)]
+
+
+def _other_words(line: Line, current: str) -> Iterable[str]:
+    """Return Invoke's options or the next task, except where the shell should offer files."""
+    if not current or line.open or (line.family and not line.task):
+        return ()
+    if current.startswith("-"):
+        return line.core.flag_names()
+    return () if line.free and not line.free[0].option.choices else first_words(line.tasks)
 
 
 def _next_words(line: Line, current: str) -> Iterable[str]:

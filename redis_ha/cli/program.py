@@ -24,7 +24,7 @@ from invoke.util import enable_logging, helpline
 from redis_ha import roles, source_version
 from redis_ha.cli import parser, suggestions
 from redis_ha.cli.chain import Chain, Step
-from redis_ha.cli.output import error_text
+from redis_ha.cli.output import error_text, note
 from redis_ha.cli.parser import ALL, HELP, TAKE_COMMANDS, Line
 from redis_ha.cli.settings import Settings, command_timeout
 from redis_ha.cli.streams import flush_output, prepare_streams
@@ -177,14 +177,7 @@ def usage_lines(name: str, task: CliTask, inventory: str) -> Iterator[str]:
 
 LIST_FORMATS = ("flat", "nested", "json")
 """The formats of Invoke's task lists."""
-WITHOUT_TASKS = (
-    "complete",
-    "list",
-    "list-depth",
-    "list-format",
-    "print-completion-script",
-    "version",
-)
+WITHOUT_TASKS = ("complete", "list", "print-completion-script", "version")
 """Invoke's options that print something instead of running tasks."""
 
 
@@ -230,7 +223,7 @@ class CommandLine(Program):
         """Parse the tasks and their options."""
         with _errors_in_one_line():
             self._print_requested_help()
-            line = self._parse(self.core.unparsed)
+            self.line = line = self._parse(self.core.unparsed)
             self.core.unparsed[:] = line.finish()
             if line.explained:
                 self.print_task_help(line.explained[-1])
@@ -254,7 +247,8 @@ class CommandLine(Program):
         with _errors_in_one_line():
             if self.args.complete.value:
                 words = self.argv[self.argv.index("--") + 2 :] if "--" in self.argv else []
-                _print_lines(parser.candidates(words, self.tasks_by_name, self.inventory))
+                line = Line(self.tasks_by_name, self.initial_context, inventory=self.inventory)
+                _print_lines(parser.candidates(words, line))
                 raise Exit
             self._check_list_options()
             super().parse_cleanup()
@@ -280,6 +274,8 @@ class CommandLine(Program):
                 from redis_ha.cli import selection  # slow to import
 
                 selection.check(chain.steps, self.config)
+        for warning in (*self.line.warnings, *self._unused_core_options(chain.steps)):
+            note(f"warning: {warning}")
         suggestions.register(environment_tasks(self.tasks_by_name))
         chain.execute(*self.tasks)
 
@@ -361,23 +357,27 @@ class CommandLine(Program):
                 raise RedisHaError(f"--{name} does not work with `{first}`", fix="omit one")
 
     def _check_command_options(self, steps: Sequence[Step]) -> None:
-        """Refuse a command after `--`, or a timeout for one, that no task would use."""
+        """Refuse arguments after `--` that no task would use: they may be meant as its options."""
         normalize_hide(self.config.run.hide)  # both raise an error for a wrong value
         command_timeout(self.config)
         has_taker = any(
             step.name in TAKE_COMMANDS and not step.values.get("form") for step in steps
         )
-        if self.core.remainder and not has_taker:
+        follows_plain_task = self.line.task and not isinstance(self.line.task, CliTask)
+        if self.core.remainder and not (has_taker or follows_plain_task):
             raise RedisHaError(
-                "only `run`, `shell`, and `connect` without a form take arguments after `--`",
+                "only `run`, `shell`, `connect` without a form, and your own tasks take arguments "
+                "after `--`",
                 fix="a task's options follow it directly",
             )
+
+    def _unused_core_options(self, steps: Sequence[Step]) -> Iterator[str]:
         has_timeout = any(step.name == "run" or not step.is_ours for step in steps)
         if self.args["command-timeout"].value and not has_timeout:
-            raise RedisHaError(
-                "--command-timeout (-T) only works with `run` and with tasks of your own",
-                fix=f"`timeout SECONDS {CMD} …` limits any task",
-            )
+            yield f"--command-timeout (-T) has no effect here; use `timeout SECONDS {CMD} …`"
+        for name in ("list-depth", "list-format"):
+            if self.args[name].got_value:
+                yield f"--{name} has no effect without --list"
 
     def _check_list_options(self) -> None:
         family, name = self.args.list.value, self.args["list-format"].value

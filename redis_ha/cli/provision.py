@@ -229,10 +229,12 @@ def render(environment: Environment, node: str = "", to: str = "") -> None:
         "vendor": Option(
             "show only how the files of Redis and Sentinel differ from the vendor's, or from the "
             "server's built-in settings",
-            excludes=("--verbose",),
         ),
         "json": "print the record instead",
-        "verbose": "show every file, and how it differs from the vendor's version",
+        "verbose": Option(
+            "show every file, and how it differs from the vendor's version",
+            ignored_with=("--vendor",),
+        ),
     },
     words=("node",),
 )

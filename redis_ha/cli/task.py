@@ -93,10 +93,23 @@ class CliTask(Task[Any]):
         by_parameter = {flag.parameter.name: flag for flag in flags}
         self.words = tuple(by_parameter[word] for word in words)
 
-    def __call__(self, context: Context, /, **given: Any) -> None:
+    def values(self, words: Sequence[Any], given: Mapping[str, Any]) -> dict[str, Any]:
+        """Return all options of a call. As on the command line, only `words` need no name.
+
+        Raises:
+            RedisHaError: the task does not take these arguments.
+        """
+        defaults = {flag.parameter.name: flag.as_text().default for flag in self.flags}
+        names = [flag.parameter.name for flag in self.words if flag.parameter.name not in given]
+        if len(words) > len(names) or given.keys() - defaults.keys():
+            problem = f"`{self.name}` is called with an argument that it does not take"
+            raise RedisHaError(problem, fix=f"its keywords are {', '.join(defaults) or 'none'}")
+        return {**defaults, **dict(zip(names, words, strict=False)), **given}
+
+    def __call__(self, context: Context, /, *words: Any, **given: Any) -> None:
         """Run the task: from the command line, as a `pre` task, or from another task."""
-        values = {flag.parameter.name: flag.as_text().default for flag in self.flags} | given
         with errors_as_exit():
+            values = self.values(words, given)
             if context.config.run.dry:
                 values = {**for_dry_run(self.name, self, values)}
             validate(self, values)

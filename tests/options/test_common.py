@@ -13,19 +13,16 @@ from tests.options.command_line import tasks_with
 
 CONFLICTS = {
     "drill --requests 5": "--requests",
-    "events --sentinels 192.0.2.11 --lines 5": "--lines",
     "failover --requests 5": "--requests",
-    "monitor --textfile - --listen 127.0.0.1:9999": "--listen",
     "render redis1 --to manual": "--to",
     "restore saved.rdb --key key --key-command true": "--key-command",
     "secrets.import team.age --key key --key-command true": "--key-command",
     "typo3.settings --off --watch": "--watch",
     "typo3.settings --socket /run/cache.sock --host cache.example": "--socket",
-    "typo3.settings --watch --env": "--env",
     "up --key key": "--key",
     "up --key-command true": "--key-command",
 }
-"""Lines in which an option could have no effect, and the option that the error names."""
+"""Lines that would do something other than was typed, and the option that the error names."""
 
 
 @covers(f"{' '.join(tasks_with('--inventory'))} --inventory --provider")
@@ -57,7 +54,6 @@ def test_conflict_is_refused_before_any_task_runs(inv, fake, line):
         ("drill switchover --compare switchover", "--compare"),
         ("drill --clients ioredis --requests 5", "--requests"),
         ("failover --clients ioredis --requests 5", "--requests"),
-        ("monitor --once --precious 2", "--precious"),
     ],
 )
 def test_task_refuses_an_option_that_it_would_not_use(inv, fake, line, option):

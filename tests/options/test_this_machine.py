@@ -57,7 +57,6 @@ def test_options_select_the_tiers(inv, sessions):
     assert sessions("test") == {"lint"}
     assert sessions("test --rest") == {"contract"}
     assert sessions("test --all") == {"lint", "contract"}
-    assert "--rest" in inv("test --all --rest", status=2).error
 
 
 @covers("ci")

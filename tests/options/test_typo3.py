@@ -45,6 +45,13 @@ def test_each_option_changes_the_settings(inv):
         assert text in inv(f"typo3.settings {options}").out
 
 
+def test_port_without_a_host_is_refused_unless_it_is_that_of_the_environment(inv):
+    result = inv("typo3.settings --port 6379")
+    assert result.out == inv("typo3.settings").out
+    assert "warning: --port has no effect" in result.err
+    assert "needs --host" in inv("typo3.settings --port 7000", status=2).error
+
+
 def test_only_caches_needs_the_extension(inv):
     assert "--mode sentinel" in inv("typo3.settings --only-caches", status=2).err
 

@@ -129,9 +129,10 @@ def test_monitor_writes_the_metrics_and_gives_the_verdict(inv: Inv, tmp_path: Pa
     assert "redis_ha_" in (tmp_path / "redis.prom").read_text()
 
 
-def test_single_check_refuses_to_watch_for_a_flush(inv: Inv) -> None:
+def test_single_check_warns_that_it_cannot_see_a_flush(inv: Inv) -> None:
     result = inv("monitor", "--once", "--precious", "2")
-    assert (result.status, "--precious" in result.error) == (2, True)
+    assert result.out.split()[1] == ("OK", "WARNING")[result.status]
+    assert "warning: --precious has no effect" in result.err
 
 
 def test_sleep_leads_to_the_fault_hang(inv: Inv) -> None:

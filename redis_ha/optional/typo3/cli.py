@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -31,61 +32,55 @@ if TYPE_CHECKING:
 VERSION_NAMES = Choices(names_in("optional.typo3.versions", "VERSIONS"))
 CACHES = Choices(names_in("optional.typo3.versions", "LIFETIMES"), SEVERAL)
 EXTENSIONS = Choices(names_in("optional.typo3.versions", "LOCKS", "GRACEFUL"), SEVERAL)
-SITE_OPTIONS = ("--caches", "--only-caches", "--with", "--env", "--more", "--persistent")
-"""The options that affect only `redis.php`."""
-REDIS_OPTIONS = (
-    "--user",
-    "--tls",
-    "--host",
-    "--socket",
-    "--folder",
-    "--prefix",
-    "--first-database",
-)
-"""The options that say how to reach the site's keys."""
+SiteOption = partial(Option, ignored_with=("--off", "--watch"))
+"""An option that affects only `redis.php`."""
+RedisOption = partial(Option, ignored_with=("--off",))
+"""An option that says how to reach the site's keys."""
 
 
 @environment_task(
     TaskGroup.SITE,
     help={
         "typo3": Option("the version of the site", VERSION_NAMES),
-        "mode": Option("how the site connects to Redis", options.MODES),
-        "caches": Option("caches to move to Redis", CACHES, "those worth it in that version"),
-        "only_caches": "leave sessions and locks where they are, such as in another set",
-        "with_": Option("installed extensions", EXTENSIONS, "none"),
-        "user": Option("the Redis user", None, "app, if the environment has ACL users"),
-        "tls": "use TLS for the connection",
-        "host": Option("the address of another Redis", None, "the environment's"),
-        "port": Option("the port of that Redis", number=whole(1, 65535), needs=("--host",)),
-        "socket": Option(
+        "mode": RedisOption("how the site connects to Redis", options.MODES),
+        "caches": SiteOption("caches to move to Redis", CACHES, "those worth it in that version"),
+        "only_caches": SiteOption(
+            "leave sessions and locks where they are, such as in another set"
+        ),
+        "with_": SiteOption("installed extensions", EXTENSIONS, "none"),
+        "user": RedisOption("the Redis user", None, "app, if the environment has ACL users"),
+        "tls": RedisOption("use TLS for the connection"),
+        "host": RedisOption("the address of another Redis", None, "the environment's"),
+        "port": RedisOption("the port of that Redis", default="6379", number=whole(1, 65535)),
+        "socket": RedisOption(
             "the Unix socket of Redis, instead of an address",
             None,
             "none",
             "PATH",
             excludes=("--host",),
         ),
-        "env": "read the address and password from PHP's environment variables REDIS_HOST, "
-        "REDIS_PORT and REDIS_PASSWORD",
-        "folder": Option(
+        "env": SiteOption(
+            "read the address and password from PHP's environment variables REDIS_HOST, "
+            "REDIS_PORT and REDIS_PASSWORD"
+        ),
+        "folder": RedisOption(
             "the directory on the web server with the password files and ca.crt",
             None,
             "those below /etc/redis-ha",
             "PATH",
         ),
-        "more": Option("extension caches to move as well", None, "none", "NAME,NAME"),
-        "prefix": Option("a prefix for all keys, if several sites share a Redis", None, "none"),
-        "first_database": Option(
+        "more": SiteOption("extension caches to move as well", None, "none", "NAME,NAME"),
+        "prefix": RedisOption(
+            "a prefix for all keys, if several sites share a Redis", None, "none"
+        ),
+        "first_database": RedisOption(
             "the lowest database to use, if several sites share a Redis", number=whole(0, 100_000)
         ),
-        "persistent": "use persistent connections for caches",
-        "watch": Option(
-            "print a script instead: it installs a service that flushes stale pages "
-            "after a failover",
-            excludes=SITE_OPTIONS,
-        ),
+        "persistent": SiteOption("use persistent connections for caches"),
+        "watch": "print a script instead: it installs a service that flushes stale pages "
+        "after a failover",
         "off": Option(
-            "print the steps that remove Redis from the site instead",
-            excludes=("--watch", "--mode", *SITE_OPTIONS, *REDIS_OPTIONS),
+            "print the steps that remove Redis from the site instead", excludes=("--watch",)
         ),
     },
 )
@@ -100,7 +95,7 @@ def settings(
     user: str = "",
     tls: bool = False,
     host: str = "",
-    port: int = 6379,
+    port: int | None = None,
     socket: str = "",
     env: bool = False,
     folder: str = "",
@@ -129,7 +124,7 @@ def settings(
         packages=_split(with_),
         user=user,
         tls=tls,
-        server=typo3_settings.external_address(socket or host, 0 if socket else port)
+        server=typo3_settings.external_address(socket or host, 0 if socket else port or 6379)
         if socket or host
         else None,
         more=_split(more),
@@ -143,7 +138,14 @@ def settings(
         only_caches=only_caches,
     )
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
-    sys.stdout.write(create(typo3_settings.as_after_up(environment), request))
+    ready = typo3_settings.as_after_up(environment)
+    text = create(ready, request)
+    if port and not host:
+        address = request.server or typo3_settings.address_of(ready, mode)
+        if address.port and port not in (address.port, ready.topology.redis.port):
+            raise RedisHaError(f"--port {port} needs --host: the environment uses {address.port}")
+        note("warning: --port has no effect without --host")
+    sys.stdout.write(text)
     if warning := typo3_settings.database_warning(environment, request):
         note(warning)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import roles
-from redis_ha.cli import parser
+from redis_ha.cli import parser, program
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import FAULTS
 from redis_ha.templates import PROJECT
@@ -25,7 +25,7 @@ CASES = {
     "logs re": {"redis"},
     "help swi": {"switchover"},
     "status --w": {"--watch"},
-    "status --watch --w": set(),
+    "status --watch --wat": set(),
     "failover --fault ": set(FAULTS),
     "failover --fault=ha": {"--fault=hang"},
     "failover ha": {"hang"},
@@ -38,20 +38,32 @@ CASES = {
     "status --provider lo": {"local"},
     "status --inventory tw": {"two-nodes"},
     "--li": {"--list"},
+    "up fail": {"failover"},
+    "failover hang dow": {"down"},
+    "restore back": set(),
+    "report --output back": set(),
+    "--e": {"--echo"},
+    "status --e": {"--echo"},
+    "--echo up -T 5 --prov": {"--provider"},
     "nosuch fail": {"failover"},
 }
 
 
+def candidates(words: list[str]) -> set[str]:
+    line = parser.Line(TASKS, program.CommandLine().initial_context, inventory="default")
+    return set(parser.candidates(words, line))
+
+
 @pytest.mark.parametrize(("typed", "offered"), CASES.items(), ids=CASES)
 def test_next_words_are_offered(typed: str, offered: set[str]) -> None:
-    assert set(parser.candidates(typed.split(" "), TASKS, "default")) == offered
+    assert candidates(typed.split(" ")) == offered
 
 
 def test_empty_line_offers_all_tasks() -> None:
-    offered = set(parser.candidates([""], TASKS, "default"))
+    offered = candidates([""])
     assert {*TASKS, "logs", "help"} <= offered
     assert {word for word in offered if word[0] == "h"} == {"heal", "help", "history", "hosts"}
-    assert parser.candidates([], TASKS, "default")
+    assert candidates([])
 
 
 def bash_completions(typed: str, folder: Path) -> list[str]:

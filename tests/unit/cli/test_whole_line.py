@@ -1,4 +1,4 @@
-"""Each word of a command line takes effect, or the line is refused before any task runs."""
+"""Each word of a command line takes effect, gets a warning, or is refused before any task runs."""
 
 import pytest
 from invoke.tasks import Task
@@ -13,6 +13,7 @@ from tests.unit.cli.lines import TASKS, extend_tasks, status_of
 PLAIN = '''
 from invoke import call, task
 from redis_ha.cli.effects import read_only
+from redis_ha.cli.parser import remainder
 
 @task(iterable=["tag"], incrementable=["verbose"], optional=["log"], help={"name": "whom"},
       aliases=["hi"], autoprint=True)
@@ -35,7 +36,14 @@ def touch(c):
 def purge(c):
     environment.down(c, purge=True)
 
-for own in (greet, smoke, same_names, touch, purge):
+@task(pre=[call(drill.failover, "hang", "redis2")], autoprint=True)
+def words(c):
+    return remainder()
+
+@task(pre=[environment.up, call(environment.down, True)])
+def miscall(c): ...
+
+for own in (greet, smoke, same_names, touch, purge, words, miscall):
     ns.add_task(own)
 '''
 CALL = Task.__call__
@@ -97,6 +105,8 @@ REFUSED = {
     "status down --purge --confirm production": "production",
     "provision.sentinel -- --check": "`--`",
     "connect env -- PING": "`--`",
+    "-r . words provision -- --check": "`--`",
+    "-r . miscall": "purge_data",
     "-- status": "`--`",
     "logs -h redis": "logs redis -h",
     "logs status": "logs status",
@@ -106,15 +116,12 @@ REFUSED = {
     "down --version": "--version",
     "--version down": "--version",
     "down --list": "--list",
-    "-F json status": "--list-format",
-    "status -D 1": "--list-depth",
     "down --complete": "--complete",
     "down --print-completion-script bash": "--print-completion-script",
     "down -r .": "-r",
     "down -c other": "-c",
     "-c other down": "other",
     "-r nosuch down": "nosuch",
-    "-T 1 up": "--command-timeout",
     "up run -T -1 -- true": "--command-timeout",
     "up run -T soon -- true": "-T",
     "up run --hide all -- true": "hide",
@@ -160,6 +167,27 @@ def test_line_runs_its_tasks(line, ran):
     assert [name for name, _ in ran] == ACCEPTED[line].split()
 
 
+WARNED = {
+    "-T 600 ports": "--command-timeout (-T)",
+    "-F json status": "--list-format",
+    "status -D 1": "--list-depth",
+    "diff --vendor --verbose": "--verbose",
+    "events --sentinels 127.0.0.1 --lines 5": "--lines",
+    "monitor --once --textfile - --listen 127.0.0.1:9999": "--listen",
+    "test --all --rest": "--rest",
+    "typo3.settings --mode sentinel --off --inventory site": "--mode",
+    "typo3.settings --watch --host cache --env": "--env",
+    "typo3.settings --watch --host cache --caches pages": "--caches",
+}
+
+
+@pytest.mark.parametrize("line", WARNED)
+def test_option_without_effect_gets_one_warning(line, ran, capsys):
+    assert (status_of(line), len(ran)) == (0, 1)
+    (warning,) = capsys.readouterr().err.splitlines()
+    assert warning.startswith(f"warning: {WARNED[line]} has no effect")
+
+
 def test_chain_may_name_the_recorded_provider(refusal):
     state.remember("default", "local")
     assert "`local`" in refusal("status --provider docker down")
@@ -200,6 +228,16 @@ def test_tasks_of_another_checkout_are_refused(refusal, tmp_path):
 def test_plain_task_has_all_kinds_of_arguments(capsys):
     assert status_of("-r . greet up -c3 --tag down -t=b -vv --log --no-color -h web1 -e") == 0
     assert capsys.readouterr().out == "('up', 3, ['down', 'b'], 2, True, False, 'web1')\n"
+
+
+def test_plain_task_takes_the_remainder(capsys):
+    assert status_of("-r . words -- -k 'a b'") == 0
+    assert capsys.readouterr().out == "['-k', 'a b']\n"
+
+
+def test_pre_task_takes_its_words_by_position(ran):
+    assert status_of("-r . words") == 0
+    assert dict(ran)["failover"].items() >= {"fault": "hang", "target": "redis2"}.items()
 
 
 def test_pre_task_has_its_options_and_defaults(ran):
@@ -250,7 +288,6 @@ def test_plain_task_is_explained(line, expected, ran, capsys):
         ("status --watch --sentinels sentinel", "--watch"),
         ("status --master other", "--sentinels"),
         ("status --sentinels sentinel --cert cert.pem", "--tls"),
-        ("monitor --once --precious 2", "--precious"),
         ("failover --clients ioredis --requests 5", "--requests"),
         ("drill --clients ioredis --requests 5", "--requests"),
     ],
