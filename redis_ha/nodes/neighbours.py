@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 
 from pydantic import TypeAdapter, ValidationError
 
-from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import RedisHaError
-from redis_ha.nodes import Node, identity, read_file, release, write_file
+from redis_ha.concurrency import for_each
+from redis_ha.errors import RedisHaError, Unreachable
+from redis_ha.nodes import Node, identity, list_folder, read_file, release, write_file
 from redis_ha.nodes.identity import Owner
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
@@ -79,7 +79,7 @@ _JSON = TypeAdapter(Registration)
 
 def read_sets(node: Node) -> dict[str, Registration]:
     """Return all sets of a machine by their instance, including the node's own."""
-    names = node.run("ls", INSTANCES, sudo=True, check=False).stdout.splitlines()
+    names = list_folder(node, INSTANCES)
     layouts = [*map(Layout.of, ("", *filter(INSTANCE.fullmatch, names)))]
     paths = (FILE, guard.RELEASE, *TRACES)
     texts = node.read(*(layout.path(path) for layout in layouts for path in paths))
@@ -110,7 +110,9 @@ def foreign_servers(environment: Owner, node: Node) -> list[str]:
     """Describe the running servers of a node that belong to no set, as after `leave`."""
     if not isinstance(environment.provider, ExistingMachines):
         return []
-    titles = node.run("ps", "-C", SERVER_NAMES, "-o", "args=", sudo=True, check=False).stdout
+    result = node.run("ps", "-C", SERVER_NAMES, "-o", "args=", sudo=True, check=False)
+    has_none = (result.status, result.stderr) == (1, "")
+    titles = "" if has_none else result.checked(node.name).stdout
     registered = (entry.ports for entry in read_sets(node).values())
     ports = {*map(int, TITLE_PORT.findall(titles))}.difference(node.processes.ports, *registered)
     return [f"the Redis with port {port}" for port in sorted(ports) if port]
@@ -139,11 +141,20 @@ def _machines(environment: Owner) -> list[Node]:
 
 
 def _read_machines(environment: Owner) -> list[tuple[Node, dict[str, Registration]]]:
-    """Return the sets of each machine that answers."""
-    results = run_each(_machines(environment), read_sets)
-    return [
-        (environment.nodes[name], sets) for name, sets in results.items() if isinstance(sets, dict)
-    ]
+    """Return the sets of each machine that answers.
+
+    Raises:
+        CommandFailed: a machine answers, but its sets cannot be read.
+    """
+
+    def read(node: Node) -> dict[str, Registration] | None:
+        try:
+            return read_sets(node)
+        except Unreachable:
+            return None
+
+    results = for_each(_machines(environment), read)
+    return [(environment.nodes[name], sets) for name, sets in results.items() if sets is not None]
 
 
 def require_own_name(environment: Owner) -> None:
@@ -215,7 +226,9 @@ def _taken_ports(
 
 def listening_ports(node: Node) -> set[int]:
     """Return the TCP ports on which any program of a machine listens."""
-    sockets = node.run("cat", "/proc/net/tcp", "/proc/net/tcp6", check=False).stdout
+    result = node.run("cat", "/proc/net/tcp", "/proc/net/tcp6", check=False)
+    lacks_ipv6 = result.stdout and "tcp6: No such file" in result.stderr
+    sockets = (result if lacks_ipv6 else result.checked(node.name)).stdout
     return {int(port, 16) for port in LISTENING.findall(sockets)}
 
 

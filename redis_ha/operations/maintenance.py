@@ -16,7 +16,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.guard.disk import MAINTENANCE
 from redis_ha.guard.view import ALL
-from redis_ha.nodes import Node, neighbours
+from redis_ha.nodes import Node, list_folder, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.neighbours import Registration
 from redis_ha.places import CMD
@@ -87,7 +87,7 @@ def _step_for(node: Node, neighbour: Registration) -> str:
 def _in_maintenance(node: Node, layout: Layout) -> set[str]:
     """Return the addresses that a set of this machine has in maintenance."""
     folder = layout.path(f"{STATE}/{MAINTENANCE}")
-    return {*node.run("ls", folder, sudo=True, check=False).stdout.split()} - {ALL}
+    return {*list_folder(node, folder)} - {ALL}
 
 
 def end(environment: Environment, target: str) -> str:

@@ -11,8 +11,10 @@ from redis_ha.faults.target import make_target
 from redis_ha.kinds import Kind
 from redis_ha.nodes import neighbours
 from redis_ha.operations import lifecycle, maintenance
+from redis_ha.proc import Result
 from redis_ha.provision import machines
 from redis_ha.roles import guard
+from tests.unit.procedures.fake.node import FakeNode
 from tests.unit.procedures.operators import Operator, team
 
 __all__ = ["team"]
@@ -128,6 +130,31 @@ def test_maintenance_approves_no_shared_machine(anna, registered):
     anna.fake.machine("redis3").files[f"{folder}/192.0.2.12"] = b""
     with pytest.raises(CheckFailed, match=r"192\.0\.2\.12"):
         maintenance.begin(anna.environment, "redis3", print)
+
+
+def begin_maintenance(operator):
+    maintenance.begin(operator.environment, "redis1", print)
+
+
+@pytest.mark.parametrize(
+    ("command", "failing"),
+    [
+        (Operator.up, "ls /var/lib/redis-sets"),
+        (Operator.up, "cat /proc/net/tcp"),
+        (purge, "ls /var/lib/redis-sets"),
+        (begin_maintenance, "ls /var/lib/redis-sets"),
+        (begin_maintenance, "ls /var/lib/redis-sets/cache"),
+        (begin_maintenance, "ps -C"),
+    ],
+)
+def test_failed_listing_stops_the_command(anna, registered, monkeypatch, command, failing):
+    def execute(node, command, original=FakeNode.execute):
+        if " ".join(command.argv).startswith(failing):
+            return Result(command.argv, 1, "", "Input/output error")
+        return original(node, command)
+
+    monkeypatch.setattr(FakeNode, "execute", execute)
+    assert "Input/output error" in refusal(anna, command)
 
 
 def test_faults_of_a_machine_are_refused(anna, registered):
