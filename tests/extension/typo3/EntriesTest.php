@@ -118,6 +118,17 @@ final class EntriesTest extends RedisTestCase
         self::assertSame([], $this->log);
     }
 
+    public function testTheCleanupRemovesTheFlushMarkOfAFormerReleaseAfterADay(): void
+    {
+        foreach (['r1_' => 25, 'r2_' => 23] as $prefix => $hours) {
+            $this->redis->run('SET', "{$prefix}flushed:", (time() - 3600 * $hours) . '000.0001');
+        }
+
+        $this->request(prefix: 'r3_')->collectGarbage('');
+
+        self::assertSame(['r2_flushed:'], $this->redis->run('KEYS', '*'));
+    }
+
     public function testAFullRedisFlushesAndTheWebServerKeepsWhatItRefuses(): void
     {
         $this->request()->set('page', 'old', ['tag'], 60);

@@ -33,7 +33,10 @@ final class Entries
     private const LARGE_BYTES = self::MB;
     /** Redis and its replicas would be busy with a larger value for too long. */
     private const MAX_BYTES = 32 * self::MB;
-    private const KINDS = '(identData|identTags|tagIdents|flushed):(.+)/s';
+    private const KINDS = '(identData|identTags|tagIdents|flushed):(.*)/s';
+    /** How long the cleanup keeps the mark of a flush: of a tag, and of the whole cache. */
+    private const TAG_MARK_MS = 60_000;
+    private const CACHE_MARK_MS = 86_400_000;
 
     private readonly Memory $copies;
 
@@ -285,7 +288,7 @@ final class Entries
             if ($kind === 'identTags') {
                 $commands[] = ['EVAL', Scripts::CLEAN_ENTRY, 2, $key, "{$prefix}identData:{$name}"];
             } elseif ($kind === 'flushed') {
-                $commands[] = ['EVAL', Scripts::CLEAN_MARK, 1, $key];
+                $commands[] = ['EVAL', Scripts::CLEAN_MARK, 1, $key, $name === '' ? self::CACHE_MARK_MS : self::TAG_MARK_MS];
             } elseif ($kind === 'tagIdents') {
                 $this->cleanTag($key, $prefix);
             }
@@ -386,10 +389,11 @@ final class Entries
         }
     }
 
-    /** Return true for a key of this cache. The prefix of another cache may begin with this one. */
+    /** Return true for a key of this cache, except its mark. The prefix of another cache may begin with this one. */
     private function isOwn(string $key): bool
     {
-        return preg_match('/^' . preg_quote($this->keyPrefix, '/') . '([0-9a-f]{8}\.){0,3}' . self::KINDS, $key) === 1;
+        return $key !== $this->mark()
+            && preg_match('/^' . preg_quote($this->keyPrefix, '/') . '([0-9a-f]{8}\.){0,3}' . self::KINDS, $key) === 1;
     }
 
     /** Return this web server's copy of an entry. While Redis answers, only entries that it refused count. */

@@ -11,7 +11,10 @@ namespace RedisHa\Typo3Sentinel\Cache;
  * entries of a tag. ARGV[1] is what they all begin with.
  *
  * A flush leaves a mark, `flushed:` with the tag, or without one for the whole cache. It is a number: the time in ms
- * with three decimals, followed by the ID of the request. Marks do not expire soon, or Redis would evict them first.
+ * with three decimals, followed by the ID of the request. Marks do not expire, so Redis cannot evict them.
+ *
+ * An entry and its `identTags:` expire, and Redis may evict either without the other. Flushes rely on `tagIdents:`
+ * alone, which does not expire and names every entry that has the tag.
  *
  * A script that begins with a removal may write to a full Redis. Lua's `unpack` fails with about 8,000 values.
  */
@@ -57,54 +60,74 @@ final class Scripts
         LUA;
 
     /**
-     * Save the tags of a stored entry. This follows `FLUSH_CHECK`.
+     * Define `clean()`, which removes orphans: old marks, and names of evicted entries in the lists of tags.
      *
-     * Redis evicts entries, but not the lists of tags that name them. So each time it is tested whether a random name
-     * is left over. If so, there are more of them, and some are removed.
+     * It samples the lists of the entry's tags, and then random keys. Like Redis's own expiry, it goes on while a
+     * quarter of what it checks is orphaned. Its limit grows with the number of tags, since each will leave an orphan.
+     * An orphan loses its `identTags:` too, which releases up to 0.8.0 take as proof that it is in the lists.
      */
+    private const CLEANING = <<<'LUA'
+        local cachePrefix = string.sub(KEYS[3], 1, -#'flushed:' - 1)
+        local function sampleList(key, prefix)
+          local identifiers, entries, orphans, lists = redis.pcall('SRANDMEMBER', key, 10), {}, {}, {}
+          for number, identifier in ipairs(identifiers) do entries[number] = prefix .. 'identData:' .. identifier end
+          if #entries == 0 then return 1, 0 end
+          if redis.call('EXISTS', unpack(entries)) == #entries then return #entries, 0 end
+          for number, identifier in ipairs(identifiers) do
+            if redis.call('EXISTS', entries[number]) == 0 then
+              table.insert(orphans, identifier)
+              table.insert(lists, prefix .. 'identTags:' .. identifier)
+            end
+          end
+          redis.call('UNLINK', unpack(lists))
+          return #entries, redis.call('SREM', key, unpack(orphans))
+        end
+        local function sample(key)
+          if not key or string.sub(key, 1, #cachePrefix) ~= cachePrefix then return 1, 0 end
+          local generation = string.match(key, '^([%x.]*)tagIdents:', #cachePrefix + 1)
+          if generation then return sampleList(key, cachePrefix .. generation) end
+          local isMark = key ~= KEYS[3] and string.find(key, ARGV[1] .. 'flushed:', 1, true) == 1
+          return 1, isMark and now - redis.call('GET', key) > 60000 and redis.call('UNLINK', key) or 0
+        end
+        local function sweep(nextKey)
+          local left, credit, key = math.min(100 + 4 * #tags, 2000), 3, nil
+          while left > 0 and credit > 0 do
+            key = key or nextKey()
+            local checked, removed = sample(key)
+            left, credit = left - checked, credit + 4 * removed - checked
+            if removed < 5 then key = nil end
+          end
+        end
+        local function clean()
+          local position = time[2]
+          local function nextList()
+            position = 1 + position % #tags
+            return ARGV[1] .. 'tagIdents:' .. tags[position]
+          end
+          if #tags > 0 then sweep(nextList) end
+          sweep(function() return redis.call('RANDOMKEY') end)
+        end
+
+        LUA;
+
+    /** Save the tags of a stored entry. This follows `FLUSH_CHECK` and `CLEANING`. */
     private const TAGGING = <<<'LUA'
-        local isNew = {}
-        for _, tag in ipairs(tags) do isNew[tag] = true end
+        local hasTag = {}
+        for _, tag in ipairs(tags) do
+          hasTag[tag] = true
+          redis.call('SADD', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2])
+        end
         for _, tag in ipairs(redis.call('SMEMBERS', KEYS[2])) do
-          if not isNew[tag] then
+          if not hasTag[tag] then
             redis.call('SREM', KEYS[2], tag)
             redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2])
           end
-          isNew[tag] = nil
         end
-        for first = 1, next(isNew) and #tags or 0, 1000 do
+        for first = 1, #tags, 1000 do
           redis.call('SADD', KEYS[2], unpack(tags, first, math.min(first + 999, #tags)))
         end
-        for tag in pairs(isNew) do redis.call('SADD', ARGV[1] .. 'tagIdents:' .. tag, ARGV[2]) end
         if #tags > 0 then redis.call('EXPIRE', KEYS[2], ARGV[3]) end
-
-        local function clean(key, count)
-          local identifiers, entries = redis.call('SRANDMEMBER', key, count), {}
-          for number, identifier in ipairs(identifiers) do
-            entries[number] = ARGV[1] .. 'identData:' .. identifier
-          end
-          if #entries == 0 or redis.call('EXISTS', unpack(entries)) == #entries then return false end
-          for number, entry in ipairs(entries) do
-            if redis.call('EXISTS', entry) == 0 then redis.call('SREM', key, identifiers[number]) end
-          end
-          return true
-        end
-        local function cleanRandom()
-          local key = redis.call('RANDOMKEY')
-          local isOwn = key and string.sub(key, 1, #ARGV[1]) == ARGV[1]
-          local kind = isOwn and string.match(key, '^%a+:', #ARGV[1] + 1)
-          if kind == 'flushed:' and key ~= KEYS[3] then
-            return now - redis.call('GET', key) > 60000 and redis.call('UNLINK', key)
-          end
-          return kind == 'tagIdents:' and clean(key, 5)
-        end
-        if #tags > 0 then
-          local list = ARGV[1] .. 'tagIdents:' .. tags[1 + time[2] % #tags]
-          if clean(list, 1) then clean(list, 50) end
-        end
-        if cleanRandom() then
-          for _ = 1, 20 do cleanRandom() end
-        end
+        clean()
         return 1
         LUA;
 
@@ -112,10 +135,11 @@ final class Scripts
      * Store an entry with its tags. KEYS: entry, its tags, the mark of the cache. ARGV: prefix, identifier, lifetime,
      * data, age of the request in ms, its ID, tags. If the entry is not stored, the former one is removed.
      */
-    public const SET = self::NOW . self::REMOVAL . "local start = now - ARGV[5]\n" . self::FLUSH_CHECK . <<<'LUA'
+    public const SET = self::NOW . self::REMOVAL . "local start = now - ARGV[5]\n" . self::FLUSH_CHECK . self::CLEANING . <<<'LUA'
         local reply = redis.pcall('SETEX', KEYS[1], ARGV[3], ARGV[4])
         if reply.err then
           remove()
+          clean()
           return reply
         end
 
@@ -125,7 +149,8 @@ final class Scripts
      * Complete an entry whose data the same transaction has stored. In place of the data, ARGV has the time in ms at
      * which the age of the request was measured, because the transfer has taken a while since.
      */
-    public const COMPLETE = self::NOW . self::REMOVAL . "local start = ARGV[4] - ARGV[5]\n" . self::FLUSH_CHECK . self::TAGGING;
+    public const COMPLETE = self::NOW . self::REMOVAL . "local start = ARGV[4] - ARGV[5]\n"
+        . self::FLUSH_CHECK . self::CLEANING . self::TAGGING;
 
     /** Remove an entry. KEYS: entry, its tags. ARGV: prefix, identifier. */
     public const REMOVE = self::REMOVAL . 'return remove()';
@@ -133,7 +158,7 @@ final class Scripts
     /** Mark a flush of the whole cache. KEYS: the mark. ARGV: for how many ms it goes on, ID of the request. */
     public const MARK_FLUSH = self::NOW . <<<'LUA'
         redis.call('UNLINK', KEYS[1])
-        return redis.call('SETEX', KEYS[1], 31536000, string.format('%.3f', now + ARGV[1]) .. ARGV[2])
+        return redis.call('SET', KEYS[1], string.format('%.3f', now + ARGV[1]) .. ARGV[2])
         LUA;
 
     /**
@@ -206,11 +231,11 @@ final class Scripts
         return found[1]
         LUA;
 
-    /** Remove the mark of an old flush, and no other value. KEYS: the mark. */
+    /** Remove the mark of an old flush, and no other value. KEYS: the mark. ARGV: its minimum age in ms. */
     public const CLEAN_MARK = <<<'LUA'
         local mark = redis.pcall('GET', KEYS[1])
         local isMark = type(mark) == 'string' and string.find(mark, '^' .. string.rep('%d', 13) .. '%.%d%d%d%d+$')
-        if isMark and redis.call('TIME')[1] * 1000 - mark > 60000 then return redis.call('UNLINK', KEYS[1]) end
+        if isMark and redis.call('TIME')[1] * 1000 - mark > tonumber(ARGV[1]) then return redis.call('UNLINK', KEYS[1]) end
         return 0
         LUA;
 
