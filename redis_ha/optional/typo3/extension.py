@@ -3,6 +3,8 @@
 import json
 import re
 import stat
+import time
+import zlib
 from collections.abc import Iterator
 from io import BytesIO
 from pathlib import Path
@@ -25,19 +27,21 @@ CONTENT = (
 )
 """The files of the extension. A checkout may have others, such as the backups of an editor."""
 UNIX = 3
+TIMESTAMPS = range(400_000_000, 1_600_000_000, 2)
+"""Unix times from 1982 to 2020. A zip file stores only even seconds."""
 
 
 def build(folder: Path) -> Path:
     """Write the package for TYPO3's extension manager and for Composer, and return its path.
 
     Composer reads the folder as a repository of type `artifact`, and locks the checksum. So the
-    bytes depend on the sources alone: the files have no time, and no compression, whose result
+    bytes depend on the sources alone: no clock is read, and there is no compression, whose result
     differs between versions of zlib.
     """
     content = BytesIO()
     with ZipFile(content, "w") as archive:
         for name, data in files():
-            entry = ZipInfo(name)
+            entry = ZipInfo(name, _modification_time(data)[:6])
             entry.create_system, entry.external_attr = UNIX, (stat.S_IFREG | 0o644) << 16
             archive.writestr(entry, data)
     folder.mkdir(parents=True, exist_ok=True)
@@ -53,6 +57,11 @@ def files() -> Iterator[tuple[str, bytes]]:
     paths |= {f"{LIBRARY_FOLDER}/{path.name}": path for path in LIBRARY.glob("*.php")}
     for name in sorted(paths):
         yield name, _content(paths[name]).encode()
+
+
+def _modification_time(content: bytes) -> time.struct_time:
+    """Derive a file's time from its content: OPcache reloads a file only if its time changes."""
+    return time.gmtime(TIMESTAMPS[zlib.crc32(content) % len(TIMESTAMPS)])
 
 
 def _content(path: Path) -> str:

@@ -124,7 +124,7 @@ class Typo3Version:
 
     @property
     def session_options(self) -> Mapping[str, Kind]:
-        """Return the options of sessions, which ignore all others."""
+        """Return the options that the session backend supports."""
         return {**SESSION_OPTIONS, **self.more}
 
     @property

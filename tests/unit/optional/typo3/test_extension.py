@@ -34,7 +34,18 @@ def test_bytes_depend_on_the_sources_alone(tmp_path: Path, monkeypatch: pytest.M
     assert extension.build(tmp_path / "second").read_bytes() == expected
 
 
-def test_files_have_no_time_and_the_web_server_may_read_them(tmp_path: Path) -> None:
+def test_the_web_server_may_read_all_files(tmp_path: Path) -> None:
     with ZipFile(extension.build(tmp_path)) as archive:
-        entries = {(entry.date_time[0], entry.external_attr >> 16) for entry in archive.infolist()}
-    assert entries == {(1980, 0o100644)}
+        assert {entry.external_attr >> 16 for entry in archive.infolist()} == {0o100644}
+
+
+def test_a_changed_file_gets_another_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def times() -> set[tuple[str, tuple[int, ...]]]:
+        with ZipFile(extension.build(tmp_path)) as archive:
+            return {(entry.filename, entry.date_time) for entry in archive.infolist()}
+
+    before = times()
+    source = shutil.copytree(extension.SOURCE, tmp_path / "source")
+    (source / "Classes/Setup.php").write_text("<?php")
+    monkeypatch.setattr(extension, "SOURCE", source)
+    assert [name for name, _ in times() - before] == ["Classes/Setup.php"]
