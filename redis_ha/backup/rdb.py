@@ -3,6 +3,7 @@
 import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
@@ -112,15 +113,21 @@ def take(environment: Environment, folder: Path | None = None, log: Log = no_log
 def _rotate(path: Path, name: str, last: BackupResult, keep: int, log: Log) -> BackupResult:
     """Compare a new backup with the one before it, and delete old files."""
     older = [other for other in retention.backups(path.parent, name) if other != path]
-    if older:
-        before = older[-1]
-        if before.name not in last.counts and is_snapshot(before):  # the result file was lost
-            counts = trial.load_here(before, ANY_DATABASES).counts
-            last = replace(last, counts=last.counts | {before.name: counts})
-        last = retention.with_losses(last, before.name, path.name)
+    files = [*older, path]
+    last = retention.compare(files, last, keep, partial(_count_again, log=log))
     for draft in retention.abandoned(path.parent, name):
         draft.unlink()
-    return retention.rotate([*older, path], last, keep, log)
+    return retention.rotate(files, last, keep, log)
+
+
+def _count_again(path: Path, log: Log) -> Counts | None:
+    """Return the keys in an earlier backup, None if it is encrypted or does not load here."""
+    with suppress(OSError, RedisHaError):
+        if is_snapshot(path):
+            log(f"counting the keys in {path.name}, which the result file does not list")
+            loaded = trial.load_here(path, ANY_DATABASES)
+            return None if loaded.error or loaded.obstacle else loaded.counts
+    return None
 
 
 def run_after(environment: Environment, file: BackupFile) -> None:

@@ -1,14 +1,16 @@
 """The names of backups in their folder, and which of them are kept."""
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from itertools import pairwise
 from pathlib import Path
 
 from redis_ha import encryption
 from redis_ha.backup.result import BackupResult, file_name
+from redis_ha.backup.trial import Counts
 from redis_ha.providers import Log
 
 STAMP = "%Y%m%d-%H%M%S"
@@ -47,6 +49,36 @@ def abandoned(folder: Path, name: str) -> list[Path]:
     return [path for path in drafts if time.time() - path.stat().st_mtime > ABANDONED_S]
 
 
+def compare(
+    files: Sequence[Path], result: BackupResult, keep: int, count: Callable[[Path], Counts | None]
+) -> BackupResult:
+    """Record the sudden losses up to the newest file, also among files that the result lacks.
+
+    Only the last `keep` files before the newest are known to be consecutive. An older one may have
+    been kept because of a loss that no remaining file shows, so it is not compared.
+
+    Args:
+        count: returns the keys in a file, None if it cannot tell.
+    """
+    *older, newest = files
+    unknown = [path for path in older if path.name not in result.counts]
+    counted: dict[str, Counts] = {path.name: {} for path in unknown if _is_empty(path)}
+    for path in reversed(older[-keep:]):
+        if path in unknown and path.name not in counted:
+            if (counts := count(path)) is None:
+                break
+            counted[path.name] = counts
+    result = replace(result, counts=result.counts | counted)
+    for before, after in pairwise(path.name for path in files if path.name in result.counts):
+        if {before, after} & {*counted, newest.name}:
+            result = with_losses(result, before, after)
+    return result
+
+
+def _is_empty(path: Path) -> bool:
+    return path.is_file() and not path.stat().st_size
+
+
 def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
     """Record the sudden losses between two backups.
 
@@ -59,18 +91,25 @@ def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
         file: [
             number
             for number in numbers
-            if number not in lost or had[number] < result.counts[file][number] * KEY_LOSS_RATIO
+            if file > before
+            or number not in lost
+            or had[number] < result.counts[file][number] * KEY_LOSS_RATIO
         ]
         for file, numbers in result.losses.items()
     }
-    losses[before] = lost
+    losses[before] = sorted({*losses.get(before, ()), *lost})
     return replace(result, losses={file: numbers for file, numbers in losses.items() if numbers})
 
 
 def rotate(files: Sequence[Path], result: BackupResult, keep: int, log: Log) -> BackupResult:
-    """Delete all but the newest files and those from before a loss; forget what is gone."""
+    """Delete the old files that are known to precede no loss; forget what is gone."""
     kept = {path.name for path in files[-keep:]}
-    for path in files:
+    if unknown := [path.name for path in files[:-keep] if path.name not in result.counts]:
+        log(
+            "warning: these backups are kept until you delete them, because the result file no "
+            f"longer says whether a sudden loss followed them: {', '.join(unknown)}"
+        )
+    for path in (path for path in files if path.name in result.counts):
         if numbers := result.losses.get(path.name):
             kept.add(path.name)
             keys = ", ".join(f"{n} ({result.counts[path.name][n]:,} keys)" for n in numbers)
