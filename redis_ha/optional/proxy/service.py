@@ -11,15 +11,16 @@ from typing import Any
 from redis_ha.cluster.judging import failover_time
 from redis_ha.cluster.judging.processes import DETAIL, HEALTH, ProcessHealth
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import Diagnosis, NotStarted, RedisHaError, TimedOut
+from redis_ha.errors import CommandFailed, Diagnosis, NotStarted, RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node, loopback, start_failure
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
 from redis_ha.optional.proxy.role import CONFIG, NAME, STATUS, Proxy
 from redis_ha.places import CMD
+from redis_ha.proc import LATE
 from redis_ha.text import endpoint
-from redis_ha.wait import wait_until
+from redis_ha.wait import now_s, wait_until
 
 MARGIN = 1.5
 """Connections are held this many times the slowest predicted recovery: a disk may be busy, or a
@@ -29,6 +30,8 @@ MAX_HOLD_S = 15.0
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
 """The timeout for the status page on a busy machine."""
+READY_S = 60
+"""The time for the first checks of a proxy on a busy machine."""
 HOLD = ("hold", "hold_2")
 """The servers of the backend `redis` that keep connections waiting."""
 ALERT = re.compile(
@@ -188,24 +191,30 @@ def wait_ready(environment: Environment, node: Node) -> None:
         NotStarted: the proxy is not running, or its old worker continues.
         TimedOut: the checks do not finish.
     """
+    refused_s = now_s() + STATUS_TIMEOUT_S
 
-    def is_ready() -> bool:
+    def obstacle() -> str:
         try:
             status = read_status(environment, node)
-        except RedisHaError:
+        except RedisHaError as error:
             if not node.units.is_active(NAME):
                 reason = _refusal(node, "the proxy is not running") or node.why_down(NAME)
-                raise NotStarted(reason) from None
-            return False
-        return status.is_ready and not status.is_outdated
+                raise NotStarted(reason) from error
+            if isinstance(error, CommandFailed) and error.status == LATE:
+                return f"its status page did not answer within {STATUS_TIMEOUT_S} s"
+            return unless_refused(str(error))
+        if status.is_outdated:
+            return unless_refused("it runs with its previous configuration")
+        return "" if status.is_ready else "its first checks are still running"
+
+    def unless_refused(seen: str) -> str:
+        problem = "the proxy does not work with its new configuration"
+        if now_s() >= refused_s and (reason := _refusal(node, problem)):
+            raise NotStarted(reason)
+        return seen
 
     what = f"{node.name}: the proxy has loaded its new configuration and checked all servers"
-    try:
-        wait_until(is_ready, what=what, timeout_s=STATUS_TIMEOUT_S)
-    except TimedOut:
-        if reason := _refusal(node, "the proxy does not work with its new configuration"):
-            raise NotStarted(reason) from None
-        raise
+    wait_until(obstacle, accept=lambda seen: not seen, what=what, timeout_s=READY_S)
 
 
 def _refusal(node: Node, problem: str) -> Diagnosis | None:

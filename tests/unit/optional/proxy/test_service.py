@@ -5,15 +5,17 @@ import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from redis_ha import inventory
+from redis_ha import inventory, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.judging.processes import ProcessHealth
-from redis_ha.errors import Diagnosis, RedisHaError
+from redis_ha.errors import CommandFailed, Diagnosis, RedisHaError, TimedOut
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.service import ProxyStatus
+from redis_ha.proc import LATE
 from redis_ha.templates import FILES
 from tests.unit.builders import folders, sentinel_view, snapshot
 
@@ -249,3 +251,26 @@ def test_problem_of_a_running_proxy_is_a_problem_of_the_environment(
     assert processes.process_problems(views) == [problem]
     assert [view.as_json()["problem"] for view in views if view.role == "proxy"] == [problem]
     assert processes.process_problems(processes.read_processes(local)) == []
+
+
+def wait_for_slow_page(monkeypatch, slow_s):
+    """Wait for a running proxy whose status page times out at first."""
+    clock = SimpleNamespace(now_s=0, monotonic=lambda: clock.now_s, sleep=lambda _: None)
+
+    def read_status(*_):
+        if clock.now_s >= slow_s:
+            return GOOD
+        clock.now_s += proxy_service.STATUS_TIMEOUT_S
+        raise CommandFailed("redis1", (), LATE, "")
+
+    monkeypatch.setattr(wait, "time", clock)
+    monkeypatch.setattr(proxy_service, "read_status", read_status)
+    node = SimpleNamespace(name="redis1", units=SimpleNamespace(is_active=lambda _: True))
+    proxy_service.wait_ready(None, node)
+    return clock.now_s
+
+
+def test_slow_status_page_is_awaited_and_then_named(monkeypatch):
+    assert wait_for_slow_page(monkeypatch, 30) == 30
+    with pytest.raises(TimedOut, match="last seen: its status page did not answer"):
+        wait_for_slow_page(monkeypatch, 3600)
