@@ -71,10 +71,22 @@ has_unit_file() {
 	return 1
 }
 
-systemd_enabled() { systemctl is-enabled --quiet "$1"; }
+# ask_systemd QUESTION UNIT - succeed for yes, fail for no, and die if systemd gives no answer
+ask_systemd() {
+	local error status=0
+	error=$(systemctl "$1" --quiet "$2" 2>&1) || status=$?
+	case $status:$error in
+	0:*) ;;
+	# Before version 253, is-enabled reports a missing unit as an error
+	1: | [34]:* | 1:*'unit file state'*'No such file'*) return 1 ;;
+	*) die "systemctl $1 $2 failed: ${error:-status $status}" ;;
+	esac
+}
+
+systemd_enabled() { ask_systemd is-enabled "$1"; }
 systemd_enable() { quietly systemctl enable "$1"; }
 systemd_disable() { quietly systemctl disable --now "$1"; }
-systemd_active() { systemctl is-active --quiet "$1"; }
+systemd_active() { ask_systemd is-active "$1"; }
 # systemd_outdated UNIT - whether its program was replaced on disk after its start. This compares times:
 # in a container, root cannot read /proc/PID/exe of another user's process.
 systemd_outdated() {
@@ -118,7 +130,9 @@ supervisor_enable() { :; }
 # supervisor_disable NAME - stop it until `up` removes it: after SIGTERM, supervisord would restart some programs
 supervisor_disable() { supervisor_control stop "$NODE:$1" >/dev/null; }
 supervisor_active() {
-	grep -Eq "^$NODE:$1 +RUNNING" <<<"${STATES:-$(supervisor_control status "$NODE:$1")}"
+	local states
+	states=${STATES:-$(supervisor_control status "$NODE:$1")} || exit
+	grep -Eq "^$NODE:$1 +RUNNING" <<<"$states"
 }
 supervisor_reload() { quietly supervisorctl -c "$SUPERVISOR" signal "${SIGNALS[$1]-HUP}" "$NODE:$1"; }
 
@@ -158,7 +172,7 @@ supervisor_stop() {
 # the stop timeout
 supervisor_leaves() { within "$STOPS_S" supervisor_has_left "$@"; }
 supervisor_has_left() {
-	STATES=$(supervisor_control status "$NODE:$2")
+	STATES=$(supervisor_control status "$NODE:$2") || exit
 	! grep -q "$1" <<<"$STATES"
 }
 
@@ -166,5 +180,5 @@ supervisor_has_left() {
 # takes longer than most processes need to exit, and Sentinels measure how long a Redis is down.
 supervisor_has_ended() { ! [[ $STATES =~ pid\ ([0-9]+) && -e /proc/${BASH_REMATCH[1]} ]]; }
 
-# The exit status of `supervisorctl status` only repeats its output
-supervisor_control() { supervisorctl -c "$SUPERVISOR" "$@" || [ "$1" = status ]; }
+# `supervisorctl status` exits with 3 for a stopped process, and with 4 for an unknown one
+supervisor_control() { supervisorctl -c "$SUPERVISOR" "$@" || [[ $1:$? == status:[34] ]]; }

@@ -21,10 +21,13 @@ stop_all() {
 	done
 	for process in "${inactive[@]}" "${active[@]}"; do
 		# A service that was never installed has no unit
-		if service_active "$process" || service_enabled "$process" 2>/dev/null; then
+		if service_active "$process" || service_enabled "$process"; then
 			due "$process" || continue
 			service_disable "$process"
 			report "$process" changed
+		elif [ -z "$CHECK" ]; then
+			# A Redis that is still loading or saving its data is not active
+			service_stop "$process"
 		fi
 	done
 }
@@ -59,20 +62,22 @@ delete_data() {
 
 # own_configs - print the configuration files that we have installed
 own_configs() {
-	local file
+	local file configs
+	configs=$(server_configs) || exit
 	[ ! -e "$ROOT$SET_GUARD_CONFIG" ] || echo "$SET_GUARD_CONFIG"
-	while read -r file; do
+	while read -r file && [ -n "$file" ]; do
 		# Ours have stopped, so this is another Sentinel with a copy of our file
 		if [[ $file =~ -([0-9]+)\.conf$ ]] && systemd_active "$SET_PREFIX-sentinel@${BASH_REMATCH[1]}.service"; then continue; fi
 		if [ -e "$file.vendor" ] || grep -q '^# Managed by redis-ha' "$file"; then echo "${file#"$ROOT"}"; fi
-	done < <(server_configs)
+	done <<<"$configs"
 }
 
 # remove_files - save a copy of the configuration, then remove it with its passwords and all that
 # refers to it
 remove_files() {
-	local files file
-	mapfile -t files < <(own_configs)
+	local configs files=() file
+	configs=$(own_configs)
+	[ -z "$configs" ] || mapfile -t files <<<"$configs"
 	[ ${#files[@]} -eq 0 ] || bash "${BASH_SOURCE[0]%/*}/replaced.sh" --root "$ROOT/" "${files[@]}" >/dev/null
 	for file in "${files[@]}"; do
 		rm -f "$ROOT$file"

@@ -34,7 +34,7 @@ main() {
 	cd "$ROOT$DATA"
 	writing "$ROOT$DATA/$FROM" cp "$MANIFEST" "$FROM/$FILE.manifest"
 	[ -n "$ROOT" ] || chown -R "$OWNER" "$FROM"
-	# The old folder has no data
+	require_no_data "$FOLDER"
 	rm -rf "$FOLDER"
 	writing "$ROOT$DATA/$FOLDER" mv -T "$FROM" "$FOLDER"
 }

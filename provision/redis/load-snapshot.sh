@@ -45,6 +45,7 @@ main() {
 		writing "$ROOT$DATA/$DUMP" replace_file "$DUMP" "$SNAPSHOT" -m 600 -o "${OWNER%:*}" -g "${OWNER#*:}"
 		return
 	fi
+	require_no_data "$FOLDER"
 	new=$FOLDER.new
 	# An interrupted run may have left it
 	rm -rf "$new"
@@ -52,7 +53,6 @@ main() {
 		rm -rf "$new"
 		die "cannot copy $ROOT$DATA/$SNAPSHOT: it is missing, or the disk is full"
 	fi
-	# The old folder has no data
 	rm -rf "$FOLDER"
 	mv -T "$new" "$FOLDER"
 }

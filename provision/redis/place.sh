@@ -20,3 +20,11 @@ parse_place() {
 	*) die "unknown option: $1" ;;
 	esac
 }
+
+# require_no_data NAME - die unless this append-only folder is missing, or is known to have no data
+require_no_data() {
+	local files
+	[ -e "$1" ] || return 0
+	files=$(find "./$1/" \( -name '*.rdb' -o -name '*.aof' \) ! -name 'temp-*' -size +0) || die "cannot list $PWD/$1"
+	[ -z "$files" ] || die "$PWD/$1 has data, so it was not replaced"
+}

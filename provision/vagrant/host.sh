@@ -90,12 +90,13 @@ start_detached() {
 }
 
 stop() {
-	local pid result=ok
+	local pid machines result=ok
 	if systemd_runs || [ -z "$(pid_of libvirtd)" ]; then
 		report libvirt ok
 		return
 	fi
-	if [ -n "$(virsh --connect qemu:///system list --all --name 2>/dev/null | tr -d '\n')" ]; then
+	machines=$(virsh --connect qemu:///system list --all --name) || die "cannot list the virtual machines, so libvirt keeps running"
+	if [ -n "$machines" ]; then
 		# Virtual machines still need it
 		report libvirt ok
 		return

@@ -11,8 +11,9 @@ PUBLIC=/srv/site/public
 
 # page - install a first page if the site is empty
 page() {
-	local file=$ROOT$PUBLIC/index.html
-	if [ -n "$(ls -A "$ROOT$PUBLIC" 2>/dev/null)" ]; then
+	local file=$ROOT$PUBLIC/index.html entries=
+	[ ! -e "$ROOT$PUBLIC" ] || entries=$(ls -A "$ROOT$PUBLIC")
+	if [ -n "$entries" ]; then
 		report page ok
 		return
 	fi

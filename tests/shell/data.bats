@@ -84,6 +84,18 @@ keep_data() { script keep-data --name "${FOLDER:-appendonlydir}" --name dump.rdb
 	[ "$(cat "$data/dump.rdb")" = keys ]
 }
 
+@test "append-only files with data are never replaced" {
+	echo writes >"$data/appendonlydir/appendonly.aof.1.incr.aof"
+	mkdir "$data/restore"
+	for call in 'load-snapshot --snapshot dump.rdb' 'load-aof --from restore --manifest /dev/null'; do
+		# shellcheck disable=SC2086  # several words
+		script $call --folder appendonlydir --file appendonly.aof
+		[ "$status" -eq 2 ]
+		[[ $output == *"appendonlydir has data"* ]]
+		[ "$(cat "$data/appendonlydir/appendonly.aof.1.incr.aof")" = writes ]
+	done
+}
+
 @test "a snapshot that cannot be copied changes nothing" {
 	script load-snapshot --snapshot other.rdb --folder appendonlydir --file appendonly.aof
 	[ "$status" -eq 2 ]

@@ -209,6 +209,28 @@ NAMES=(--name appendonlydir --name dump.rdb)
 	[ "$(sed -n 's/^systemctl disable --now //p' "$calls" | xargs)" = 'redis-guard.service redis.service' ]
 }
 
+@test "a purge deletes nothing if systemd does not answer" {
+	touch_files var/lib/redis/dump.rdb
+	for failure in 'echo "Failed to connect to bus: No such file or directory" >&2; exit 1' 'exit 1' 'exit 137'; do
+		stub systemctl "$failure"
+		run bash "$COMMON/take-down.sh" purge-data "${NAMES[@]}" --root "$root" --process redis=redis.service
+		[ "$status" -eq 2 ]
+		[ -e "$root/var/lib/redis/dump.rdb" ]
+	done
+}
+
+@test "a service that was never installed counts as stopped" {
+	# shellcheck disable=SC2016  # the stub expands them
+	stub systemctl 'case $1 in
+		is-active) exit 3 ;;
+		is-enabled) echo "Failed to get unit file state for $3: No such file or directory" >&2 && exit 1 ;;
+		stop) exit 5 ;;
+		esac'
+	run bash "$COMMON/take-down.sh" stop --root "$root" --process redis=redis.service
+	[ "$status" -eq 0 ]
+	[ -z "$output" ]
+}
+
 @test "a machine without a Redis can be purged" {
 	mkdir -p "$root/etc/systemd/system"
 	stub systemctl 'exit 0'
