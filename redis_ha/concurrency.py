@@ -6,7 +6,7 @@ from threading import Lock
 from typing import Any, Generic, Protocol, TypeVar
 
 from redis_ha import interrupt
-from redis_ha.errors import RedisHaError, SeveralFailed
+from redis_ha.errors import RedisHaError, SeveralFailed, Unreachable
 
 
 class HasName(Protocol):
@@ -71,16 +71,39 @@ def for_each(items: Iterable[Item], work: Callable[[Item], Value]) -> dict[str, 
         RedisHaError: it failed for one item; the others are done.
         SeveralFailed: it failed for several items.
     """
-    results: dict[str, Value] = {}
-    errors: dict[str, RedisHaError] = {}
-    for name, result in run_each(items, work).items():
-        if isinstance(result, RedisHaError):
-            errors[name] = result
-        else:
-            results[name] = result
+    results, errors = _split(run_each(items, work))
     if errors:
         raise SeveralFailed.of(errors)
     return results
+
+
+def for_reachable(items: Iterable[Item], work: Callable[[Item], Value]) -> dict[str, Value]:
+    """Like `for_each`, but leave out the items that are unreachable."""
+    results, errors = _split(run_each(items, work), ignored=Unreachable)
+    if errors:
+        raise SeveralFailed.of(errors)
+    return results
+
+
+def for_any(items: Iterable[Item], work: Callable[[Item], Value]) -> dict[str, Value]:
+    """Like `for_reachable`, but one result is enough: all items hold copies of the same thing."""
+    results, errors = _split(run_each(items, work), ignored=Unreachable)
+    if errors and not results:
+        raise SeveralFailed.of(errors)
+    return results
+
+
+def _split(
+    outcomes: dict[str, Value | RedisHaError], ignored: type[RedisHaError] | tuple[()] = ()
+) -> tuple[dict[str, Value], dict[str, RedisHaError]]:
+    results: dict[str, Value] = {}
+    errors: dict[str, RedisHaError] = {}
+    for name, outcome in outcomes.items():
+        if not isinstance(outcome, RedisHaError):
+            results[name] = outcome
+        elif not isinstance(outcome, ignored):
+            errors[name] = outcome
+    return results, errors
 
 
 class SingleFlight:

@@ -22,7 +22,7 @@ from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
 from redis_ha.faults import disk, loading, network
 from redis_ha.faults.target import REDIS
 from redis_ha.journal import KEPT_DOWN, SURVIVES_RESTART, Change
-from redis_ha.nodes import Node, NodeMarks
+from redis_ha.nodes import Node, NodeMarks, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log, PowerControl
@@ -190,7 +190,7 @@ KINDS: Mapping[str, UnfinishedKind] = {
     ),
     "upload": UnfinishedKind(
         "has the upload directory {detail}",
-        lambda place: place.node.run("test", "-e", place.detail, check=False).ok,
+        lambda place: facts.is_true(place.node, "test", "-e", place.detail),
         lambda place: place.node.run("rm", "-rf", place.detail, sudo=True),
     ),
     "provision": UnfinishedKind(

@@ -8,14 +8,13 @@ from redis_ha.backup import restore, source
 from redis_ha.backup.plan import SESSIONS
 from redis_ha.backup.source import Source
 from redis_ha.cluster.reading import query
-from redis_ha.concurrency import for_each, run_each
+from redis_ha.concurrency import for_each, for_reachable
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import read_from_all
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.unfinished_move import GATE
 from redis_ha.places import CMD
 from redis_ha.provision import first_master
-from redis_ha.provision.first_master import StoredData
 from redis_ha.provision.scripts import ScriptRun
 
 PLACED = "backup-placed"
@@ -52,14 +51,17 @@ def require_finished(environment: Environment) -> None:
     )
 
 
-def require_new(environment: Environment, file: Source) -> None:
-    """Check that no reachable node has data, except from an interrupted run.
+def require_new(environment: Environment, file: Source, *, are_up: bool = False) -> list[str]:
+    """Check that no node has data, except from an interrupted run; return those nodes.
+
+    Args:
+        are_up: as for `nodes_with_data`.
 
     Raises:
         RedisHaError: one has.
     """
     restore.require_loadable(environment, file)
-    names = nodes_with_data(environment)
+    names = nodes_with_data(environment, are_up=are_up)
     if names and not _is_placed(environment, file):
         (environment.folder / WANTED).unlink(missing_ok=True)
         raise RedisHaError(
@@ -67,6 +69,7 @@ def require_new(environment: Environment, file: Source) -> None:
             fix=f"they were not changed: `{CMD} up` starts the set with them, and `{CMD} restore` "
             "then replaces them",
         )
+    return names
 
 
 def place(run: ScriptRun, file: Source) -> str | None:
@@ -80,8 +83,7 @@ def place(run: ScriptRun, file: Source) -> str | None:
     """
     environment = run.environment
     master = environment.node(environment.topology.first_master.name)
-    require_new(environment, file)
-    if names := nodes_with_data(environment):
+    if names := require_new(environment, file, are_up=True):
         run.log("the nodes have this backup from an interrupted run")
         return master.name if names == [master.name] else None
     run.prepare()
@@ -107,12 +109,20 @@ def finish(environment: Environment) -> None:
         (environment.folder / name).unlink(missing_ok=True)
 
 
-def nodes_with_data(environment: Environment) -> list[str]:
-    """Return the nodes with data files, or with a master that has no files."""
+def nodes_with_data(environment: Environment, *, are_up: bool = False) -> list[str]:
+    """Return the nodes with data files, or with a master that has no files.
+
+    Args:
+        are_up: the nodes have been started, so each of them must answer.
+
+    Raises:
+        RedisHaError: a node cannot list its files.
+    """
     running = environment.provider.running()
-    nodes = [node for node in environment.redis_nodes if node.name in running]
-    stored = run_each(nodes, lambda node: first_master.read_stored(environment, node))
-    names = {name for name, data in stored.items() if isinstance(data, StoredData) and data.exists}
+    nodes = [node for node in environment.redis_nodes if are_up or node.name in running]
+    ask = for_each if are_up else for_reachable
+    stored = ask(nodes, lambda node: first_master.read_stored(environment, node))
+    names = {name for name, data in stored.items() if data.exists}
     if nodes and not environment.topology.redis.is_append_only:
         names |= {server.name for server in query.read_snapshot(environment).masters}
     return sorted(names)

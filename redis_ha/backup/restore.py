@@ -16,7 +16,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.guard import history
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
@@ -80,7 +80,7 @@ def require_loadable(environment: Environment, file: Source) -> None:
 
 
 def _require_installed(node: Node) -> None:
-    if not node.run("ls", node.path(DATA), sudo=True, check=False).ok:
+    if not facts.listing(node, "ls", "-d", node.path(DATA)):
         raise RedisHaError(
             "Redis is not installed yet",
             node=node.name,
@@ -309,9 +309,8 @@ def require_room(node: Node, size: int) -> None:
     folder = node.path(DATA)
     others = FOLDER, history.FOLDER, history.UNDO_FOLDER, "*.replaced-*", "vendor-*"
     unused = (f"--exclude={name}" for name in others)
-    # `du` fails if Redis removes a file meanwhile, and still prints the sum.
-    used = node.run("du", "-sDm", *unused, folder, sudo=True, check=False).stdout.split()
     free = node.run("df", "-B1M", "--output=avail", folder, sudo=True).stdout.split()[-1]
+    used = facts.listing(node, "du", "-sDm", *unused, folder)[0].split()
     needed_mib = max(int(used[0]), size >> 20) + 1
     if int(free) <= needed_mib:
         raise CheckFailed(

@@ -10,7 +10,7 @@ from functools import partial
 
 from redis_ha.concurrency import for_each
 from redis_ha.faults.target import WHOLE_NODE, Target, TargetNode
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles import WEB
 
@@ -95,7 +95,7 @@ def is_cut(node: Node) -> bool:
     """Return True if a node drops packets."""
     if not node.is_machine:
         return False
-    return node.run("nft", "list", "table", *TABLE, sudo=True, check=False).ok
+    return facts.describe(node, "nft", "list", "table", *TABLE, sudo=True) is not None
 
 
 def heal(node: Node) -> bool:

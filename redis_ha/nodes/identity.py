@@ -20,7 +20,7 @@ from secrets import token_hex
 from typing import Protocol
 
 from redis_ha import secrets, state
-from redis_ha.concurrency import for_each, run_each
+from redis_ha.concurrency import for_any, for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.input_files import PEM
 from redis_ha.inventory import Inventory
@@ -144,16 +144,20 @@ def read(node: Node) -> Ownership:
     return Ownership(identity.strip(), configs, trusted, inventory)
 
 
-def require_own(environment: Owner, *, is_reading: bool = False) -> dict[str, str]:
+def require_own(
+    environment: Owner, *, is_reading: bool = False, of_all: bool = False
+) -> dict[str, str]:
     """Check that the server nodes that answer belong to this state folder; return their identities.
 
     Args:
         is_reading: an older copy of the folder is sufficient, if it can still log in.
+        of_all: each server node must answer.
 
     Raises:
         RedisHaError: they belong to another folder, or this one has lost its passwords.
     """
-    nodes = _read_all(environment, environment.server_nodes)
+    servers = environment.server_nodes
+    nodes = for_each(servers, read) if of_all else _read_all(environment, servers)
     if refused := {
         name: node
         for name, node in nodes.items()
@@ -166,8 +170,7 @@ def require_own(environment: Owner, *, is_reading: bool = False) -> dict[str, st
 def _read_all(environment: Owner, nodes: Iterable[Node]) -> dict[str, Ownership]:
     provider = environment.provider
     silent = provider.problems if isinstance(provider, ExistingMachines) else ()
-    results = run_each([node for node in nodes if node.name not in silent], read)
-    return {name: result for name, result in results.items() if isinstance(result, Ownership)}
+    return for_any([node for node in nodes if node.name not in silent], read)
 
 
 def require_no_other_set(environment: Owner) -> None:

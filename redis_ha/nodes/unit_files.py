@@ -30,7 +30,7 @@ def read(node: CommandRunner, processes: Iterable[Process]) -> list[UnitFile]:
     """Return the existing units of these processes, in the order of their names and each once."""
     names = [name for process in processes for name in process.units]
     command = ("systemctl", "show", f"--property={','.join(PROPERTIES)}", "--", *names)
-    blocks = node.run(*command, check=False).stdout.split("\n\n") if names else []
+    blocks = node.run(*command).stdout.split("\n\n") if names else []
     units = {unit.name: unit for unit in map(_parse, blocks) if unit.path}
     return [units[name] for name in names if name in units]
 

@@ -21,7 +21,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.doctor import loading
 from redis_ha.errors import CheckFailed, InvalidValues, NotApplicable, RedisHaError
 from redis_ha.kinds import Kind
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import HOSTS, Choice, Log
@@ -264,7 +264,7 @@ def _service(found: ExistingSet, server: Server) -> Service:
         )
     # A server that was started through PATH reports the wrong directory.
     program = Path(info["executable"])
-    exists = node.run("test", "-x", str(program), sudo=True, check=False).ok
+    exists = facts.is_true(node, "test", "-x", str(program), sudo=True)
     programs = str(program.parent) if exists else Adopted.programs
     return Service(server.role, unit, account, group, programs, config, file)
 

@@ -17,7 +17,7 @@ from redis_ha.move import checks, replication, switch
 from redis_ha.move.replication import CopyState, Replication
 from redis_ha.move.settings import Comparison
 from redis_ha.move.source import Info, Source, SourceAddress
-from redis_ha.nodes import read_from_all, unfinished_move, write_file
+from redis_ha.nodes import read_file, read_from_all, unfinished_move, write_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.unfinished_move import GATE, PURGE, MoveRecord, Phase
 from redis_ha.operations import lifecycle
@@ -83,7 +83,7 @@ def _check_source(run: ScriptRun, source: Source, wanted: MoveRecord) -> Info:
 def _install(run: ScriptRun, source: Source, wanted: MoveRecord, info: Info) -> MoveRecord:
     """Install the set without starting its guards and Sentinels."""
     environment, folder = run.environment, run.environment.folder
-    _require_new(environment)  # stopped nodes could not be checked earlier
+    _require_new(environment, are_up=True)  # stopped nodes could not be checked earlier
     checks.require_route(replication.first_node(environment), source)
     earlier = unfinished_move.read(folder) or MoveRecord(wanted.url)
     record = earlier.with_login_of(wanted).save(folder)
@@ -103,10 +103,12 @@ def _log_differences(run: ScriptRun, source: Source) -> None:
             run.log(f"  {line}")
 
 
-def _require_new(environment: Environment) -> None:
+def _require_new(environment: Environment, *, are_up: bool = False) -> None:
     """Refuse nodes with data, unless the data are this move's copy and cannot have changed."""
-    record, names = unfinished_move.read(environment.folder), new_set.nodes_with_data(environment)
-    gates = read_from_all(map(environment.node, names), GATE) if record else {}
+    record = unfinished_move.read(environment.folder)
+    names = new_set.nodes_with_data(environment, are_up=are_up)
+    nodes = map(environment.node, names)
+    gates = for_each(nodes, lambda node: read_file(node, GATE)) if record else {}
     if others := ", ".join(name for name in names if not gates.get(name)):
         if record and not any(gates.values()):  # the move is over, or was for another set
             (environment.folder / unfinished_move.FILE).unlink()

@@ -18,6 +18,7 @@ from redis_ha.inventory.networks import placeholder_address
 from redis_ha.nodes import Node, read_from_all, unit_files
 from redis_ha.nodes.accounts import Accounts, Phase
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.facts import describe
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
 from redis_ha.provision import hooks
@@ -476,7 +477,7 @@ def _installed_version(environment: Environment, node: Node) -> Version | None:
 
 @cache
 def _packaged_version(node: Node) -> Version | None:
-    return printed(node.run("redis-server", "--version", check=False).stdout)
+    return printed(describe(node, "redis-server", "--version") or "")
 
 
 def planned_texts(topology: Inventory) -> dict[str, dict[str, str]]:

@@ -15,7 +15,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
-from redis_ha.nodes import Node, read_file, uploaded
+from redis_ha.nodes import Node, facts, read_file, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, other_instances, stored_data
@@ -120,10 +120,8 @@ def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
     paths = (word for note in notes for word in ("-o", "-path", note))
     wanted = ("(", "-name", "*.rdb", "-o", "-name", "*.aof", *paths, ")", "-size", "+0")
     find = ("find", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")
-    output = node.run(*find, *wanted, "-printf", r"%C@ %p\n", sudo=True, check=False).stdout
-    return {
-        path: float(at_s) for at_s, path in (line.split(" ", 1) for line in output.splitlines())
-    }
+    lines = facts.listing(node, *find, *wanted, "-printf", r"%C@ %p\n")
+    return {path: float(at_s) for at_s, path in (line.split(" ", 1) for line in lines)}
 
 
 @dataclass(frozen=True)

@@ -303,6 +303,7 @@ def take_down(environment: Environment, how: Down, log: Log) -> None:
     nodes = list(environment.nodes.values())
     stop_services(nodes, log)
     if how != "stop":
+        identity.require_own(environment, of_all=True)
         for_each(nodes, lambda node: _purge(environment, node, how, log))
 
 

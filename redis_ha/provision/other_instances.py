@@ -12,7 +12,7 @@ from redis_ha.cluster.judging import units
 from redis_ha.cluster.reading.config_file import MANAGED
 from redis_ha.concurrency import for_each
 from redis_ha.errors import Diagnosis, RedisHaError
-from redis_ha.nodes import Node, unit_files, uploaded
+from redis_ha.nodes import Node, facts, unit_files, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import stored_data
@@ -45,7 +45,7 @@ def conflicts(
     """Yield the units and the files of a node that another instance uses too."""
     for process in map(node.processes.named, not_installed(node)):
         # Check every name of the unit: an alias exists only while the unit is enabled.
-        if node.run("systemctl", "is-active", "--quiet", *process.units, check=False).ok:
+        if facts.is_true(node, "systemctl", "is-active", "--quiet", *process.units):
             problem = f"redis-ha did not install the Redis that runs there: {process.units[-1]}"
             yield Diagnosis(problem, node=node.name, fix="nothing was changed")
     if not touches_data or not (used := used_names(environment, node)):

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 
 from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.facts import describe
 from redis_ha.provision import hooks
 from redis_ha.roles.redis import NAME
 
@@ -21,7 +22,9 @@ def facts(environment: Environment, node: Node) -> dict[str, str | None]:
         return {}
     unit = unit_files.real_name(node, node.processes.named(NAME))
     # There is no unit before Redis is installed.
-    return {UNIT: node.run("systemctl", "cat", unit, sudo=True, check=False).stdout}
+    return {
+        UNIT: describe(node, "systemctl", "cat", unit, absent="No files found", sudo=True) or ""
+    }
 
 
 @hooks.VARIABLES.offer

@@ -11,7 +11,7 @@ from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
-from redis_ha.nodes import Node, uploaded
+from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.files import DATA, NodeFile
@@ -129,9 +129,9 @@ def _file_name(text: str, directive: str) -> str:
 
 def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
     folder = node.path(DATA)
-    if not node.run("test", "-d", f"{folder}/{old}", sudo=True, check=False).ok:
-        return
-    if node.run("ln", "-sT", old, f"{folder}/{new}", sudo=True, check=False).ok:
+    names = facts.listing(node, "ls", "-A", folder)
+    if old in names and new not in names:
+        node.run("ln", "-sT", old, f"{folder}/{new}", sudo=True)
         run.log(f"{node.name}: {folder}/{new} is a link to the data in {old}")
         run.has_changed = True
 

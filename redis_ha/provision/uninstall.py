@@ -12,7 +12,7 @@ from redis_ha.cluster.state import RedisState
 from redis_ha.concurrency import for_each
 from redis_ha.guard import history, mark
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, audit, neighbours, uploaded
+from redis_ha.nodes import Node, audit, facts, neighbours, uploaded
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -120,7 +120,7 @@ def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
 
 def _data_files(node: Node) -> list[str]:
     """Return the names in a node's data directory."""
-    return node.run("ls", node.layout.data, sudo=True, check=False).stdout.splitlines()
+    return facts.listing(node, "ls", node.layout.data)
 
 
 def _remove_history(node: Node, log: Log, *, is_check: bool) -> None:

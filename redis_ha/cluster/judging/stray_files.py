@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from redis_ha.concurrency import run_each
 from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.text import printable
 
@@ -52,4 +52,4 @@ def _warnings(node: Node) -> Iterator[Diagnosis]:
 
 
 def _find(node: Node, *args: str) -> list[str]:
-    return node.run("find", *args, sudo=True, check=False).stdout.splitlines()
+    return facts.listing(node, "find", *args)

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from redis_ha import state
-from redis_ha.concurrency import for_each, run_each
+from redis_ha.concurrency import for_any, for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.files import NODES
@@ -69,8 +69,7 @@ def read(environment: Environment) -> Records:
     A machine that returns to the inventory has outdated records. Earlier releases do not number
     theirs, so an unnumbered file wins if most nodes have it.
     """
-    results = run_each(environment.server_nodes, _read_files)
-    texts = {name: files for name, files in results.items() if isinstance(files, dict)}
+    texts = for_any(environment.server_nodes, _read_files)
     names = (node.name for node in environment.redis_nodes if node.name in texts)
     found = [_parse(environment, texts[name]) for name in names]
     found = [records for records in found if records != Records()]

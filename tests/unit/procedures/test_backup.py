@@ -16,6 +16,8 @@ from redis_ha.operations import lifecycle
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb as snapshots
+from tests.unit.procedures.fake.node import FakeNode
+from tests.unit.procedures.fake.world import Refused
 from tests.unit.procedures.sets import KEYS
 
 OLDER = {"cart": "1 book", "user": "ada"}
@@ -80,6 +82,32 @@ def test_backup_from_before_a_flush_stays(fake, tmp_path, has_result):
     empty = [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(2)]
     assert retention.backups(tmp_path, "default") == [good, empty[-1]]
     assert fake.lines[-1].startswith(f"{good.name} is kept")
+
+
+@pytest.mark.parametrize("lose", [Path.unlink, lambda path: path.write_text("")])
+@pytest.mark.parametrize("later", [1, 2])
+def test_lost_result_file_costs_no_protected_backup(fake, tmp_path, monkeypatch, lose, later):
+    def take(times):
+        return [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(times)]
+
+    daily = (tmp_path / f"default-2020010{day}-000000.rdb" for day in range(1, 10))
+    monkeypatch.setattr(retention, "new_path", lambda *_: next(daily))
+    fake.change(Backup(keep=2))
+    (good,) = take(1)
+    fake.redis("redis2").keys.clear()
+    take(later)
+    lose(result.path(tmp_path, "default"))
+    newest = take(2)
+    assert retention.backups(tmp_path, "default") == [good, *newest]
+    assert good.name in fake.lines[-1]
+
+
+def test_backups_that_cannot_be_counted_stay_while_later_ones_rotate(fake, tmp_path):
+    (encrypted := tmp_path / "default-20200101-000000.rdb.age").write_text("age-encryption.org")
+    fake.change(Backup(keep=1))
+    newest = [rdb.take(fake.environment, tmp_path, fake.log).path for _ in range(3)][-1]
+    assert retention.backups(tmp_path, "default") == [encrypted, newest]
+    assert re.search(f"kept until you delete them.*{encrypted.name}", fake.lines[-1])
 
 
 def test_backup_stays_in_its_folder_whatever_the_name_of_the_master(fake, tmp_path):
@@ -254,6 +282,16 @@ def test_new_set_starts_no_server_before_it_has_the_data(empty, backup):
 
 def test_up_from_refuses_nodes_with_data(fake, backup):
     with pytest.raises(RedisHaError, match="there are data on redis1, redis2, redis3"):
+        up_from(fake, backup)
+    assert (fake.keys(), fake.events) == ([KEYS] * 3, [])
+
+
+def test_up_from_changes_nothing_if_it_cannot_list_the_data(fake, backup, monkeypatch):
+    def fail(*_):
+        raise Refused("find: '/var/lib/redis': Input/output error")
+
+    monkeypatch.setattr(FakeNode, "_data_files", fail)
+    with pytest.raises(RedisHaError, match="Input/output error"):
         up_from(fake, backup)
     assert (fake.keys(), fake.events) == ([KEYS] * 3, [])
 

@@ -24,9 +24,9 @@ def temporary_server(content):
     return {"counts": {0: len(keys)}}
 
 
-def _succeeds_if(condition):
+def _succeeds_if(condition, error=""):
     if not condition:
-        raise Refused("not found")
+        raise Refused(error)
     return []
 
 
@@ -127,7 +127,9 @@ class FakeNode(Node):
                 return ["1"]
             case ["df", "-B1M", "--output=avail", _]:
                 return ["Avail", str(machine.free_mib)]
-            case ["ls", folder]:
+            case ["ls", "-d", folder]:
+                return [folder]
+            case ["ls", folder] | ["ls", "-A", folder]:
                 paths = (path.removeprefix(f"{folder}/") for path in machine.below(folder))
                 return sorted({path.partition("/")[0] for path in paths})
             case ["find", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
@@ -148,7 +150,7 @@ class FakeNode(Node):
             case ["test", "-e", path]:
                 return _succeeds_if(machine.below(path))
             case ["nft", "list", "table", *_]:
-                return _succeeds_if("network" in machine.faults)
+                return _succeeds_if("network" in machine.faults, "No such file or directory")
             case ["cat", "/proc/meminfo", *_]:
                 return [f"MemTotal:       {machine.memory_mib << 10} kB", "max"]
             case ["cat", "/proc/net/tcp", *_]:
