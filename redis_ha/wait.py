@@ -1,5 +1,6 @@
 """Waiting with a deadline. Programs that run on the nodes cannot import this module."""
 
+import logging
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
@@ -9,6 +10,7 @@ from redis_ha.errors import TimedOut
 
 Value = TypeVar("Value")
 DAY_S = 86_400
+logger = logging.getLogger(__name__)
 
 
 def now_s() -> float:
@@ -22,15 +24,23 @@ def poll(
     timeout_s: float,
     accept: Callable[[Value], bool] = bool,
     interval_s: float = 0.1,
+    what: str = "",
 ) -> Value:
     """Call `probe` until `accept` returns true or the time is over; return the last result.
 
     Ctrl-C also stops it if the work of this thread is resumable.
+
+    Args:
+        what: the condition, for the debug log. By default that names the calling function.
     """
-    deadline_s = now_s() + timeout_s
+    start_s = now_s()
     while True:
         value = probe()
-        if accept(value) or now_s() >= deadline_s or interrupt.is_interrupted():
+        is_accepted, waited_s = accept(value), now_s() - start_s
+        if is_accepted or now_s() >= start_s + timeout_s or interrupt.is_interrupted():
+            outcome = "ended" if is_accepted else "gave up"
+            subject = f"wait until {what}" if what else "wait"
+            logger.debug("%s: %s after %.3f s", subject, outcome, waited_s, stacklevel=2)
             return value
         time.sleep(interval_s)
 
@@ -53,7 +63,7 @@ def wait_until(
     Raises:
         TimedOut: the deadline has passed; the message includes the last result.
     """
-    value = poll(probe, timeout_s=timeout_s, accept=accept, interval_s=interval_s)
+    value = poll(probe, timeout_s=timeout_s, accept=accept, interval_s=interval_s, what=what)
     if not accept(value):
         raise timed_out(what, timeout_s, show(value))
     return value

@@ -14,7 +14,7 @@ from pathlib import Path
 from textwrap import TextWrapper
 from typing import TYPE_CHECKING, Any, Self
 
-from rich.console import Console
+from rich.console import Console, Group
 from rich.live import Live
 from rich.spinner import Spinner
 from rich.table import Table
@@ -283,19 +283,32 @@ def paused_progress() -> Iterator[None]:
 @contextmanager
 def spinner(text: str) -> Iterator[Log]:
     """Show that work is in progress; yield a function that prints progress lines."""
-    if not ERR.is_terminal:
-        note(f"{text} …")
+    dots = Spinner("dots", Text(f"{text} …"), style="status.spinner")
+    with _working(f"{text} …", lambda: dots, refresh_per_second=12.5):
         yield progress
-        return
-    with _showing(
-        Live(
-            Spinner("dots", Text(f"{text} …"), style="status.spinner"),
-            console=ERR,
-            transient=True,
-            refresh_per_second=12.5,
-        )
-    ):
-        yield progress
+
+
+@contextmanager
+def _working(
+    text: str, render: Callable[[], RenderableType], refresh_per_second: float = 4
+) -> Iterator[None]:
+    """Show a live display with the long steps below it. Without a terminal, print a text."""
+    from redis_ha.cli.long_steps import LongSteps
+
+    steps = LongSteps()
+    with ExitStack() as stack:
+        if ERR.is_terminal:
+            live = Live(
+                console=ERR,
+                get_renderable=lambda: Group(render(), steps),
+                transient=True,
+                refresh_per_second=refresh_per_second,
+            )
+            stack.enter_context(_showing(live))
+        else:
+            note(text)
+        stack.enter_context(steps.followed(progress, is_terminal=ERR.is_terminal))
+        yield
 
 
 class Steps:
@@ -315,20 +328,15 @@ class Steps:
         self._display = ExitStack()
 
     def __enter__(self) -> Self:
-        if ERR.is_terminal:
-            live = Live(console=ERR, get_renderable=self._render, transient=True)
-            self._display.enter_context(_showing(live))
-            _step_spinners.append(self._spinner)
-            self._display.callback(_step_spinners.remove, self._spinner)
-        else:
-            note(str(self._spinner.text))
+        self._display.enter_context(_working(str(self._spinner.text), self._render))
+        _step_spinners.append(self._spinner)
+        self._display.callback(_step_spinners.remove, self._spinner)
         return self
 
     def __exit__(self, *error: object) -> None:
-        if ERR.is_terminal:
-            self._display.close()
-            if listed := self._listed_steps():
-                ERR.print(matrix(listed), soft_wrap=False)
+        self._display.close()
+        if ERR.is_terminal and (listed := self._listed_steps()):
+            ERR.print(matrix(listed), soft_wrap=False)
 
     def add(self, step: StepResult) -> None:
         """Add a step; any thread may call this."""

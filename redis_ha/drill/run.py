@@ -355,7 +355,7 @@ def _wait_recovered(
     environment: Environment, load: Workload, healed_s: float
 ) -> tuple[Snapshot, float | None]:
     """Wait for a healthy set and a write; return its state and when it was healthy."""
-    after = wait.wait_while_syncing(environment, health.all_servers_up, RECOVERY_LIMIT_S)
+    after = wait.wait_for(environment, health.all_servers_up, RECOVERY_LIMIT_S)
     converged_s = now_s() if health.all_servers_up(after) else None
     load.wait_for(
         lambda history: history.acknowledged_after(healed_s, {CONFIRMED}),

@@ -146,9 +146,7 @@ def _restart(run: ScriptRun, provider: Provider, name: str, before: Snapshot) ->
         run.log(f"restarting {name} with its new processes")
         provider.restart_node(name, run.log)
         if _is_master_or_in_sync(before, name) and name in redis_nodes:
-            snapshot = wait.wait_while_syncing(
-                environment, lambda now: _is_master_or_in_sync(now, name)
-            )
+            snapshot = wait.wait_for(environment, lambda now: _is_master_or_in_sync(now, name))
             if not _is_master_or_in_sync(snapshot, name):
                 raise timed_out(
                     f"{name} in sync", wait.SETTLE_S, wait.explain(environment, snapshot)
@@ -249,7 +247,7 @@ def _wait_ready(environment: Environment, names: list[str]) -> Snapshot:
             if server.name in names
         ) and all(server.quorum_ok for server in snapshot.sentinels if server.node in names)
 
-    snapshot = wait.wait_while_syncing(environment, is_ready)
+    snapshot = wait.wait_for(environment, is_ready)
     if not is_ready(snapshot):
         reasons = wait.explain(environment, snapshot) or "healthy"
         raise timed_out(f"{', '.join(names)} in sync again", wait.SETTLE_S, reasons)

@@ -8,8 +8,11 @@ from typing import Any
 
 import redis
 
+from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.judging.storage import DAMAGE, FREE_SPACE, reported_damage, rewrite_shortage
 from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, TimedOut, Unreachable
 from redis_ha.guard import disk, storage
@@ -19,7 +22,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.wait import wait_until
+from redis_ha.wait import timed_out
 
 APPEND_ONLY = "appendonly"
 SNAPSHOT, REWRITE = "BGSAVE", "BGREWRITEAOF"
@@ -28,7 +31,7 @@ STATUS = {SNAPSHOT: "rdb_last_bgsave_status", REWRITE: "aof_last_bgrewrite_statu
 REWRITE_STATE = ("aof_enabled", "aof_rewrites", "aof_rewrite_in_progress")
 """The INFO fields of which at least one changes when Redis switches to new files."""
 WRITE_S = 3600
-"""The longest wait for a snapshot, or for the first append-only file."""
+"""The longest wait for a data file without progress. Its final fsync has no counter."""
 SAVE_POINT = "3600 1"
 """With any save point a Redis writes a snapshot when it stops."""
 
@@ -192,13 +195,16 @@ def _wait_written(client: redis.Redis, node: Node, command: str) -> bool:
         is_writing = info["aof_rewrite_in_progress"] or info["rdb_bgsave_in_progress"]
         return not is_writing and (info[status] != "ok" or not info["aof_rewrite_scheduled"])
 
-    info = wait_until(
-        lambda: _persistence(client),
-        accept=has_ended,
-        show=lambda _: "it is still writing",
-        what=f"{node.name} has written its data",
-        timeout_s=WRITE_S,
+    def read() -> Snapshot:
+        state = RedisState(node.name, node.address, "unknown", 0, 0, info=_persistence(client))
+        return Snapshot((state,), (), 0)
+
+    what = f"{node.name} has written its data"
+    last = wait.while_progressing(
+        read, lambda now: has_ended(now.nodes[0].info), Deadline(WRITE_S), what
     )
+    if not has_ended(info := last.nodes[0].info):
+        raise timed_out(what, WRITE_S, "it is still writing")
     return bool(info[status] == "ok")
 
 

@@ -1,17 +1,22 @@
 """Wait until the cluster has a certain state, with a deadline."""
 
-from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+import math
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, suppress
+from functools import partial
 
+from redis_ha import progress
+from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.judging import guards, health, processes, storage
-from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import all_sentinels
+from redis_ha.cluster.reading import phases, query
+from redis_ha.cluster.reading.client import all_sentinels, connection
 from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import now_s, poll, timed_out
 
 EXTRA_S = 5.0
@@ -63,10 +68,14 @@ def _failover_state(environment: Environment) -> Iterator[tuple[str | None, bool
 
 
 SETTLE_S = 60.0
-"""The time that a set needs after a restart or a change of master: a node loads its data or
-does a full sync, and Sentinels read the state of a returned replica every 10 s."""
-PROGRESS = ("current_save_keys_processed", "master_sync_read_bytes", "loading_loaded_bytes")
-"""The fields of INFO that grow while a full sync is written, received and loaded."""
+"""The time that a set may take without progress after a restart or a change of master. Sentinels
+read the state of a returned replica every 10 s."""
+QUICK_S, SLOW_POLL_S = 15.0, 1.0
+"""A longer wait than the first queries the servers at the second interval, to save CPU time."""
+SYNC_LOOP = (
+    f"a full sync keeps starting again, and `{CMD} logs.redis` shows why; the usual cause is that "
+    "the writes during a sync exceed the replicas' `client-output-buffer-limit`"
+)
 UNFINISHED_SYNC = f"`{CMD} logs.redis` shows the sync; repeat the command when it has finished"
 STUCK_S = 5.0
 """The time allowed for an operator to fix a problem that will not clear by itself."""
@@ -75,7 +84,6 @@ LEARNS_S = 15.0
 FAILOVER_END_S = 15
 """The longest wait for a failover to end: a Sentinel demotes an old master within 10 s."""
 Accept = Callable[[Snapshot], bool]
-Progress = Counter[tuple[str, str, bool]]
 
 
 def wait_healthy(
@@ -110,55 +118,74 @@ def wait_for(
     timeout_s: float = SETTLE_S,
     *,
     snapshot: Snapshot | None = None,
+    requires_password: bool = True,
 ) -> Snapshot:
-    """Return the first snapshot that `accept` approves, or the last one after the timeout."""
-    first = [] if snapshot is None else [snapshot]
-    return poll(
-        lambda: first.pop() if first else query.read_snapshot(environment),
-        accept=accept,
-        timeout_s=timeout_s,
-    )
+    """Return the first snapshot that `accept` approves, or the last one after the timeout.
+
+    A timeout of `SETTLE_S` or more counts from the last progress of a load, a sync or a rewrite. A
+    shorter one is fixed: its caller asks whether the set is ready now.
+    """
+    read = _reader(environment, snapshot, requires_password=requires_password)
+    if timeout_s < SETTLE_S:
+        return poll(read, accept=accept, timeout_s=timeout_s)
+    return while_progressing(read, accept, Deadline(timeout_s))
 
 
-def wait_while_syncing(
-    environment: Environment,
-    accept: Accept,
-    timeout_s: float = SETTLE_S,
-    *,
-    snapshot: Snapshot | None = None,
+def require(
+    environment: Environment, accept: Accept, what: str, *, requires_password: bool = True
 ) -> Snapshot:
-    """Like `wait_for`, but the timeout restarts whenever a sync or a load makes progress.
+    """Like `wait_for`, but fail if the state does not come.
 
-    Only a new maximum counts as progress, so the wait still times out if a sync keeps failing.
+    Raises:
+        TimedOut: the servers made no more progress; the message has the last problems.
     """
-    reached: Progress = Counter()
-
-    def has_advanced(state: Snapshot) -> bool:
-        return bool(_progress(state) - reached)
-
-    while True:
-        snapshot = wait_for(
-            environment, lambda now: accept(now) or has_advanced(now), timeout_s, snapshot=snapshot
-        )
-        if accept(snapshot) or not has_advanced(snapshot):
-            return snapshot
-        reached |= _progress(snapshot)
+    deadline = Deadline(SETTLE_S)
+    read = _reader(environment, None, requires_password=requires_password)
+    snapshot = while_progressing(read, accept, deadline, what)
+    if not accept(snapshot):
+        raise timed_out(what, SETTLE_S, explain(environment, snapshot, deadline) or "healthy")
+    return snapshot
 
 
-def _progress(snapshot: Snapshot) -> Progress:
-    """Return the counters of `PROGRESS` by server, field and phase; none without a sync or load.
+def while_progressing(
+    read: Callable[[], Snapshot], accept: Accept, deadline: Deadline, what: str = ""
+) -> Snapshot:
+    """Read snapshots and show their progress, until one is accepted or the deadline has passed."""
+    is_over = False
 
-    A restarted server loads twice, each time from zero: its own files, then the master's snapshot.
-    """
-    if not any(server.is_syncing or server.info.get("loading") for server in snapshot.nodes):
-        return Counter()
-    return Counter(
-        {
-            (server.name, field, server.is_syncing): int(server.info.get(field, 0))
-            for server in snapshot.nodes
-            for field in PROGRESS
-        }
-    )
+    def ends_wait(snapshot: Snapshot) -> bool:
+        nonlocal is_over
+        is_over = accept(snapshot) or deadline.has_passed(snapshot)
+        return is_over
+
+    wait = partial(poll, read, accept=ends_wait, what=what)
+    with progress.showing(lambda: deadline.phases):
+        snapshot = wait(timeout_s=QUICK_S)
+        return snapshot if is_over else wait(timeout_s=math.inf, interval_s=SLOW_POLL_S)
+
+
+def _reader(
+    environment: Environment, first: Snapshot | None, *, requires_password: bool = True
+) -> Callable[[], Snapshot]:
+    """Return a function that returns a known snapshot first, and then reads new ones."""
+    known = [] if first is None else [first]
+    read = partial(query.read_snapshot, environment, requires_password=requires_password)
+    return lambda: known.pop() if known else read()
+
+
+def showing_loads(environment: Environment, nodes: Iterable[Node]) -> AbstractContextManager[None]:
+    """Show the phases of these nodes during a call that blocks, as `systemctl start` does."""
+    redis_nodes = [node for node in nodes if node.processes.of(REDIS)]
+
+    def read() -> Iterator[progress.Progress]:
+        for node in redis_nodes:
+            place = node.name, node.address, environment.redis_port(node)
+            with suppress(RedisHaError):
+                options = environment.client_options(REDIS)
+                with connection(*place, via=environment.connect, **options) as client:
+                    yield from phases.of_server(node.name, client.info())
+
+    return progress.showing(read)
 
 
 def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
@@ -195,24 +222,30 @@ def _no_failover(snapshot: Snapshot) -> bool:
 def _wait_for_goal(
     environment: Environment, goal: str, accept: Accept, timeout_s: float, snapshot: Snapshot | None
 ) -> Snapshot:
+    deadline = Deadline(timeout_s)
     snapshot = wait_for(environment, accept, min(timeout_s, STUCK_S), snapshot=snapshot)
     if not accept(snapshot) and not health.needs_intervention(snapshot):
-        # A caller with a short timeout asks whether the set is ready now.
-        wait = wait_for if timeout_s < SETTLE_S else wait_while_syncing
-        snapshot = wait(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
+        if timeout_s < SETTLE_S:
+            snapshot = wait_for(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
+        else:
+            read = _reader(environment, snapshot)
+            snapshot = while_progressing(read, accept, deadline, f"the set is {goal}")
     if accept(snapshot):
         return snapshot
-    reasons = explain(environment, snapshot)
+    reasons = explain(environment, snapshot, deadline)
     if health.needs_intervention(snapshot):
         raise CheckFailed(f"the set will not become {goal} by itself: {reasons}")
     raise timed_out(f"the set is {goal}", timeout_s, reasons)
 
 
-def explain(environment: Environment, snapshot: Snapshot) -> str:
+def explain(environment: Environment, snapshot: Snapshot, deadline: Deadline | None = None) -> str:
     """Explain why some servers do not work, or why the Sentinels have not settled."""
     problems = health.failures(snapshot) or health.unsettled_servers(snapshot)
     guarded = guards.read_guarded(environment, snapshot)
     disks, waits = storage.full_disks(snapshot, guarded.reports), guards.wait_reasons(guarded)
     stops = processes.diagnose_stops(environment, snapshot)
-    advice = [UNFINISHED_SYNC] if _progress(snapshot) else []
+    is_syncing = any(item.phase not in phases.FORKS.values() for item in phases.of_set(snapshot))
+    advice = [UNFINISHED_SYNC] if is_syncing else []
+    if deadline and deadline.has_sync_loop:
+        advice = [SYNC_LOOP]
     return "; ".join(map(str, [*disks, *problems, *stops, *waits, *advice]))

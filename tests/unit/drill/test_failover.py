@@ -94,7 +94,7 @@ class Stage:
         finally:
             self.fault_started.append(["after"])
 
-    def look(self, _: Environment) -> Snapshot:
+    def look(self, _: Environment, **__: object) -> Snapshot:
         self.queries += 1
         return self.snapshots.pop(0) if len(self.snapshots) > 1 else self.snapshots[0]
 

@@ -82,7 +82,7 @@ def test_report_without_checks_fails() -> None:
 
 
 def test_record_of_sentinel_has_all_checks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(query, "read_snapshot", lambda environment: snapshot())
+    monkeypatch.setattr(query, "read_snapshot", lambda _, **__: snapshot())
     record = checks.check_sentinels(builders.folders(tmp_path)).as_json()
     assert (record["provider"], record["ok"], len(record["checks"])) == ("local", True, 12)
     check = record["checks"][3]

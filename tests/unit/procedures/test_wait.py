@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha import progress
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
@@ -179,4 +180,70 @@ def test_wait_lasts_while_a_restarted_server_loads_for_the_second_time(fake, mon
 def test_sync_that_does_not_advance_ends_the_wait(fake, monkeypatch, received_bytes):
     sync_slowly(fake, monkeypatch, received_bytes, 2 * wait.SETTLE_S)
     with pytest.raises(TimedOut, match=r"logs\.redis` shows the sync; repeat the command"):
+        wait.wait_healthy(fake.environment)
+
+
+def report(fake, monkeypatch, name, fields):
+    """Add fields to the INFO of a Redis; `fields` gets the seconds since now."""
+    server, start_s = fake.redis(name), fake.world.now_s
+    info = server.info
+    monkeypatch.setattr(server, "info", lambda: info() | fields(int(fake.world.now_s - start_s)))
+
+
+def until(end_s, fields):
+    return lambda age_s: fields(age_s) if age_s < end_s else {}
+
+
+SYNCING = {"master_link_status": "down", "master_sync_in_progress": 1}
+
+
+def loading(age_s):
+    return SYNCING | {"loading": 1, "loading_loaded_bytes": age_s, "loading_total_bytes": 1200}
+
+
+def test_wait_outlasts_a_load_of_twenty_minutes_and_shows_it(fake, monkeypatch):
+    report(fake, monkeypatch, "redis3", until(1200, loading))
+    lines = set()
+
+    def sleep(_):
+        lines.update(map(str, progress.current()))
+        fake.world.sleep(30)
+
+    monkeypatch.setattr(fake, "sleep", sleep)
+    assert duration_s(fake, lambda: wait.wait_healthy(fake.environment)) >= 1200
+    assert "redis3: loading the master's snapshot, 50%" in lines
+    assert progress.current() == []
+
+
+def test_wait_lasts_while_the_master_rewrites_before_its_snapshot(fake, monkeypatch):
+    def rewriting(age_s):
+        return {"aof_rewrite_in_progress": 1, "current_save_keys_processed": age_s}
+
+    report(fake, monkeypatch, "redis1", until(100, rewriting))
+    report(fake, monkeypatch, "redis3", until(100, lambda _: {"master_link_status": "down"}))
+    assert duration_s(fake, lambda: wait.wait_healthy(fake.environment)) >= 100
+
+
+@pytest.mark.parametrize(("change", "succeeds"), [(-1, True), (0, False), (1, False)])
+def test_catching_up_counts_only_while_the_gap_shrinks(fake, monkeypatch, change, succeeds):
+    def behind(age_s):
+        return {"slave_repl_offset": fake.master.offset - ((200 + change * age_s) << 20)}
+
+    fake.machine("redis3").stop("guard")
+    report(fake, monkeypatch, "redis3", until(100, behind))
+    last = wait.wait_for(fake.environment, lambda now: now.nodes[2].is_in_sync)
+    assert last.nodes[2].is_in_sync is succeeds
+
+
+@pytest.mark.parametrize(("size", "succeeds"), [(10 << 30, True), (10 << 20, False)])
+def test_limit_of_a_phase_without_a_counter_grows_with_the_data(fake, monkeypatch, size, succeeds):
+    report(fake, monkeypatch, "redis3", until(100, lambda _: SYNCING | {"used_memory": size}))
+    last = wait.wait_for(fake.environment, health.all_servers_up)
+    assert health.all_servers_up(last) is succeeds
+
+
+def test_full_sync_that_keeps_starting_again_ends_the_wait_with_its_cause(fake, monkeypatch):
+    report(fake, monkeypatch, "redis1", lambda age_s: {"sync_full": age_s // 20})
+    sync_slowly(fake, monkeypatch, lambda age_s: age_s % 20, 300)
+    with pytest.raises(TimedOut, match=r"keeps starting again.*client-output-buffer-limit"):
         wait.wait_healthy(fake.environment)
