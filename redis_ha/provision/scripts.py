@@ -8,7 +8,7 @@ from typing import Any, Self
 from redis_ha import interrupt
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, NotStarted
-from redis_ha.nodes import Node, Script, uploaded
+from redis_ha.nodes import Node, Script, echo, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
 from redis_ha.provision import hooks
@@ -64,6 +64,7 @@ def run_script(
     """
     last_s = now_s()
     names: dict[str, list[str]] = {"changed": [], "failed": []}
+    output, printed = echo.ScriptOutput(node.name), list[str]()
 
     def report(name: str, result: str) -> None:
         nonlocal last_s
@@ -72,16 +73,21 @@ def run_script(
         last_s = now_s()
 
     def read(line: str) -> None:
+        printed.append(line)
         match line.split():
             case ["::", name, result]:
                 report(name, result)
             case ["note", *_]:
                 log(f"{node.name}: {line.removeprefix('note ')}")
+            case _:
+                output.report(line)
 
     try:
         with interrupt.resumable():
-            script.run(*flags, timeout_s=SCRIPT_TIMEOUT_S, on_line=read)
+            output.report(script.run(*flags, timeout_s=SCRIPT_TIMEOUT_S, on_line=read).stderr)
     except CommandFailed as error:
+        if error.output.splitlines() != printed:  # without stderr, the error repeats stdout
+            output.report(error.output)
         if names["failed"]:
             raise NotStarted(*map(node.why_down, names["failed"])) from None
         name = script.name.rpartition("/")[2]

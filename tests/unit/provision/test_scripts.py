@@ -1,10 +1,13 @@
 """Uploads, and waiting for roles."""
 
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from redis_ha import roles
+from redis_ha.errors import CommandFailed
+from redis_ha.nodes import Script, echo
 from redis_ha.optional.commander import provision as commander_provision
 from redis_ha.optional.commander.role import ROLE
 from redis_ha.provision import scripts
@@ -56,3 +59,25 @@ def test_run_waits_for_a_role_only_after_a_change(
     run.configure(Stage((Task("redis1", (ROLE,), ("commander",), ()),)))
     assert settled == (["redis1"] if has_changed else [])
     assert run.has_changed is has_changed
+
+
+@pytest.mark.parametrize(
+    ("body", "expected"),
+    [
+        ("echo out; echo ':: step ok'; echo err >&2", ["out", "err"]),
+        ("echo out; echo err >&2; false", ["out", "err"]),
+        ("echo out; false", ["out"]),
+        (
+            r"printf '%s\n' '-----BEGIN PRIVATE KEY-----' MIGH '-----END PRIVATE KEY-----' out",
+            ["(a private key)", "out"],
+        ),
+    ],
+)
+def test_echo_gets_the_output_of_a_script(body: str, expected: list[str], tmp_path: Path) -> None:
+    built, lines = folders(tmp_path), list[str]()
+    make_folders(built)
+    node = built.node("redis1")
+    (tmp_path / "own.sh").write_text(body)
+    with echo.to(lambda *_: None, lambda _, line: lines.append(line)), suppress(CommandFailed):
+        scripts.run_script(node, Script(node, "own.sh", str(tmp_path)), (), lambda _: None)
+    assert lines == expected
