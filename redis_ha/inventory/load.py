@@ -100,6 +100,10 @@ def _key_hint(loc: Loc, allowed: list[str]) -> str:
     word, homes = str(loc[-1]), _tables_by_key()
     if word in TOP_LEVEL:
         return "; it belongs at the top of the file, before the first table"
+    if word in PASSWORD_KEYS and loc[:-1] in ((), ("redis",), ("sentinel",), ("access",)):
+        return f"; {PASSWORDS_REQUIRED}"
+    if word in PASSWORD_KEYS and loc[0] == NODES:  # a line at the end of a file
+        return f"; {PASSWORDS_REQUIRED} (the password for SSH belongs in `[hosts]`)"
     if loc[:-1] == ("sentinel",):
         word = SENTINEL_KEYS.get(f"sentinel {word}", word).removeprefix("sentinel.") or word
     if word in allowed or (word not in homes and similar_name(word, allowed)):
@@ -119,6 +123,11 @@ def _tables_by_key() -> dict[str, list[str]]:
     return homes
 
 
+PASSWORD_KEYS = {"password", "passwords", "requirepass", "masterauth", "auth", "auth_pass"}
+PASSWORDS_REQUIRED = (
+    "passwords are required, and are generated unless you set REDIS_HA_REDIS_PASSWORD and "
+    "REDIS_HA_SENTINEL_PASSWORD"
+)
 WITHOUT_EFFECT = {"restart_grace_s", "check_port"}
 """Released keys that an inventory may still have. No message offers them."""
 LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser}
