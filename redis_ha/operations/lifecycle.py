@@ -24,6 +24,7 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, no_
 from redis_ha.provision import (
     application_servers,
     apply,
+    config_check,
     inventory_changes,
     machines,
     other_instances,
@@ -186,6 +187,7 @@ def _start_nodes(
 
 def _check_start(run: ScriptRun, *, only_required: bool) -> None:
     """Ask for confirmation and log in, before taking the lock and showing progress."""
+    config_check.require_complete_templates(run.environment.topology)
     inventory_changes.confirm_new_environment(run.environment, run.request.confirm)
     run.environment.provider.log_in()
     if not only_required:

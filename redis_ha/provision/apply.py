@@ -91,6 +91,7 @@ def provision(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node did not get back in sync after its change.
     """
+    config_check.require_complete_templates(environment.topology)
     run = _start_run(ScriptRun(environment, roles, on_step, log, request))
     if request.is_check:  # other runs have checked it with their lock
         neighbours.require_own_name(environment)
@@ -337,6 +338,7 @@ def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
 def _require_safe(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
     """Refuse files that would keep a server from starting, lose data, or lock out a program."""
     inventory_changes.require_known_master(files)
+    config_check.require_lines_in_use(files)
     config_check.test_configs(run, files)
     stored_data.check_renames(files)
     if run.has_servers:

@@ -1,14 +1,19 @@
-"""Test new configuration files with a temporary server, before any of them is installed."""
+"""Check new configuration files before any is installed, also with a temporary server."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from redis_ha.cluster.reading import acl, config_file
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, RedisHaError
+from redis_ha.inventory import Inventory
+from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node, uploaded
-from redis_ha.provision.files import NodeFile
+from redis_ha.provision import edited_templates
+from redis_ha.provision.files import NodeFile, planned_texts
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import BUILT_IN
+from redis_ha.roles import BUILT_IN, redis, sentinel
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.text import last_line
 
 TRIAL_SCRIPT = "provision/redis/try.sh"
@@ -19,6 +24,42 @@ SCRIPT_SETTINGS = (("sentinel", "notification-script"), ("sentinel", "client-rec
 REPLICA_OF = ("replicaof",)
 """Left out of a trial: a server that reads it and then `replicaof no one` starts a full sync from
 the Redis on its own machine."""
+TEMPLATES = {
+    redis.NAME: "files/redis/redis.conf.j2",
+    sentinel.NAME: "files/sentinel/redis-sentinel.conf.j2",
+}
+
+
+def require_complete_templates(topology: Inventory) -> None:
+    """Refuse a template that has lost a line which every set needs."""
+    if is_adopted(topology):  # its servers keep their own files
+        return
+    if (access := topology.table(Access)).wants_users is None:  # a new set then gets users
+        topology = topology.with_tables(replace(access, users=True))
+    texts = planned_texts(topology)
+    for spec in topology.nodes:
+        for process in topology.processes(spec).of(*TEMPLATES):
+            text = texts[spec.name][process.name]
+            if missing := edited_templates.missing_directives(topology, process.role, text):
+                raise RedisHaError(
+                    f"{TEMPLATES[process.role]} no longer has `{'`, `'.join(missing)}`, which "
+                    "data, logins or the failover depend on; nothing was changed",
+                    fix="put that back",
+                )
+
+
+def require_lines_in_use(files: Mapping[str, Sequence[NodeFile]]) -> None:
+    """Refuse a template that has lost an added line, such as a module, which a server still has."""
+    for name, node_files in files.items():
+        for file in (file for file in node_files if file.is_managed):
+            for key in config_file.dropped_from_template(file.text, file.current or ""):
+                if key[0] in config_file.NEVER_DROPPED:
+                    raise RedisHaError(
+                        f"files/{file.target.file.source} has lost a line `{' '.join(key)}`, which "
+                        "data or logins may depend on; no server was changed",
+                        node=name,
+                        fix=f"put it back, or first remove it from each server and its {file.path}",
+                    )
 
 
 def test_configs(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:

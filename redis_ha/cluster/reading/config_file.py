@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache, reduce
+from hashlib import sha256
 from itertools import chain
 
 from redis_ha.cluster.reading.acl_rules import is_selector, selector_rules, split_rules
@@ -60,6 +61,30 @@ PARTIAL = "# Adopted by redis-ha"
 """Starts the rendered settings of an adopted server. They are only a part of its file."""
 INVENTORY = "# Directives of the inventory: "
 """Starts the list of these directives, so that one dropped from the inventory can be removed."""
+TEMPLATE = "# Checksums of the template's optional lines: "
+"""Starts a list of these, so that a line dropped from the template can be removed."""
+OPTIONAL_LINES = {
+    "redis": """
+        protected-mode yes
+        daemonize no
+        logfile ""
+        repl-diskless-sync yes
+        repl-diskless-sync-delay 0
+        save ""
+        lazyfree-lazy-user-flush yes
+    """,
+    "sentinel": """
+        protected-mode yes
+        daemonize no
+        logfile ""
+        sentinel resolve-hostnames no
+        sentinel announce-hostnames no
+        sentinel deny-scripts-reconfig yes
+    """,
+}
+"""The optional lines of a file without that list. Installed files rely on these values."""
+NEVER_DROPPED = frozenset({"loadmodule", "aclfile", "include", USER})
+"""Directives that stay if a template drops them, because data or logins may depend on them."""
 MASTER = "# Master of the inventory: "
 """Starts the name of our master in a Sentinel's file. Releases up to 0.5.0 did not write it."""
 FORMER_NAME = "# Former name of that master: "
@@ -239,6 +264,35 @@ def from_inventory(text: str) -> frozenset[str]:
     return frozenset(NAMES.get(name, name) for names in lists for name in names.split(", "))
 
 
+def checksums(config: Mapping[Key, Values]) -> set[str]:
+    """Return a checksum for each line, which stays the same when a server rewrites it."""
+    lines = (
+        (*key, *(sorted(user_rules(words)) if key[0] == USER else words))
+        for key, values in config.items()
+        for words in values
+    )
+    return {sha256(" ".join(words).encode()).hexdigest()[:8] for words in lines}
+
+
+def template_checksums(text: str) -> set[str]:
+    """Return the checksums of the optional lines that a file got from its template."""
+    if lists := comments(text, TEMPLATE):
+        return {*" ".join(lists).split()}
+    return checksums(parse_config(OPTIONAL_LINES["sentinel" if master_names(text) else "redis"]))
+
+
+def dropped_from_template(expected: str, current: str) -> set[Key]:
+    """Return the settings that have lost a line in the template, and are still as it wrote them."""
+    new, written = parse_config(expected), template_checksums(current)
+    if written == template_checksums(expected):
+        return set()
+    return {
+        key
+        for key, values in parse_config(current).items()
+        if len(values) > len(new.get(key, ())) and checksums({key: values}) <= written
+    }
+
+
 def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     """Return the settings of `current` that differ from `expected`, sorted by key."""
     new, old = parse_config(expected), parse_config(current)
@@ -293,12 +347,13 @@ def unmanaged(expected: str, current: str) -> frozenset[Key]:
         *master_names(expected),
         *comments(expected, FORMER_NAME),
     }
-    directives = from_inventory(current)
+    directives, dropped = from_inventory(current), dropped_from_template(expected, current)
     return frozenset(
         key
         for key in old
         if key not in new and _is_unmanaged(key, new, old, masters)
         if not directives & {key[0], " ".join(key[:2])}
+        if key not in dropped or key[0] in NEVER_DROPPED
     )
 
 
@@ -469,7 +524,11 @@ def merge_config(
         return _edit_config(expected, before, initial_state)
     old_lines = _unmanaged_lines(expected, before)
     lines = _with_lines(old_lines, saved_lines)
-    is_same = from_inventory(expected) == from_inventory(before) and lines == old_lines
+    is_same = (
+        from_inventory(expected) == from_inventory(before)
+        and comments(expected, TEMPLATE) == comments(before, TEMPLATE)
+        and lines == old_lines
+    )
     if current and is_same and not setting_differences(expected, current):
         return current
     masters = {*parse_config(expected)}

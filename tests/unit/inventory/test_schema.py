@@ -59,6 +59,7 @@ def test_example_of_the_documentation_is_valid(validator: Any, tmp_path: Path) -
         "redis2",
         "redis3",
         "redis4",
+        "redis5",
     ]
 
 
