@@ -183,7 +183,8 @@ def _show_result(environment: Environment, result: UpResult, *, json: bool, verb
         note(str(finding))
     if json:
         for service, reason in result.missing_services.items():
-            note(f"no {service}: {reason}")
+            state = f"the {service} may not be ready" if reason.is_temporary else f"no {service}"
+            note(f"{state}: {reason}")
         _print_status(environment, result.snapshot)
     else:
         _show_environment(environment.without(result.machine_problems), result, verbose=verbose)
@@ -224,7 +225,10 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
         replicas = ", ".join(replica.name for replica in snapshot.replicas)
         say(f"master: {snapshot.master}; replicas: {replicas or 'none'}")
     for service, reason in result.missing_services.items():
-        say(f"There is no {service}: {reason}")
+        state = (
+            f"The {service} may not be ready" if reason.is_temporary else f"There is no {service}"
+        )
+        say(f"{state}: {reason}")
     is_existing = isinstance(environment.provider, ExistingMachines)
     steps = [*CONNECT_STEPS, *(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)]
     for role in roles.registry():

@@ -14,7 +14,7 @@ from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
-from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
+from redis_ha.errors import CheckFailed, ConfirmationNeeded, Diagnosis, RedisHaError
 from redis_ha.monitor import credentials
 from redis_ha.nodes import identity, neighbours
 from redis_ha.nodes.environment import Environment
@@ -56,14 +56,14 @@ class UpResult:
     """
 
     snapshot: Snapshot
-    missing: Mapping[str, str]
+    missing: Mapping[str, Diagnosis]
     service_problems: Sequence[str]
     machine_problems: Mapping[str, str]
 
     @property
-    def missing_services(self) -> dict[str, str]:
+    def missing_services(self) -> dict[str, Diagnosis]:
         """Return why each service is missing. Roles of one service share the first reason."""
-        reasons: dict[str, str] = {}
+        reasons: dict[str, Diagnosis] = {}
         for role, reason in self.missing.items():
             reasons.setdefault(roles.registry()[role].optional, reason)
         return reasons
@@ -339,12 +339,12 @@ def _take_login_problems(environment: Environment) -> dict[str, str]:
     return problems
 
 
-def _fatal_reasons(environment: Environment, missing: Mapping[str, str]) -> Iterator[str]:
+def _fatal_reasons(environment: Environment, missing: Mapping[str, Diagnosis]) -> Iterator[str]:
     """Yield the reason for each missing role that makes `up` fail."""
     for role, reason in missing.items():
         is_essential = provision_hooks.IS_ESSENTIAL.of(role)
         if is_essential and is_essential(environment):
-            yield reason
+            yield str(reason)
 
 
 def exists(environment: Environment) -> bool:

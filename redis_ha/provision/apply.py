@@ -19,7 +19,7 @@ from redis_ha.cluster.judging import health, processes
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import ConfirmationNeeded, Diagnosis, NotApplicable, RedisHaError, TimedOut
 from redis_ha.nodes import Node, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -446,8 +446,10 @@ def provision_required(run: ScriptRun) -> Snapshot:
     return restart.reset_sentinels(run.environment, snapshot, run.log)
 
 
-def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, str]:
+def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosis]:
     """Provision the optional roles. Return the error of each one that failed, by role name.
+
+    A timeout is temporary: the service may be running.
 
     Raises:
         ConfirmationNeeded: a change that affects users was not confirmed.
@@ -460,7 +462,11 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, str]:
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:
-            failures[role.name] = f"{error}; retry with `{CMD} provision.{role.name}`"
+            failures[role.name] = Diagnosis(
+                str(error),
+                fix=f"retry with `{CMD} provision.{role.name}`",
+                is_temporary=isinstance(error, TimedOut),
+            )
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
         complete = replace(run, roles=available, request=DEFAULT_REQUEST)
