@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from redis_ha import interrupt, inventory, roles
-from redis_ha.concurrency import run_each
+from redis_ha.concurrency import for_reachable
 from redis_ha.errors import CommandFailed, Diagnosis, RedisHaError
 from redis_ha.journal import Journal
 from redis_ha.nodes import start_failure
@@ -380,6 +380,9 @@ def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:
 
     Args:
         path: as on a machine.
+
+    Raises:
+        RedisHaError: a node answers, but cannot read it.
     """
 
     def read(node: Node) -> str:
@@ -388,7 +391,7 @@ def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:
         except OSError as error:  # local nodes are read directly
             raise RedisHaError(f"{path}: {error.strerror}", node=node.name) from None
 
-    return {name: text for name, text in run_each(nodes, read).items() if isinstance(text, str)}
+    return for_reachable(nodes, read)
 
 
 class CommandRunner(Protocol):
