@@ -28,10 +28,13 @@ def record(args: Sequence[str], status: int) -> None:
         _typed.update((args[0], arg) for arg in takewhile("--".__ne__, args))
 
 
-def covers(subject: str) -> Callable[[Test], Test]:
+def covers(subject: str, *, only_options: bool = False) -> Callable[[Test], Test]:
     """Declare that a test asserts the effect of a task and of options: `backup --to --json`.
 
     With several tasks, the test runs for each of them, and takes the parameter `task`.
+
+    Args:
+        only_options: the test stops the task before its work, so the task needs another test.
     """
     options = [word for word in subject.split() if word.startswith("--")]
     tasks = [word for word in subject.split() if word not in options]
@@ -46,6 +49,7 @@ def covers(subject: str) -> Callable[[Test], Test]:
             assert not missing, f"no accepted line of `{task}` had {', '.join(missing)}"
 
         checked.covered = dict.fromkeys(tasks, options)
+        checked.only_options = only_options
         return pytest.mark.parametrize("task", tasks)(checked) if len(tasks) > 1 else checked
 
     return decorate
@@ -61,15 +65,17 @@ def untested(collection: Collection, tests: Iterable[Test]) -> set[str]:
     missing: set[str] = set()
     full_names = {}
     for name, aliases in collection.task_names.items():
-        missing |= _entries(name, options_of(collection, name))
+        missing |= {name, *_entries(name, options_of(collection, name))}
         full_names |= dict.fromkeys((name, *aliases), name)
     for test in tests:
         for name, options in getattr(test, "covered", {}).items():
             missing -= _entries(full_names[name], options)
+            if not test.only_options:
+                missing.discard(full_names[name])
     return missing
 
 
 def _entries(task: str, options: Iterable[str]) -> set[str]:
     family = task.partition(".")[0]
     owner = family if family in GENERATED else task
-    return {task, *(f"{owner} {option}" for option in options)}
+    return {f"{owner} {option}" for option in options}

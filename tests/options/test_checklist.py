@@ -46,3 +46,8 @@ def test_a_test_fails_unless_it_types_its_subject(line, status):
     test = covers("down --purge")(lambda: record(line.split(), status))
     with pytest.raises(AssertionError, match="--purge"):
         test()
+
+
+def test_new_task_is_not_covered_by_the_test_of_its_options():
+    test = covers("up --in-place", only_options=True)(example.body)
+    assert untested(Collection(up=example), [test]) == {"up"}

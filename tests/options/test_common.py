@@ -25,7 +25,7 @@ CONFLICTS = {
 """Lines that would do something other than was typed, and the option that the error names."""
 
 
-@covers(f"{' '.join(tasks_with('--inventory'))} --inventory --provider")
+@covers(f"{' '.join(tasks_with('--inventory'))} --inventory --provider", only_options=True)
 def test_task_opens_the_named_environment(inv, task, monkeypatch):
     def stop(provider, topology, *_):
         raise CheckFailed(f"opened {topology.name} on {provider}")
