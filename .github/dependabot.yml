@@ -1,4 +1,5 @@
 # Python is missing on purpose: only requirements/lock.sh can write its locks.
+# Each group is one pull request, and so one run of the checks.
 version: 2
 updates:
   - package-ecosystem: github-actions
@@ -7,6 +8,9 @@ updates:
       interval: weekly
     cooldown:
       default-days: 7
+    groups:
+      actions:
+        patterns: ["*"]
   - package-ecosystem: npm
     directories:
       - /clients/ioredis
@@ -18,3 +22,6 @@ updates:
       interval: weekly
     cooldown:
       default-days: 7
+    groups:
+      npm:
+        patterns: ["*"]

@@ -28,6 +28,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - run: test "$RESULT" = success
+      - run: |
+          if [ "$RESULT" != success ]; then
+            echo "::error::The checks ended with: $RESULT. The summary of this run names each failure, and how to repeat it."
+            exit 1
+          fi
+          echo "All checks passed."
         env:
           RESULT: ${{ needs.checks.result }}

@@ -11,8 +11,10 @@ concurrency:
   group: nightly
   cancel-in-progress: false
 
+# A private repository pays for its minutes, so there the schedule needs a variable.
 jobs:
   nightly:
+    if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
     uses: ./.github/workflows/sessions.yml # zizmor: ignore[self-repository] actionlint knows only this form
     permissions:
       contents: read
@@ -23,6 +25,7 @@ jobs:
   # The other jobs run in a container with an engine of their own. This one uses the runner's
   # kernel settings, Docker and Python, without root, as a reader of the README would.
   readme:
+    if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
     name: README with Docker on the runner
     runs-on: ubuntu-24.04
     timeout-minutes: 45

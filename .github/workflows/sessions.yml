@@ -54,6 +54,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # some tests need the commits of earlier releases
       - name: free disk space, as a runner promises only 14 GB
+        if: runner.environment == 'github-hosted' && !env.ACT # never on a machine of your own
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - name: run the job, and stop it in time to keep its reports
         run: timeout "$((MINUTES - 10))m" .ci/job "$WORKFLOW" "$JOB"
@@ -65,6 +66,6 @@ jobs:
       - if: always()
         uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
-          name: reports-${{ strategy.job-index }}
+          name: reports-${{ matrix.job }}
           path: reports/
           if-no-files-found: ignore

@@ -11,8 +11,10 @@ concurrency:
   group: weekly
   cancel-in-progress: false
 
+# A private repository pays for its minutes, so there the schedule needs a variable.
 jobs:
   weekly:
+    if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
     uses: ./.github/workflows/sessions.yml # zizmor: ignore[self-repository] actionlint knows only this form
     permissions:
       contents: read
@@ -22,6 +24,7 @@ jobs:
 
   # These machines have no Redis on the PATH, so the tests use the packaged one
   pythons:
+    if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
     name: Python ${{ matrix.python }} on ${{ matrix.machine }}
     runs-on: ${{ matrix.machine }}
     timeout-minutes: 15
@@ -31,7 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         machine: [ubuntu-24.04, ubuntu-24.04-arm]
-        python: ["3.11", "3.12", "3.13", "3.14"]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:

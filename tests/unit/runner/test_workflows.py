@@ -45,6 +45,24 @@ def test_one_job_sums_up_the_checks() -> None:
     assert (done["needs"], done["if"]) == ("checks", "always()")  # a skipped job counts as passed
 
 
+@pytest.mark.parametrize("result", ["success", "failure", "cancelled", "skipped"])
+def test_the_last_job_passes_only_after_success_and_says_why(result: str) -> None:
+    (step,) = jobs_in("checks")["done"]["steps"]
+    status, output = subprocess.getstatusoutput(f"RESULT={result}\n{step['run']}")
+    assert bool(status) == (f"ended with: {result}" in output) == (result != "success")
+
+
+@pytest.mark.parametrize("workflow", ["nightly", "weekly"])
+def test_every_scheduled_job_of_a_private_repository_needs_the_variable(workflow: str) -> None:
+    (condition,) = {job["if"] for job in jobs_in(workflow).values()}
+    assert "!github.event.repository.private || vars.SCHEDULED_TESTS" in condition
+
+
+def test_only_a_hosted_runner_loses_files() -> None:
+    (step,) = (step for step in jobs_in("sessions")["job"]["steps"] if "rm " in step.get("run", ""))
+    assert step["if"].startswith("runner.environment == 'github-hosted'")
+
+
 def test_only_the_container_runs_code_of_the_project() -> None:
     steps = (step for job in jobs_in("sessions").values() for step in job["steps"])
     lines = [line for step in steps for line in step.get("run", "").splitlines()]
