@@ -28,7 +28,6 @@ def _hand_over() -> None:
 if Path(sys.prefix).resolve() != VENV.resolve() or not (VENV / "complete").exists():
     _hand_over()
 
-import logging
 from tempfile import TemporaryDirectory
 
 import nox
@@ -38,9 +37,11 @@ from tests.runner.nox_sessions import (
     LOCKED,
     PYTHON,
     cases,
+    hide_debug_messages,
     register_table,
     require_programs,
     run_bats,
+    run_command,
     run_pytest,
     select_tests_of,
 )
@@ -136,13 +137,13 @@ def lifecycle(session: nox.Session) -> None:
 @nox.parametrize("provider", cases("drill"))
 def drill(session: nox.Session, provider: str) -> None:
     """Run a drill with every fault and write a report; `-- --rounds 3`."""
+    from tests.runner.environments import borrowed
+
+    hide_debug_messages()
     require_programs(session)
-    where = ("--provider", provider)
-    session.run("./inv", "up", *where, external=True)
-    try:
-        session.run("./inv", "drill", *where, *session.posargs, external=True)
-    finally:
-        session.run("./inv", "down", "--purge", *where, external=True)
+    with borrowed(os.environ.get("INVOKE_INVENTORY", "default"), provider, check=True) as where:
+        run_command(session, "./inv", "up", *where)
+        run_command(session, "./inv", "drill", *session.posargs, *where)
 
 
 @nox.session(tags=["nightly"])
@@ -150,7 +151,7 @@ def soak(session: nox.Session) -> None:
     """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""
     if not session.posargs:
         run_pytest(session, "tests/soak")
-    session.run(PYTHON, "-m", "tests.soak", *(session.posargs or SHORT_SOAK))
+    run_command(session, PYTHON, "-m", "tests.soak", *(session.posargs or SHORT_SOAK))
 
 
 @nox.session
@@ -170,7 +171,7 @@ def typo3_core(session: nox.Session, version: str) -> None:
 @nox.session
 def speed(session: nox.Session) -> None:
     """Time the frequent commands; `-- --provider docker --rounds 5`."""
-    session.run(PYTHON, "benchmarks/speed.py", *session.posargs)
+    run_command(session, PYTHON, "benchmarks/speed.py", *session.posargs)
 
 
 @nox.session
@@ -191,8 +192,7 @@ def job(session: nox.Session) -> None:
     runs = workflows.jobs(workflow)[name]
     for task in workflows.installers(runs) if "--install" in session.posargs else ():
         session.run("./inv", task, external=True)
-    for library in ("docker", "urllib3"):  # Nox would print their debug messages
-        logging.getLogger(library).setLevel(logging.WARNING)
+    hide_debug_messages()
     measures_time = workflow != "checks"
     select_tests_of([workflow])
     try:

@@ -1,7 +1,7 @@
 """Measure how long the everyday commands take, in seconds; nothing fails if they are slow.
 
-The table has the median of several rounds and the goal on two cores. Use a separate inventory:
-the benchmark creates its environment and deletes it with its data.
+The table has the median of several rounds and the goal on two cores. The benchmark creates its
+environment and deletes it, so it refuses one that exists.
 
     nox -s speed -- --provider docker --rounds 5
 """
@@ -17,7 +17,10 @@ from rich.console import Console
 from rich.table import Table
 
 from redis_ha import report
+from redis_ha.nodes.environment import opened
+from redis_ha.operations import lifecycle
 from redis_ha.templates import PROJECT
+from tests.runner.environments import borrowed
 
 
 @dataclass(frozen=True)
@@ -60,8 +63,11 @@ def main() -> None:
     parser.add_argument("--inventory", default="default")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    rows = [_measure(case, options) for case in CASES[options.provider]]
-    _inv(options, "down", "--purge")
+    with opened(options.inventory, options.provider) as environment:
+        if lifecycle.exists(environment):
+            parser.error(f"this would delete `{options.inventory}`; name an unused --inventory")
+    with borrowed(options.inventory, options.provider, check=True):
+        rows = [_measure(case, options) for case in CASES[options.provider]]
     table = Table(title=f"seconds, median of {options.rounds} ({options.provider})", box=None)
     for column in ("command", "median", "slowest", "goal"):
         table.add_column(column)

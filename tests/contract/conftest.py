@@ -13,6 +13,7 @@ from redis_ha.nodes.environment import opened
 from redis_ha.wait import ticks
 from tests import periods
 from tests.contract.inv import Inv, Result
+from tests.node_logs import pytest_exception_interact  # noqa: F401 - a hook
 
 DEFAULT = (INVENTORIES / "default.toml").read_text()
 NETWORK = "127.0.0.0/24"
@@ -67,14 +68,14 @@ def running_environment(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ru
     sampler = threading.Thread(target=sample, args=(command_lines, ended))
     sampler.start()
     try:
-        up = inv("up")
-        inv("provision")
-        with opened(str(inv.inventory), "local") as environment:
-            periods.apply(environment, periods.QUICK)
-    finally:
-        ended.set()
-        sampler.join()
-    try:
+        try:
+            up = inv("up")
+            inv("provision")
+            with opened(str(inv.inventory), "local") as environment:
+                periods.apply(environment, periods.QUICK)
+        finally:
+            ended.set()
+            sampler.join()
         yield RunningEnvironment(inv, up, frozenset(command_lines))
     finally:
         inv("down", "--purge")

@@ -1,7 +1,7 @@
 """Turn the rows of `tests/sessions.toml` into Nox sessions, and run pytest or bats in one."""
 
+import logging
 import os
-import re
 import shlex
 import sys
 from collections.abc import Callable, Sequence
@@ -17,11 +17,14 @@ from nox import _options
 
 from redis_ha.templates import PROJECT
 from tests.runner.sessions import NIGHTLY, WEEKLY, Run, Session, aliases, run_named, table
+from tests.runner.summary import file_time_s, junit_stem, read_results
 
 PYTHON = sys.executable
 REPORTS = Path("reports")
 LOCKED = ("--require-hashes", "--no-deps", "--no-compile")
 """Options of pip for a lock file. Python compiles the few modules that are used."""
+CLEANUP_S = 300
+"""How long a command may remove its nodes after Ctrl-C. Nox would kill it after half a second."""
 TIER_OPTIONS = {NIGHTLY: "--night", WEEKLY: "--night --week"}
 
 
@@ -37,11 +40,26 @@ def require_programs(session: nox.Session) -> None:
         (session.error if is_named and os.environ.get("CI") == "true" else session.skip)(reason)
 
 
+def run_command(session: nox.Session, *command: str) -> None:
+    """Run a command that has to clean up after Ctrl-C."""
+    session.run(*command, external=True, interrupt_timeout=CLEANUP_S)
+
+
 def run_pytest(session: nox.Session, *args: str) -> None:
-    """Run pytest with a JUnit report, and with the arguments after `--`."""
-    name = "-".join(re.findall(r"[\w.]+", run_named(session.name).name))
-    report = REPORTS / f"junit-{name}.xml"
-    session.run(PYTHON, "-m", "pytest", *args, f"--junitxml={report}", *session.posargs)
+    """Run pytest with the arguments after `--`; skip the session if it skips every test."""
+    name, started_s = run_named(session.name).name, file_time_s()
+    report = REPORTS / f"{junit_stem(name)}.xml"
+    run_command(session, PYTHON, "-m", "pytest", *args, f"--junitxml={report}", *session.posargs)
+    if (results := read_results(REPORTS, name, started_s)).all_skipped:
+        session.skip(f"no test can run here: {results.skipped[0].message}")
+
+
+def hide_debug_messages() -> None:
+    """Keep libraries in this process quiet. Nox lowers the level of the root logger."""
+    root = logging.getLogger()
+    own = logging.getLogger("nox")
+    own.setLevel(own.getEffectiveLevel())
+    root.setLevel(logging.WARNING)
 
 
 def run_bats(session: nox.Session, *, slow: bool) -> None:
@@ -56,7 +74,7 @@ def run_bats(session: nox.Session, *, slow: bool) -> None:
 
     def run(file: Path) -> None:
         report = ("--report-formatter", "junit", "--output", str(REPORTS))
-        name = {"BATS_REPORT_FILENAME": f"junit-shell-{file.stem}.xml"}
+        name = {"BATS_REPORT_FILENAME": f"{junit_stem(session.name)}.{file.stem}.xml"}
         session.run("bats", *report, str(file), env=name, silent=True)
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
@@ -120,9 +138,9 @@ def _start(session: nox.Session, run: Run) -> None:
         if program == "pytest":
             run_pytest(session, *args, *_environment_options(run))
         elif program == "python":
-            session.run(PYTHON, *args, *(() if has_pytest else session.posargs))
+            run_command(session, PYTHON, *args, *(() if has_pytest else session.posargs))
         else:
-            session.run(program, *args, external=True)
+            run_command(session, program, *args)
 
 
 def _fill(template: str, run: Run) -> str:

@@ -4,7 +4,6 @@ import os
 import shlex
 import subprocess
 import sys
-import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -15,15 +14,17 @@ from tempfile import NamedTemporaryFile
 from threading import Event
 
 from redis_ha import inventory
-from redis_ha.cli.output import note, say
+from redis_ha.cli.output import note
 from redis_ha.errors import CheckFailed
-from redis_ha.nodes.environment import opened
 from redis_ha.report import REPORTS
 from redis_ha.templates import PROJECT
-from tests.runner.sessions import SHARED_NODES, Run
-from tests.runner.summary import read_summary
+from tests.runner.environments import INV, borrowed
+from tests.runner.sessions import SHARED_NODES, Run, run_named
+from tests.runner.summary import Outcome, file_time_s, nox_line, read_results, summary_lines
 
 NOX = (sys.executable, "-m", "nox", "-f", str(PROJECT / "noxfile.py"))
+FAILURES = "failures.txt"
+"""A report for `.ci/job`. Each session adds its lines as it ends, so they survive a timeout."""
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
 
@@ -49,18 +50,19 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     runnable = _runnable(runs)
     with_nodes = [run for run in runnable if run.session.has_nodes]
     without_nodes = [run.name for run in runnable if not run.session.has_nodes]
-    started_s = time.time() - 0.01  # a file gets the time of the last clock tick
+    REPORTS.mkdir(exist_ok=True)
+    (REPORTS / FAILURES).unlink(missing_ok=True)
     stopped = Event()
     queue = [Job(without_nodes), *jobs(with_nodes)]
     threads = parallel + 1 if without_nodes and parallel > 1 else parallel
     with ThreadPoolExecutor(threads) as pool:
         try:
-            failed = list(chain(*pool.map(lambda job: _run_job(job, stopped), queue)))
+            outcomes = list(chain(*pool.map(lambda job: _run_job(job, stopped), queue)))
         finally:
             stopped.set()  # after Ctrl-C the jobs only remove their nodes
-    for line in read_summary(REPORTS, started_s).lines():
-        say(line)
-    if failed:
+    sys.stdout.writelines(f"{line}\n" for line in summary_lines(outcomes))  # unwrapped, for copying
+    sys.stdout.flush()
+    if failed := [outcome.session for outcome in outcomes if any(outcome.failures())]:
         raise CheckFailed(f"a session failed ({', '.join(failed)}); see its output above")
 
 
@@ -104,53 +106,56 @@ def jobs(runs: Sequence[Run]) -> list[Job]:
     ]
 
 
-def _run_job(job: Job, stopped: Event) -> list[str]:
-    """Return the sessions that failed."""
+def _run_job(job: Job, stopped: Event) -> list[Outcome]:
     with _nodes_up(job) as flags:
         names = takewhile(lambda _: not stopped.is_set(), job.sessions)
-        return [name for name in names if not run_session(name, *flags)]
+        return [run_session(name, *flags) for name in names]
 
 
-def run_session(name: str, *flags: str) -> bool:
-    """Run a session with flags for pytest; return whether it passed."""
+def run_session(name: str, *flags: str) -> Outcome:
+    """Run a session with flags for pytest, and record its failures."""
     note(f"{name} …")
-    return call(*NOX, "-s", name, "--", *flags) == 0
+    started_s = file_time_s()
+    options = (*flags, *_tier_options(name))
+    status, output = call(*NOX, "-s", name, "--", *flags, title=nox_line(name, *options))
+    outcome = Outcome(name, status, output, read_results(REPORTS, name, started_s), options)
+    with (REPORTS / FAILURES).open("a", encoding="utf-8") as file:
+        file.write("".join(f"{line}\n" for line in outcome.failures()))
+    return outcome
+
+
+def _tier_options(name: str) -> list[str]:
+    """Return the options, such as `--night`, that a session's pytest gets from the environment."""
+    has_tests = any(file.exists() for file in run_named(name).files)
+    return shlex.split(os.environ.get("PYTEST_ADDOPTS", "")) if has_tests else []
 
 
 @contextmanager
 def _nodes_up(job: Job) -> Iterator[tuple[str, ...]]:
-    """Start the shared nodes of a job, and remove them at the end; yield the flags that name them.
+    """Start the shared nodes of a job for the block; yield the flags that name them.
 
-    Nodes that run already stay. If they do not start, each session reports it.
+    If they do not start, each session reports it.
     """
     if not job.provider:
         yield ()
         return
-    inv = str(PROJECT / "inv")
-    flags = (f"--provider={job.provider}", f"--inventory={job.inventory}")
-    with opened(job.inventory, job.provider) as environment:
-        was_up = environment.provider.is_up()
-    if not was_up:
-        call(inv, "up", *flags)
-    try:
+    with borrowed(job.inventory, job.provider) as flags:
+        call(INV, "up", *flags, title=shlex.join(("./inv", "up", *flags)))
         yield flags
-    finally:
-        if not was_up:
-            call(inv, "down", "--purge", *flags)
 
 
-def call(*command: str) -> int:
-    """Run a command beside others, print its output as one block, and return its exit status.
+def call(*command: str, title: str) -> tuple[int, str]:
+    """Run a command beside others, and print its output as one block; return its status and output.
 
-    Until then the output is in `reports/running`, where it stays if this process is killed.
+    Until then the output is in `reports/running` below the title, and stays there after a kill.
     """
     folder = REPORTS / "running"
     folder.mkdir(parents=True, exist_ok=True)
     with NamedTemporaryFile("a+", errors="replace", dir=folder, suffix=".log") as log:
-        print(shlex.join(command), file=log, flush=True)
+        print(title, file=log, flush=True)
         status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         log.seek(0)
         log.readline()
-        sys.stdout.write(log.read())
+        sys.stdout.write(output := log.read())
     sys.stdout.flush()
-    return status
+    return status, output

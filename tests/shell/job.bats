@@ -5,7 +5,11 @@
 load stubs
 
 setup() {
-	job=$BATS_TEST_DIRNAME/../../.ci/job
+	unset GITHUB_ACTIONS GITHUB_STEP_SUMMARY
+	mkdir -p "$BATS_TEST_TMPDIR/checkout/reports/running"
+	cd "$BATS_TEST_DIRNAME/../.." || return
+	cp -r --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
+	job=$BATS_TEST_TMPDIR/checkout/.ci/job
 	use_stubs
 	stub git 'echo /checkout/.git'
 }
@@ -23,19 +27,35 @@ engine() {
 }
 
 @test "a job that times out keeps its reports, and shows the running session" {
-	mkdir -p "$BATS_TEST_TMPDIR/checkout/reports/running"
-	cd "$BATS_TEST_DIRNAME/../.."
-	cp -r --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
 	stub docker 'case "$*" in
 		*job-inside*) kill -TERM $PPID ;;
 		cp*) printf "nox -s guard\ntest_guard.py ..\n" >reports/running/a.log ;;
 	esac'
 	earlier=$BATS_TEST_TMPDIR/checkout/reports/running/z.log
 	touch -d '1 hour ago' "$earlier"
-	run "$BATS_TEST_TMPDIR/checkout/.ci/job" nightly guard
+	run "$job" nightly guard
 	[ -e "$earlier" ]
 	[ "$status" -eq 130 ]
-	[[ $output == *$'unfinished: nox -s guard\ntest_guard.py ..' ]]
+	[[ $output == *$'unfinished: nox -s guard\ntest_guard.py ..\nfailed: the job reached its time limit'* ]]
+	[ "${lines[-1]}" = 'failed: a session did not finish; repeat with: nox -s guard' ]
+}
+
+@test "on GitHub, each failure is an annotation and a line of the summary" {
+	stub docker 'case "$*" in
+		*job-inside*) exit 1 ;;
+		cp*) echo "unit: 5% lost" >reports/failures.txt ;;
+	esac'
+	GITHUB_ACTIONS=true GITHUB_STEP_SUMMARY=$BATS_TEST_TMPDIR/summary run "$job" checks quick
+	[ "${lines[-1]}" = '::error::unit: 5%25 lost' ]
+	grep -x '    unit: 5% lost' "$BATS_TEST_TMPDIR/summary"
+}
+
+@test "a job that fails before its sessions reports no failures of an earlier job" {
+	engine '*job-inside*' 7
+	echo earlier >"$BATS_TEST_TMPDIR/checkout/reports/failures.txt"
+	touch -d '1 hour ago' "$BATS_TEST_TMPDIR/checkout/reports/failures.txt"
+	run "$job" weekly 'web on docker'
+	[ "${lines[-1]}" = 'failed: the job ended with status 7; repeat with: .ci/job weekly web\ on\ docker' ]
 }
 
 @test "the summary of a step reaches the container" {

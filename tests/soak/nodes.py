@@ -30,7 +30,7 @@ from redis_ha.nodes.accounts import Phase, read_phase
 from redis_ha.nodes.tls import client_context
 from redis_ha.places import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.contract.inv import TIMEOUT_S, Result, environment
+from tests.contract.inv import TIMEOUT_S, Result, environment, is_failing, logs_folder
 from tests.suites.support.local_set import succeeded
 
 RECORDS = PROJECT / "reports" / "soak"
@@ -351,6 +351,8 @@ def started(setup: Setup, **options: Any) -> Iterator[Nodes]:
             succeeded(nodes.run("up"))
             yield nodes
         finally:
+            if is_failing():
+                nodes.save_logs(logs_folder().name)
             nodes.kill(setup.machines, *MACHINE)
             nodes.run("down", "--purge")
             nodes.inventory.unlink()

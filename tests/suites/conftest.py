@@ -1,7 +1,7 @@
 """Fixtures of the suites. They use the running environment, or start one."""
 
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -9,9 +9,7 @@ import pytest
 
 from redis_ha import report, roles
 from redis_ha.cluster.changing import wait
-from redis_ha.cluster.reading import logs
 from redis_ha.drill import run
-from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.operations import lifecycle
 from redis_ha.providers import PROVIDERS
@@ -20,6 +18,8 @@ from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests import periods
 from tests.contract.inv import Inv
+from tests.node_logs import pytest_exception_interact  # noqa: F401 - a hook
+from tests.runner.environments import borrowed
 from tests.suites.support.other_machine import CLIENT, OUTSIDER, Container
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
@@ -49,23 +49,30 @@ def seed(request: pytest.FixtureRequest) -> int:
     return int(request.config.getoption("--seed"))
 
 
-@pytest.fixture(scope="session")
-def environment(request: pytest.FixtureRequest) -> Iterator[Environment]:
-    options = request.config.getoption("--inventory"), request.config.getoption("--provider")
-    with opened(*options) as environment:
-        was_up = environment.provider.is_up()
+@contextmanager
+def _selected(config: pytest.Config, *, check: bool) -> Iterator[Inv]:
+    """Borrow the environment of the command line; save its logs if it does not start."""
+    inventory, provider = config.getoption("--inventory"), config.getoption("--provider")
+    with borrowed(inventory, provider, keep=config.getoption("--keep"), check=check):
+        inv = Inv(Path(inventory), provider)
         try:
-            lifecycle.up(
-                ScriptRun.for_servers(environment, print, print, ProvisionRequest(confirm=bool)),
-                only_required=True,
-            )
-            with environment.changing():
-                yield environment
+            yield inv
         finally:
-            if request.session.testsfailed:
-                save_logs(environment)
-            if not was_up and not request.config.getoption("--keep"):
-                lifecycle.down(environment, "purge")
+            inv.save_logs_of_failure()
+
+
+@pytest.fixture(scope="session")
+def environment(pytestconfig: pytest.Config) -> Iterator[Environment]:
+    with (
+        _selected(pytestconfig, check=True) as inv,
+        opened(str(inv.inventory), inv.provider) as environment,
+    ):
+        lifecycle.up(
+            ScriptRun.for_servers(environment, print, print, ProvisionRequest(confirm=bool)),
+            only_required=True,
+        )
+        with environment.changing():
+            yield environment
 
 
 @pytest.fixture(scope="session")
@@ -133,16 +140,6 @@ def containers(environment: Environment) -> Iterator[tuple[Container, Container]
             container.remove()
 
 
-def save_logs(environment: Environment) -> None:
-    """Save the logs of all roles, before the nodes are removed."""
-    report.REPORTS.mkdir(exist_ok=True)
-    for kind in roles.registry():
-        with suppress(RedisHaError):  # a role that was never provisioned has no log
-            lines = logs.merge_logs(logs.log_sources(environment, kind), 10_000)
-            path = report.REPORTS / f"{kind}-{environment.choice.name}.log"
-            path.write_text("".join(f"{name} {line}\n" for name, line in lines), encoding="utf-8")
-
-
 class SaveRecord:
     """Saves the records of a suite, and prints their paths and figures at the end of the run."""
 
@@ -167,17 +164,12 @@ def pytest_terminal_summary(
 
 
 @pytest.fixture(scope="module")
-def inv(request: pytest.FixtureRequest) -> Iterator[Inv]:
+def inv(pytestconfig: pytest.Config) -> Iterator[Inv]:
     """Return `./inv` for the environment; commands lock it themselves."""
-    option = request.config.getoption
-    command = Inv(Path(option("--inventory")), option("--provider"))
-    with opened(option("--inventory"), option("--provider")) as environment:
-        was_up = environment.provider.is_up()
-    up = command("up")
-    assert up.status == 0, up.err
-    yield command
-    if not was_up and not option("--keep"):
-        command("down", "--purge")
+    with _selected(pytestconfig, check=False) as command:
+        up = command("up")
+        assert up.status == 0, up.err
+        yield command
 
 
 @pytest.fixture

@@ -35,8 +35,8 @@ def _role() -> Iterator[None]:
 def inv(request: pytest.FixtureRequest, _role: None) -> Iterator[Inv]:
     provider = str(request.config.getoption("--provider"))
     command = Inv(INVENTORY, provider, {templates.EXTRA_ROLES: str(ROLES)})
-    up = command("up")
     try:
+        up = command("up")
         assert up.status == 0, up.err
         yield command
     finally:

@@ -15,6 +15,7 @@ from redis_ha.providers import docker_engine
 from redis_ha.providers.docker_engine import Engine
 from tests.runner import run, sessions
 from tests.runner.sessions import PULL_REQUEST, QUICK, Run, Session
+from tests.runner.summary import Outcome
 
 LATER = {"tiers": [PULL_REQUEST]}
 ROWS = {
@@ -67,7 +68,7 @@ def calls(failing, tmp_path, monkeypatch):
 
     def run_session(name, *_):
         calls.append(name)
-        return name not in failing
+        return Outcome(name, status=int(name in failing))
 
     @contextmanager
     def nodes_up(job):
@@ -113,7 +114,7 @@ def test_the_thread_of_sessions_without_nodes_takes_other_jobs_afterwards(calls,
     def run_session(name):
         if name != "long_unit":
             meeting.wait()
-        return True
+        return Outcome(name)
 
     monkeypatch.setattr(run, "run_session", run_session)
     run.run_all([*TABLE["long_unit"].runs(), *TABLE["tls"].runs() * 3], parallel=2)
@@ -170,11 +171,22 @@ def test_vagrant_without_a_hypervisor_is_no_provider(machine, monkeypatch):
 def test_a_command_prints_its_output_and_returns_its_status(status, capfd, tmp_path, monkeypatch):
     monkeypatch.setattr(run, "REPORTS", tmp_path)
     program = f"import sys; print('out'); print('err', file=sys.stderr); sys.exit({status})"
-    assert run.call(sys.executable, "-u", "-c", program) == status
+    assert run.call(sys.executable, "-u", "-c", program, title="") == (status, "out\nerr\n")
     assert capfd.readouterr().out == "out\nerr\n"
     assert list(tmp_path.glob("running/*")) == []
 
 
 def test_the_output_of_a_running_command_is_among_the_reports(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "REPORTS", tmp_path)
-    assert run.call("sh", "-c", f"echo so far; grep -qx 'so far' {tmp_path}/running/*.log") == 0
+    script = f"echo so far; grep -qx 'so far' {tmp_path}/running/*.log"
+    assert run.call("sh", "-c", script, title="") == (0, "so far\n")
+
+
+@pytest.mark.parametrize(("name", "options"), [("undo", " -- --night"), ("simulation", "")])
+def test_a_failure_is_recorded_with_the_options_of_its_tier(name, options, tmp_path, monkeypatch):
+    monkeypatch.setattr(run, "REPORTS", tmp_path)
+    monkeypatch.setattr(run, "NOX", ("false",))
+    monkeypatch.setenv("PYTEST_ADDOPTS", " --night")
+    run.run_session(name)
+    expected = f"{name}: exit status 1; repeat with: .venv/bin/nox -s {name}{options}\n"
+    assert (tmp_path / run.FAILURES).read_text() == expected

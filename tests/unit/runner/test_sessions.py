@@ -17,6 +17,16 @@ from tests.runner import nox_sessions, sessions
 from tests.runner.run import NOX
 from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Session, runs_of
 
+INTERRUPTED = """
+import os, signal, time
+signal.signal(signal.SIGINT, signal.SIG_IGN)
+os.killpg(0, signal.SIGINT)
+time.sleep(1)
+print("cleaned up", flush=True)
+os._exit(2)
+"""
+"""A plugin of pytest that presses Ctrl-C, and then needs more time than Nox gives by default."""
+
 
 def listed(*args: str) -> dict[str, list[str]]:
     """Return the tags of the sessions that Nox selects."""
@@ -74,6 +84,19 @@ def test_every_spelling_of_a_tier_selects_its_tests(line, options, monkeypatch) 
     monkeypatch.setenv("PYTEST_ADDOPTS", "")
     nox_sessions.register_table()
     assert os.environ["PYTEST_ADDOPTS"].split() == options
+
+
+@pytest.mark.slow
+def test_ctrl_c_leaves_pytest_time_to_clean_up(tmp_path) -> None:
+    (tmp_path / "interrupt.py").write_text(INTERRUPTED)
+    result = subprocess.run(
+        ("setsid", "--wait", "env", "--default-signal=INT", *NOX, "-s", "large_undo"),
+        env=os.environ | {"PYTEST_ADDOPTS": "-p interrupt", "PYTHONPATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert (result.returncode, result.stdout) == (130, "cleaned up\n")
 
 
 def test_nox_has_each_row_with_its_tags() -> None:
