@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import data_files
-from redis_ha.cluster.changing.wait import PROGRESS
 from redis_ha.cluster.reading.client import patient, redis_client, send
 from redis_ha.cluster.reading.redis_replies import replica_entries
 from redis_ha.cluster.state import IN_SYNC_BYTES
@@ -50,6 +49,8 @@ MAX_SYNCS = 3
 SOURCE_CA = f"{NODE_FOLDER}/source-ca.crt"
 """The CAs of the set and of a source with TLS, on the first node."""
 Settings = Mapping[str, str]
+PROGRESS = ("current_save_keys_processed", "master_sync_read_bytes", "loading_loaded_bytes")
+"""The fields of INFO that grow while a full sync is written, received and loaded."""
 
 
 @dataclass(frozen=True)
