@@ -21,7 +21,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.facts import describe
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
-from redis_ha.provision import hooks
+from redis_ha.provision import edited_templates, hooks
 from redis_ha.roles.file import File
 from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.process import Process, Processes
@@ -248,7 +248,10 @@ def render_file(context: RenderContext, target: TargetFile, current: str | None 
         is_served = None if current is None else config_file.has_tls(current)
         variables["has_tls"] = context.tls.is_wanted(is_served)
     shared = {"accounts": context.accounts, "tls": context.tls, "processes": context.processes}
-    return render(file.source, **{**shared, **context.variables, **variables})
+    text = render(file.source, **{**shared, **context.variables, **variables})
+    if file.is_rewritten and target.role.name in (REDIS, SENTINEL) and config_file.MANAGED in text:
+        return edited_templates.with_checksums(context.topology, target.role.name, text)
+    return text
 
 
 def user_lines(context: RenderContext, role: str) -> tuple[str, ...]:
