@@ -119,6 +119,8 @@ def directive_contradictions(
         if (directive := ALIASES.get(name, name)) in rendered:
             key = rendered[directive]
             reason = f"is set by {key}" if key else "has a fixed value in redis-ha"
+            if key.endswith("_PASSWORD"):
+                reason += "; a password is required, and is generated if that variable is empty"
             yield Contradiction(f"{table}.directives.{name}", reason)
         elif name in LOCAL_DIRECTIVES:
             yield Contradiction(
