@@ -72,6 +72,7 @@ class ProxyStatus:
         unreachable_sentinels: the number of Sentinels to which it cannot connect.
         is_late: the master's reply is overdue, so new connections wait.
         is_outdated: the file has changed since it loaded its configuration.
+        runs_old_program: HAProxy has been replaced on disk since then.
     """
 
     master: str | None
@@ -84,6 +85,7 @@ class ProxyStatus:
     unreachable_sentinels: int = 0
     is_late: bool = False
     is_outdated: bool = False
+    runs_old_program: bool = False
 
     def __str__(self) -> str:
         target = f"{self.master or 'no node'}{' (late)' if self.is_late else ''}"
@@ -266,6 +268,7 @@ def _status(rows: Rows, head: list[str]) -> ProxyStatus:
         unreachable_sentinels=len(_unreachable(rows, "sentinel_", "named_")),
         is_late=bool(masters) and not {*masters} & {*_servers_up(rows, "redis")},
         is_outdated="file older" in head,
+        runs_old_program="program older" in head,
     )
 
 
